@@ -15,13 +15,8 @@ namespace RaftKv.Raft;
 /// </remarks>
 public sealed class RaftCore
 {
+    private readonly ProtocolRunner _runner;
     private readonly Protocol _protocol;
-    private readonly Dispatcher _dispatcher;
-    private readonly WholeAudit? _audit;
-    private bool _mustPump = true;
-    private bool _isSettled;
-    private long _readyNumber;
-    private string? _fault;
 
     /// <summary>Starts a member from what its disk holds.</summary>
     /// <param name="options">How it behaves.</param>
@@ -35,35 +30,15 @@ public sealed class RaftCore
         ArgumentNullException.ThrowIfNull(restored);
         ArgumentNullException.ThrowIfNull(random);
         options.Validate();
-        try
-        {
-            _protocol = new Protocol(options, restored, random);
-            _audit = options.Audit ? new WholeAudit(_protocol) : null;
-            _audit?.Run();
-        }
-        catch (InvariantViolationException violation)
-        {
-            throw new ArgumentException($"What was restored contradicts itself: {violation.Message}", nameof(restored), violation);
-        }
-        _dispatcher = new Dispatcher(_protocol);
+        _runner = new ProtocolRunner(options, restored, random);
+        _protocol = _runner.Protocol;
     }
 
     /// <summary>Whether <see cref="TakeReady"/> would return work.</summary>
-    public bool HasReady
-    {
-        get
-        {
-            if (_isSettled)
-                return false;
-            Pump();
-            bool hasReady = !_protocol.Outbox.IsEmpty || (_fault is null && (_protocol.HasUnwritten || _protocol.HasPage));
-            _isSettled = !hasReady;
-            return hasReady;
-        }
-    }
+    public bool HasReady => _runner.HasReady;
 
     /// <summary>The member's state now.</summary>
-    public RaftStatus Status => StatusReport.Of(_protocol, _dispatcher.Refused, _fault);
+    public RaftStatus Status => _runner.Status;
 
     /// <summary>What the member is doing; free of cost.</summary>
     public Role Role => _protocol.Role.Kind;
@@ -95,26 +70,10 @@ public sealed class RaftCore
     /// <summary>For tests that compare whole logs.</summary>
     internal Protocol Protocol => _protocol;
 
+    private static ChangeResult FaultedChange => new(ChangeStatus.Faulted, ChangeError.None, default, NodeId.None);
+
     /// <summary>One unit of time passed. It goes on for a member that rests with its idle group, at next to no cost.</summary>
-    public void Tick()
-    {
-        if (_fault is not null)
-            return;
-        if (_protocol.Rest.IsResting)
-        {
-            _protocol.Tick();
-            return;
-        }
-        try
-        {
-            _protocol.Tick();
-        }
-        catch (InvariantViolationException violation)
-        {
-            Fault(violation);
-        }
-        Touch();
-    }
+    public void Tick() => _runner.Tick();
 
     /// <summary>A message arrived. Whatever is not accepted leaves the state as it was.</summary>
     /// <param name="message">Read during this call only; entries and payloads are kept.</param>
@@ -123,18 +82,7 @@ public sealed class RaftCore
     {
         ArgumentNullException.ThrowIfNull(message);
         message.ThrowIfHandedBack();
-        if (_fault is not null)
-            return ReceiveStatus.Faulted;
-        Touch();
-        try
-        {
-            return _dispatcher.Receive(message);
-        }
-        catch (InvariantViolationException violation)
-        {
-            Fault(violation);
-            return ReceiveStatus.Faulted;
-        }
+        return _runner.Receive(message);
     }
 
     /// <summary>Proposes one command.</summary>
@@ -150,20 +98,9 @@ public sealed class RaftCore
     /// <param name="proposals">At least one, ascending by request number.</param>
     public ProposeResult Propose(ReadOnlySpan<Proposal> proposals)
     {
-        if (_fault is not null)
-            return new ProposeResult(ProposeStatus.Faulted, default, NodeId.None);
-        ArgumentOutOfRangeException.ThrowIfZero(proposals.Length, nameof(proposals));
-        Touch();
-        try
-        {
-            _protocol.Rest.Disturb();
-            return _protocol.Role.Propose(proposals);
-        }
-        catch (InvariantViolationException violation)
-        {
-            Fault(violation);
-            return new ProposeResult(ProposeStatus.Faulted, default, NodeId.None);
-        }
+        if (!_runner.IsFaulted)
+            ArgumentOutOfRangeException.ThrowIfZero(proposals.Length, nameof(proposals));
+        return _runner.Request(proposals, static (role, all) => role.Propose(all), new ProposeResult(ProposeStatus.Faulted, default, NodeId.None));
     }
 
     /// <summary>
@@ -175,8 +112,7 @@ public sealed class RaftCore
         ArgumentOutOfRangeException.ThrowIfNegative(limits.WindowBytes, nameof(limits));
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(limits.ApplyBytes, nameof(limits));
         ArgumentOutOfRangeException.ThrowIfNegative(limits.UnwrittenBytes, nameof(limits));
-        if (_fault is null && limits != _protocol.Limits && _protocol.Limit(limits))
-            Touch();
+        _runner.Limit(limits);
     }
 
     /// <summary>Changes who belongs to the group; only the leader can. The change is in effect as soon as it is appended.</summary>
@@ -184,31 +120,13 @@ public sealed class RaftCore
     /// <param name="mode">By which way.</param>
     public ChangeResult ChangeMembership(ReadOnlySpan<MemberChange> changes, ChangeMode mode = ChangeMode.Automatic)
     {
-        if (_fault is not null)
-            return new ChangeResult(ChangeStatus.Faulted, ChangeError.None, default, NodeId.None);
-        ArgumentOutOfRangeException.ThrowIfZero(changes.Length, nameof(changes));
-        Touch();
-        try
-        {
-            _protocol.Rest.Disturb();
-            return _protocol.Role.Change(changes, mode);
-        }
-        catch (InvariantViolationException violation)
-        {
-            Fault(violation);
-            return new ChangeResult(ChangeStatus.Faulted, ChangeError.None, default, NodeId.None);
-        }
+        if (!_runner.IsFaulted)
+            ArgumentOutOfRangeException.ThrowIfZero(changes.Length, nameof(changes));
+        return _runner.Request(changes, (role, all) => role.Change(all, mode), FaultedChange);
     }
 
     /// <summary>Ends a joint configuration that is committed; only the leader can.</summary>
-    public ChangeResult LeaveJoint()
-    {
-        if (_fault is not null)
-            return new ChangeResult(ChangeStatus.Faulted, ChangeError.None, default, NodeId.None);
-        Touch();
-        _protocol.Rest.Disturb();
-        return _protocol.Role.LeaveJoint();
-    }
+    public ChangeResult LeaveJoint() => _runner.Request(static role => role.LeaveJoint(), FaultedChange);
 
     /// <summary>
     /// What the other members speak, each by its own word to this one, in this run and on a connection that stands. Whoever is not named
@@ -218,150 +136,54 @@ public sealed class RaftCore
     public void PeersSpeak(IReadOnlyDictionary<NodeId, LogFormatRange> formats)
     {
         ArgumentNullException.ThrowIfNull(formats);
-        if (_fault is not null)
-            return;
-        Touch();
-        _protocol.Spoken.Heard(formats);
-        _protocol.Role.FormatsHeard();
+        _runner.Report(formats, static (protocol, heard) =>
+        {
+            protocol.Spoken.Heard(heard);
+            protocol.Role.FormatsHeard();
+        });
     }
 
     /// <summary>
     /// Raises the format to the newest that every member has said it speaks, whatever <see cref="RaftOptions.RaisesFormat"/> says; only the
     /// leader can. It is in effect as soon as it is appended, and for good once that is committed.
     /// </summary>
-    public ChangeResult RaiseFormat()
-    {
-        if (_fault is not null)
-            return new ChangeResult(ChangeStatus.Faulted, ChangeError.None, default, NodeId.None);
-        Touch();
-        _protocol.Rest.Disturb();
-        return _protocol.Role.RaiseFormat();
-    }
+    public ChangeResult RaiseFormat() => _runner.Request(static role => role.RaiseFormat(), FaultedChange);
 
     /// <summary>
     /// Campaigns now instead of when this member's election timeout ends, which is drawn at random: in a new group, or where a leader is known
     /// to be gone. A leader that is heard is not disturbed.
     /// </summary>
-    public CampaignStatus Campaign()
-    {
-        if (_fault is not null)
-            return CampaignStatus.Faulted;
-        Touch();
-        try
-        {
-            _protocol.Rest.Disturb();
-            return _protocol.Role.CampaignNow();
-        }
-        catch (InvariantViolationException violation)
-        {
-            Fault(violation);
-            return CampaignStatus.Faulted;
-        }
-    }
+    public CampaignStatus Campaign() => _runner.Request(static role => role.CampaignNow(), CampaignStatus.Faulted);
 
     /// <summary>Hands leadership over (thesis 3.10). A member that does not lead asks the leader.</summary>
     /// <param name="target">A voter that keeps data.</param>
-    public TransferStatus TransferLeadership(NodeId target)
-    {
-        if (_fault is not null)
-            return TransferStatus.Faulted;
-        Touch();
-        _protocol.Rest.Disturb();
-        return _protocol.Role.Transfer(target);
-    }
+    public TransferStatus TransferLeadership(NodeId target) =>
+        _runner.Request(target, static (role, next) => role.Transfer(next), TransferStatus.Faulted);
 
     /// <summary>Ends a hand-over of leadership that is under way; only the leader can. <see cref="TransferAborted"/> follows.</summary>
-    public TransferCancelStatus CancelTransfer()
-    {
-        if (_fault is not null)
-            return TransferCancelStatus.Faulted;
-        Touch();
-        _protocol.Rest.Disturb();
-        return _protocol.Role.CancelTransfer();
-    }
+    public TransferCancelStatus CancelTransfer() => _runner.Request(static role => role.CancelTransfer(), TransferCancelStatus.Faulted);
 
     /// <summary>Asks for a read index that is not older than this call; the answer arrives in <see cref="Ready.Reads"/>.</summary>
     /// <param name="requestId">Increasing within one run of this member, at least 0.</param>
-    public ReadStatus Read(long requestId)
-    {
-        if (_fault is not null)
-            return ReadStatus.Faulted;
-        Touch();
-        _protocol.Rest.Disturb();
-        return _protocol.Role.Read(requestId);
-    }
+    public ReadStatus Read(long requestId) => _runner.Request(requestId, static (role, id) => role.Read(id), ReadStatus.Faulted);
 
     /// <summary>Every Ready up to this number is durable.</summary>
     /// <param name="readyNumber">A number that was taken; smaller ones than before are ignored.</param>
-    public void Persisted(long readyNumber)
-    {
-        if (_fault is not null)
-            return;
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(readyNumber, _readyNumber);
-        _isSettled = false;
-        try
-        {
-            // Usually nothing is to be sent because of it, and entries to apply need no more than to be asked for.
-            _mustPump |= _protocol.Persisted(readyNumber);
-        }
-        catch (InvariantViolationException violation)
-        {
-            Fault(violation);
-        }
-    }
+    public void Persisted(long readyNumber) => _runner.Persisted(readyNumber);
 
     /// <summary>The state machine holds every entry up to this one.</summary>
     /// <param name="index">An entry that was handed out.</param>
-    public void Applied(LogIndex index)
-    {
-        if (_fault is not null)
-            return;
-        try
-        {
-            // Nothing follows from it unless a full backlog kept entries back.
-            if (_protocol.Applier.ReportApplied(index))
-                Touch();
-        }
-        catch (InvariantViolationException violation)
-        {
-            Fault(violation);
-        }
-    }
+    public void Applied(LogIndex index) => _runner.Applied(index);
 
     /// <summary>Answers <see cref="Ready.ReadLog"/>.</summary>
     /// <param name="range">The range that was asked for.</param>
     /// <param name="entries">The first entries of the range, as many as fit a page; none if they cannot be read now.</param>
-    public void LogRead(LogRange range, ReadOnlyMemory<Entry> entries)
-    {
-        if (_fault is not null)
-            return;
-        Touch();
-        try
-        {
-            _protocol.LogRead(range, entries);
-        }
-        catch (InvariantViolationException violation)
-        {
-            Fault(violation);
-        }
-    }
+    public void LogRead(LogRange range, ReadOnlyMemory<Entry> entries) =>
+        _runner.Report((range, entries), static (protocol, read) => protocol.LogRead(read.range, read.entries));
 
     /// <summary>The log's entries up to a position were dropped from the disk, because the state machine holds them durably.</summary>
     /// <param name="newBase">A position of this log, applied here.</param>
-    public void Compacted(LogPosition newBase)
-    {
-        if (_fault is not null)
-            return;
-        Touch();
-        try
-        {
-            _protocol.CompactTo(newBase);
-        }
-        catch (InvariantViolationException violation)
-        {
-            Fault(violation);
-        }
-    }
+    public void Compacted(LogPosition newBase) => _runner.Report(newBase, static (protocol, position) => protocol.CompactTo(position));
 
     /// <summary>The configuration that was in effect at an entry; a snapshot of the state there carries it.</summary>
     /// <param name="index">An entry of the log, or its base.</param>
@@ -369,7 +191,7 @@ public sealed class RaftCore
 
     /// <summary>Whether fetched state would be news here; asked before the state machine is replaced.</summary>
     /// <param name="position">The position the state includes.</param>
-    public bool ShouldInstallSnapshot(LogPosition position) => _fault is null && _protocol.ShouldInstall(position);
+    public bool ShouldInstallSnapshot(LogPosition position) => !_runner.IsFaulted && _protocol.ShouldInstall(position);
 
     /// <summary>
     /// State was fetched, is durable, and has replaced the state machine's. If the log on the disk does not hold the position,
@@ -377,60 +199,26 @@ public sealed class RaftCore
     /// </summary>
     /// <param name="position">The position the state includes; <see cref="ShouldInstallSnapshot"/> was true for it.</param>
     /// <param name="configuration">The configuration as of that position.</param>
-    public void SnapshotInstalled(LogPosition position, Configuration configuration)
-    {
-        if (_fault is not null)
-            return;
-        Touch();
-        try
-        {
-            _protocol.InstallSnapshot(position, configuration);
-        }
-        catch (InvariantViolationException violation)
-        {
-            Fault(violation);
-        }
-    }
+    public void SnapshotInstalled(LogPosition position, Configuration configuration) =>
+        _runner.Report((position, configuration), static (protocol, state) => protocol.InstallSnapshot(state.position, state.configuration));
 
     /// <summary>Fetching state goes on; the leader is told, so that it keeps waiting.</summary>
     /// <param name="receivedBytes">Bytes here so far.</param>
-    public void SnapshotProgressed(long receivedBytes)
-    {
-        if (_fault is not null)
-            return;
-        Touch();
-        _protocol.SnapshotReceiver.Progressed(receivedBytes);
-    }
+    public void SnapshotProgressed(long receivedBytes) =>
+        _runner.Report(receivedBytes, static (protocol, bytes) => protocol.SnapshotReceiver.Progressed(bytes));
 
     /// <summary>Fetching state failed; the leader will offer it again.</summary>
-    public void SnapshotFailed()
-    {
-        if (_fault is not null)
-            return;
-        Touch();
-        _protocol.SnapshotReceiver.Failed();
-    }
+    public void SnapshotFailed() => _runner.Report(static protocol => protocol.SnapshotReceiver.Failed());
 
     /// <summary>A message to a peer could not be delivered: streaming to it starts over from what is certain.</summary>
-    public void ReportUnreachable(NodeId peer)
+    public void ReportUnreachable(NodeId peer) => _runner.Report(peer, static (protocol, id) =>
     {
-        if (_fault is not null)
-            return;
-        _protocol.Rest.Disturb();
-        (_protocol.Role as LeaderRole)?.Replicator.Find(peer)?.Unreachable();
-        Touch();
-    }
+        protocol.Rest.Disturb();
+        (protocol.Role as LeaderRole)?.Replicator.Find(id)?.Unreachable();
+    });
 
     /// <summary>Takes the work that has gathered; an empty one when there is none.</summary>
-    public Ready TakeReady()
-    {
-        Pump();
-        Audit();
-        Ready ready = _protocol.Outbox.Take(++_readyNumber);
-        if (_fault is null)
-            _protocol.Complete(ready);
-        return ready;
-    }
+    public Ready TakeReady() => _runner.TakeReady();
 
     /// <summary>
     /// Hands a Ready back, so that it, its arrays and its messages are used again instead of allocated anew. The caller may do so, in
@@ -446,49 +234,5 @@ public sealed class RaftCore
         if (!ready.BelongsTo(_protocol.Outbox))
             throw new ArgumentException("A Ready goes back to the core that made it.", nameof(ready));
         _protocol.Outbox.TakeBack(ready);
-    }
-
-    // Something came in: what follows from it is worked out when somebody asks, so that inputs which come together share one Ready.
-    private void Touch()
-    {
-        _mustPump = true;
-        _isSettled = false;
-    }
-
-    private void Pump()
-    {
-        if (!_mustPump || _fault is not null)
-            return;
-        _mustPump = false;
-        try
-        {
-            _protocol.Pump();
-        }
-        catch (InvariantViolationException violation)
-        {
-            Fault(violation);
-        }
-    }
-
-    private void Audit()
-    {
-        if (_audit is null || _fault is not null)
-            return;
-        try
-        {
-            _audit.Run();
-        }
-        catch (InvariantViolationException violation)
-        {
-            Fault(violation);
-        }
-    }
-
-    private void Fault(InvariantViolationException violation)
-    {
-        _fault = $"{violation.Message} [{StatusReport.Line(_protocol)}]";
-        _isSettled = false;
-        _protocol.Outbox.Clear();
-        _protocol.Outbox.Add(new CoreFaulted { Term = _protocol.Term, Reason = _fault });
     }
 }

@@ -1,0 +1,224 @@
+using RaftKv.Raft.Messages;
+using RaftKv.Raft.Roles;
+
+namespace RaftKv.Raft;
+
+/// <summary>
+/// Feeds the inputs of <see cref="RaftCore"/> to the protocol, and collects what follows from them. A broken invariant ends here: the member is
+/// faulted and takes no more input.
+/// </summary>
+internal sealed class ProtocolRunner
+{
+    private readonly Protocol _protocol;
+    private readonly Dispatcher _dispatcher;
+    private readonly WholeAudit? _audit;
+    private bool _mustPump = true;
+    private bool _isSettled;
+    private long _readyNumber;
+    private string? _fault;
+
+    public ProtocolRunner(RaftOptions options, RaftRestore restored, SplittableRandom random)
+    {
+        try
+        {
+            _protocol = new Protocol(options, restored, random);
+            _audit = options.Audit ? new WholeAudit(_protocol) : null;
+            _audit?.Run();
+        }
+        catch (InvariantViolationException violation)
+        {
+            throw new ArgumentException($"What was restored contradicts itself: {violation.Message}", nameof(restored), violation);
+        }
+        _dispatcher = new Dispatcher(_protocol);
+    }
+
+    public bool HasReady
+    {
+        get
+        {
+            if (_isSettled)
+                return false;
+            Pump();
+            bool hasReady = !_protocol.Outbox.IsEmpty || (_fault is null && (_protocol.HasUnwritten || _protocol.HasPage));
+            _isSettled = !hasReady;
+            return hasReady;
+        }
+    }
+
+    public RaftStatus Status => StatusReport.Of(_protocol, _dispatcher.Refused, _fault);
+
+    public Protocol Protocol => _protocol;
+
+    public bool IsFaulted => _fault is not null;
+
+    public void Tick()
+    {
+        if (_fault is not null)
+            return;
+        if (_protocol.Rest.IsResting)
+        {
+            _protocol.Tick();
+            return;
+        }
+        try
+        {
+            _protocol.Tick();
+        }
+        catch (InvariantViolationException violation)
+        {
+            Fault(violation);
+        }
+        Touch();
+    }
+
+    public ReceiveStatus Receive(Message message)
+    {
+        if (_fault is not null)
+            return ReceiveStatus.Faulted;
+        Touch();
+        try
+        {
+            return _dispatcher.Receive(message);
+        }
+        catch (InvariantViolationException violation)
+        {
+            Fault(violation);
+            return ReceiveStatus.Faulted;
+        }
+    }
+
+    public void Persisted(long readyNumber)
+    {
+        if (_fault is not null)
+            return;
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(readyNumber, _readyNumber);
+        _isSettled = false;
+        try
+        {
+            // Usually nothing is to be sent because of it, and entries to apply need no more than to be asked for.
+            _mustPump |= _protocol.Persisted(readyNumber);
+        }
+        catch (InvariantViolationException violation)
+        {
+            Fault(violation);
+        }
+    }
+
+    public void Applied(LogIndex index)
+    {
+        if (_fault is not null)
+            return;
+        try
+        {
+            // Nothing follows from it unless a full backlog kept entries back.
+            if (_protocol.Applier.ReportApplied(index))
+                Touch();
+        }
+        catch (InvariantViolationException violation)
+        {
+            Fault(violation);
+        }
+    }
+
+    public Ready TakeReady()
+    {
+        Pump();
+        Audit();
+        Ready ready = _protocol.Outbox.Take(++_readyNumber);
+        if (_fault is null)
+            _protocol.Complete(ready);
+        return ready;
+    }
+
+    public void Limit(in EntryLimits limits)
+    {
+        if (_fault is null && limits != _protocol.Limits && _protocol.Limit(limits))
+            Touch();
+    }
+
+    /// <summary>Hands a request to the present role, after waking a group that rests.</summary>
+    /// <param name="input">What the request needs, so that it allocates nothing.</param>
+    /// <param name="request">The request.</param>
+    /// <param name="faulted">The answer of a faulted member.</param>
+    public TResult Request<TInput, TResult>(TInput input, Func<RoleState, TInput, TResult> request, TResult faulted)
+        where TInput : allows ref struct
+    {
+        if (_fault is not null)
+            return faulted;
+        Touch();
+        try
+        {
+            _protocol.Rest.Disturb();
+            return request(_protocol.Role, input);
+        }
+        catch (InvariantViolationException violation)
+        {
+            Fault(violation);
+            return faulted;
+        }
+    }
+
+    public TResult Request<TResult>(Func<RoleState, TResult> request, TResult faulted) => Request(request, static (role, ask) => ask(role), faulted);
+
+    /// <summary>Tells the protocol of something that has happened outside.</summary>
+    public void Report<TInput>(TInput input, Action<Protocol, TInput> report)
+    {
+        if (_fault is not null)
+            return;
+        Touch();
+        try
+        {
+            report(_protocol, input);
+        }
+        catch (InvariantViolationException violation)
+        {
+            Fault(violation);
+        }
+    }
+
+    public void Report(Action<Protocol> report) => Report(report, static (protocol, tell) => tell(protocol));
+
+    // Something came in: what follows from it is worked out when somebody asks, so that inputs which come together share one Ready.
+    private void Touch()
+    {
+        _mustPump = true;
+        _isSettled = false;
+    }
+
+    private void Pump()
+    {
+        if (!_mustPump || _fault is not null)
+            return;
+        _mustPump = false;
+        try
+        {
+            _protocol.Pump();
+        }
+        catch (InvariantViolationException violation)
+        {
+            Fault(violation);
+        }
+    }
+
+    private void Audit()
+    {
+        if (_audit is null || _fault is not null)
+            return;
+        try
+        {
+            _audit.Run();
+        }
+        catch (InvariantViolationException violation)
+        {
+            Fault(violation);
+        }
+    }
+
+    private void Fault(InvariantViolationException violation)
+    {
+        _fault = $"{violation.Message} [{StatusReport.Line(_protocol)}]";
+        _isSettled = false;
+        _protocol.Outbox.Clear();
+        _protocol.Outbox.Add(new CoreFaulted { Term = _protocol.Term, Reason = _fault });
+    }
+}
