@@ -61,7 +61,7 @@ internal sealed class WaitingVersions(TreeStore store, MvccOptions options)
             return false;
         NodePage leaf = TreeReader.Leaf(transaction.Reader, keys.Root, key);
         NoteLeaf(leaf.Count);
-        if (leaf.Transaction > store.FrozenTransaction || FitsMemory(keys.Count))
+        if (leaf.Transaction > store.Pages.FrozenTransaction || FitsMemory(keys.Count))
             return false;
         int index = leaf.LowerBound(key, store.File, out bool found);
         if (!found || (leaf.ValueInfo(index) & NodePage.RunFlag) != 0)
@@ -102,7 +102,7 @@ internal sealed class WaitingVersions(TreeStore store, MvccOptions options)
     private uint Generation(TreeTransaction transaction)
     {
         ref long generation = ref transaction.Marks[MvccMark.Generation];
-        if (store.FrozenTransaction >= _began && _bytes >= options.CacheBytes / GenerationShareMin)
+        if (store.Pages.FrozenTransaction >= _began && _bytes >= options.CacheBytes / GenerationShareMin)
         {
             generation++;
             _began = transaction.Number;

@@ -9,7 +9,7 @@ namespace RaftKv.Storage.Trees;
 /// <remarks>Takes memory for a page per level and what waits to be written, however much is loaded.</remarks>
 internal sealed unsafe class TreeBulkLoader : IDisposable
 {
-    private readonly TreeStore _store;
+    private readonly StorePages _store;
     private readonly TreeTransaction _transaction;
     private readonly int _tree;
     private readonly int _pageSizeBytes;
@@ -23,7 +23,7 @@ internal sealed unsafe class TreeBulkLoader : IDisposable
 
     private readonly record struct Closed(PagePointer Page, long Summary, byte[] Key, byte[] Run);
 
-    public TreeBulkLoader(TreeStore store, TreeTransaction transaction, int tree)
+    public TreeBulkLoader(StorePages store, TreeTransaction transaction, int tree)
     {
         Invariant.Check(transaction.Trees[tree].Root.IsNone);
         _store = store;

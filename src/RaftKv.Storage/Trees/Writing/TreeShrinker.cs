@@ -13,7 +13,7 @@ namespace RaftKv.Storage.Trees;
 /// without it a store under load would move pages after every checkpoint, and write more for that than for the puts. When the load ends,
 /// <see cref="Mvcc.RestingShrinker"/> has that given back too.
 /// </remarks>
-internal sealed class TreeShrinker(TreeStore store)
+internal sealed class TreeShrinker(StorePages store, TreePath path)
 {
     private const int VisitsPerPageMoved = 64;
     private const int FreeShare = 16;
@@ -146,7 +146,6 @@ internal sealed class TreeShrinker(TreeStore store)
             return;
         transaction.Reader.Pin();
         transaction.MakeRoom();
-        TreePath path = store.Writer.Path;
         path.Descend(transaction, _tree, key);
         for (int depth = 0; transaction.RunPages > 0 && depth <= path.Depth; depth++)
             MoveRuns(transaction, path.Page(depth));

@@ -9,7 +9,7 @@ namespace RaftKv.Storage.Trees;
 /// <param name="store">The store.</param>
 /// <param name="basis">What it starts from.</param>
 /// <param name="pages">Lists that no other transaction uses any more.</param>
-internal sealed unsafe class TreeTransaction(TreeStore store, TreeState basis, TransactionPages pages)
+internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, TransactionPages pages)
 {
     private long _oldPages;     // replaced or read for a put, of those that the newest checkpoint contains
     private bool _usesReserve;
@@ -176,7 +176,7 @@ internal sealed unsafe class TreeTransaction(TreeStore store, TreeState basis, T
     /// <summary>Lets spilled pages make room; between two changes, as pages in hand must not be written half changed.</summary>
     public void MakeRoom() => store.MakeRoom();
 
-    /// <summary>Notes a leaf that was filled in order; see <see cref="TreeStore.LeaveFull"/>.</summary>
+    /// <summary>Notes a leaf that was filled in order; see <see cref="StorePages.LeaveFull"/>.</summary>
     public void LeaveFull(uint leaf) => store.LeaveFull(leaf);
 
     /// <summary>Leaves a page behind.</summary>

@@ -23,7 +23,7 @@ public sealed class BTreeBulkLoad : IDisposable
         {
             if (_transaction.Trees[BTreeStore.Tree].Count > 0)
                 throw new InvalidOperationException("A bulk load fills an empty store; this one has entries.");
-            _loader = new TreeBulkLoader(store, _transaction, BTreeStore.Tree);
+            _loader = new TreeBulkLoader(store.Pages, _transaction, BTreeStore.Tree);
         }
         catch
         {

@@ -1,0 +1,126 @@
+using RaftKv.Storage.Pages;
+
+namespace RaftKv.Storage.Trees;
+
+/// <summary>
+/// What transactions and checkpoints of a store share: its file, cache and free space, and which roots are published and durable. Changed only by
+/// whoever holds the <see cref="WriterGate"/>.
+/// </summary>
+internal sealed class StorePages : IDisposable
+{
+    /// <summary>Well under a millisecond of work, for which the writer is kept out.</summary>
+    public const int PagesReclaimedPerSlice = 4096;
+
+    private readonly Func<uint, bool> _isHeld;
+    private readonly List<uint> _released = [];
+    private readonly List<uint> _unread = [];
+    private TreeState _current;
+    private volatile bool _closed;
+
+    public StorePages(PageFile file, MetaPage meta, PageBitmap free, long cacheBytes, long reserveBytes, bool writesAhead)
+    {
+        File = file;
+        PageSizeBytes = file.PageSizeBytes;
+        Cache = new PageCache(file, Readers, cacheBytes);
+        FreeList = new FreeList(file.FirstPage, free);
+        Space = new FileSpace(file, FreeList, reserveBytes);
+        if (reserveBytes > 0)
+            FreeList.TrimTail();     // the file may end before free pages, and then they need room
+        DurableTransaction = FrozenTransaction = meta.Transaction;
+        _current = new TreeState(meta.Transaction, meta.Trees, meta.Marks);
+        WriterReader = new PageReader(Cache, Readers, Readers.Acquire());
+        Spiller = new PageSpiller(file, Cache, writesAhead ? new PageAhead(file, Cache) : null);
+        _isHeld = Spiller.Holds;
+    }
+
+    public ReaderRegistry Readers { get; } = new();
+
+    public PageSpiller Spiller { get; }
+
+    public PageFile File { get; }
+
+    public PageCache Cache { get; }
+
+    public FreeList FreeList { get; }
+
+    public FileSpace Space { get; }
+
+    public int PageSizeBytes { get; }
+
+    public PageReader WriterReader { get; }
+
+    /// <summary>Transaction of the newest checkpoint, durable or under way; pages made later are in none.</summary>
+    public long FrozenTransaction { get; set; }
+
+    /// <summary>Transaction of the newest durable checkpoint.</summary>
+    public long DurableTransaction { get; set; }
+
+    /// <summary>Transaction of the checkpoint that is being written; 0 while none is.</summary>
+    public long CheckpointingTransaction
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    }
+
+    /// <summary>What left the file in an unknown state; null while nothing has.</summary>
+    public string? Failure { get; set; }
+
+    public bool IsClosed => _closed;
+
+    /// <summary>
+    /// The newest root that a reader has held for long; <see cref="ReaderSlot.Idle"/> for none. Writer only, as of the transaction's beginning.
+    /// </summary>
+    public long LongestReader { get; private set; }
+
+    public TreeState Current => Volatile.Read(ref _current);
+
+    /// <summary>Notes a leaf that was filled in order and will hardly change again. Writer only.</summary>
+    public void LeaveFull(uint leaf) => Spiller.AddFull(leaf);
+
+    /// <summary>Writes pages out when too many have their only copy in memory. Writer only, between two changes.</summary>
+    public void MakeRoom() => Spiller.MakeRoom(CheckpointingTransaction);
+
+    /// <summary>Frees what can be freed, and lets the file grow, before a transaction begins.</summary>
+    public void PrepareTransaction()
+    {
+        ThrowIfUnusable();
+        Reclaim();
+        LongestReader = Readers.NewestSnapshotUpTo(_current.Transaction - FreeList.YoungTransactions);
+        Spiller.GrowAhead(Space.PagesWanted);
+    }
+
+    /// <summary>Shows new roots to every reader that begins from now on.</summary>
+    public void Publish(TreeState state) => Volatile.Write(ref _current, state);
+
+    /// <summary>Frees some pages that no reader and no checkpoint reaches any more; whether there are more.</summary>
+    public bool Reclaim()
+    {
+        _released.Clear();
+        _unread.Clear();
+        long oldest = Mutation.Is(Mutant.PageReusedUnderReader)
+            ? _current.Transaction
+            : Readers.OldestSnapshot(_current.Transaction);
+        FreeList.ReclaimYoung(_current.Transaction, Readers, _isHeld, _released);
+        bool more = FreeList.Reclaim(oldest, DurableTransaction, PagesReclaimedPerSlice, _isHeld, _released, _unread);
+        if (_unread.Count > 0)
+            Cache.Unload(_unread);
+        if (_released.Count > 0)
+            Cache.Forget(_released);
+        return more;
+    }
+
+    public void ThrowIfUnusable()
+    {
+        ObjectDisposedException.ThrowIf(_closed, this);
+        if (Failure is not null)
+            throw new StorageFailedException($"{File.Name}: an earlier failure left the file unknown, reopen it: {Failure}");
+    }
+
+    /// <summary>Ends all writing. Cache and file stay for the readers that are left.</summary>
+    public void Dispose()
+    {
+        _closed = true;
+        ReaderRegistry.Release(WriterReader.Slot);
+        Spiller.Dispose();
+    }
+}
