@@ -75,9 +75,14 @@ internal sealed class WireWriter
     {
         ArgumentOutOfRangeException.ThrowIfNegative(value);
         ulong rest = (ulong)value;
-        for (; rest >= 0x80; rest >>= 7)
-            Byte((byte)(rest | 0x80));
-        Byte((byte)rest);
+        if (_buffer is { } buffer)
+        {
+            int at = _start + (int)Length;
+            for (; rest >= 0x80; rest >>= 7)
+                buffer[at++] = (byte)(rest | 0x80);
+            buffer[at] = (byte)rest;
+        }
+        Length += long.Log2(value) / 7 + 1;
     }
 
     /// <summary>Any number, in eight bytes.</summary>

@@ -18,8 +18,15 @@ internal sealed class WriteSet
 
     public static void Check(Transaction transaction)
     {
-        _ = Of(transaction.Success);
-        _ = Of(transaction.Failure);
+        Check(transaction.Success);
+        Check(transaction.Failure);
+    }
+
+    // Most branches have one operation or none, and need no sets.
+    private static void Check(IReadOnlyList<Operation> branch)
+    {
+        if (branch is not ([] or [not TransactionOperation]))
+            _ = Of(branch);
     }
 
     private static WriteSet Of(IReadOnlyList<Operation> operations)
@@ -30,8 +37,7 @@ internal sealed class WriteSet
             switch (operation)
             {
                 case PutOperation put:
-                    Refuse(put.Key, set._puts.Contains(put.Key) || set._deletes.Contains(put.Key));
-                    set._puts.Add(put.Key);
+                    Refuse(put.Key, !set._puts.Add(put.Key) || set._deletes.Contains(put.Key));
                     break;
                 case DeleteOperation delete:
                     set.RequireNoPut(delete.Keys);
