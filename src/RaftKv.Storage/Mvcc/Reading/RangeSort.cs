@@ -3,15 +3,15 @@ namespace RaftKv.Storage.Mvcc;
 /// <summary>Orders the result of a range; equal ones stay in key order.</summary>
 internal static class RangeSort
 {
-    public static List<KeyValue> Sort(List<KeyValue> items, RangeQuery query)
+    /// <summary>The pairs that come first in the order of a query.</summary>
+    public static List<KeyValue> First(List<KeyValue> items, RangeQuery query, long countMax)
     {
+        int count = (int)Math.Min(items.Count, countMax);
+        if (!query.IsSorted)
+            return count == items.Count ? items : items[..count];
         Comparison<KeyValue> compare = Comparer(query.Target);
         int sign = query.Order == RangeOrder.Descending ? -1 : 1;
-        List<KeyValue> sorted = items.Order(Comparer<KeyValue>.Create((left, right) => sign * compare(left, right))).ToList();
-        if (!query.KeysOnly || query.Target != RangeTarget.Value)
-            return sorted;
-        return sorted.ConvertAll(item =>
-            new KeyValue(item.Key, default, item.CreateRevision, item.ModRevision, item.Version, item.Lease) { ValueLength = item.ValueLength });
+        return items.Order(Comparer<KeyValue>.Create((left, right) => sign * compare(left, right))).Take(count).ToList();
     }
 
     private static Comparison<KeyValue> Comparer(RangeTarget target) => target switch

@@ -6,6 +6,9 @@ namespace RaftKv.Storage.Mvcc;
 /// <summary>Reads versions from one state of the trees: a published one, or the one a write transaction is making.</summary>
 internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot[] trees, long[] marks)
 {
+    // Fewer pairs beyond a limit are not worth sorting out before the end.
+    private const int SurplusMin = 64;
+
     public PageReader Reader => reader;
 
     public TreeRoot[] Trees => trees;
@@ -62,8 +65,8 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
         {
             var interval = new KeyInterval(query.Key, query.RangeEnd);
             if (query.CountOnly)
-                return new RangeResult(RevisionStatus.Ok, [], Count(interval, revision), false);
-            return Collect(query, interval, revision);
+                return new RangeResult(RevisionStatus.Ok, [], KeyCount.At(this, interval, revision), false);
+            return interval.IsSingle && revision == Revision ? CollectNewest(query) : Collect(query, interval, revision);
         }
         finally
         {
@@ -71,16 +74,14 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
         }
     }
 
-    /// <summary>How many keys a range had: two descents at the newest revision, a walk at older ones.</summary>
-    public long Count(KeyInterval interval, long revision)
+    // How clients of etcd get a key: one descent, and no cursor.
+    private RangeResult CollectNewest(RangeQuery query)
     {
-        if (revision < Revision)
-            return Scan(interval, revision).CountRest();
-        if (interval.IsSingle)
-            return TryGetNewest(interval.Start.Span, out _) ? 1 : 0;
-        TreeRoot keys = trees[MvccTree.Keys];
-        long end = interval.IsOpen ? keys.Count : TreeReader.Rank(reader, keys.Root, interval.End);
-        return Math.Max(0, end - TreeReader.Rank(reader, keys.Root, interval.Start.Span));
+        bool isThere = TryGetNewest(query.Key.Span, out VersionRecord record);
+        KeyValue[] items = isThere && query.Keeps(record.ModRevision, record.CreateRevision)
+            ? [Materialize(query.Key.Span, record, query.KeysOnly)]
+            : [];
+        return new RangeResult(RevisionStatus.Ok, items, isThere ? 1 : 0, false);
     }
 
     private RangeResult Collect(RangeQuery query, KeyInterval interval, long revision)
@@ -97,19 +98,24 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
             VersionRecord record = scan.Record;
             if (query.Keeps(record.ModRevision, record.CreateRevision))
                 items.Add(Materialize(scan.Key, record, keysOnly));
+            // Memory grows with the limit, not with the range. One pair beyond the limit tells that there are more.
+            if ((items.Count - SurplusMin) / 2 > limit)
+                items = RangeSort.First(items, query, query.Limit + 1L);
             if (!early || items.Count < limit)
                 continue;
             if (query.SkipsCount)
                 return new RangeResult(RevisionStatus.Ok, items, items.Count, scan.MoveNext());
-            long total = revision < Revision ? count + scan.CountRest() : Count(interval, revision);
+            long total = KeyCount.At(this, interval, revision);
             return new RangeResult(RevisionStatus.Ok, items, total, total > items.Count);
         }
-        List<KeyValue> sorted = query.IsSorted ? RangeSort.Sort(items, query) : items;
-        bool more = sorted.Count > limit;
-        if (more)
-            sorted = sorted.Take((int)limit).ToList();
-        return new RangeResult(RevisionStatus.Ok, sorted, count, more);
+        List<KeyValue> first = RangeSort.First(items, query, limit);
+        if (query.KeysOnly && !keysOnly)
+            first = first.ConvertAll(WithoutValue);
+        return new RangeResult(RevisionStatus.Ok, first, count, items.Count > limit);
     }
+
+    private static KeyValue WithoutValue(KeyValue item) =>
+        new(item.Key, default, item.CreateRevision, item.ModRevision, item.Version, item.Lease) { ValueLength = item.ValueLength };
 
     /// <summary>Copies a version out of its page; key and value share one array.</summary>
     public KeyValue Materialize(ReadOnlySpan<byte> key, in VersionRecord record, bool keysOnly)

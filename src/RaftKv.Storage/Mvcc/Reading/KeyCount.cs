@@ -1,0 +1,65 @@
+using RaftKv.Storage.Pages;
+using RaftKv.Storage.Trees;
+
+namespace RaftKv.Storage.Mvcc;
+
+/// <summary>Counts the keys that a range had at a revision.</summary>
+/// <remarks>
+/// Branches know how many keys lie below them, so the newest count takes two descents. An older one follows from it and the changes since, unless
+/// those are more than the keys. Kubernetes asks for it with every page of a list.
+/// </remarks>
+internal static class KeyCount
+{
+    public static long At(VersionReader versions, KeyInterval interval, long revision)
+    {
+        long newest = Newest(versions, interval);
+        if (revision >= versions.Revision)
+            return newest;
+        Span<byte> next = stackalloc byte[HistoryKey.SuffixBytes];
+        HistoryKey.WriteSuffix(next, revision + 1, 0);
+        TreeRoot changes = versions.Trees[MvccTree.Revisions];
+        return changes.Count - TreeReader.Rank(versions.Reader, changes.Root, next) <= newest
+            ? newest - Growth(versions, interval, next)
+            : versions.Scan(interval, revision).CountRest();
+    }
+
+    private static long Newest(VersionReader versions, KeyInterval interval)
+    {
+        if (interval.IsSingle)
+            return versions.TryGetNewest(interval.Start.Span, out _) ? 1 : 0;
+        TreeRoot keys = versions.Trees[MvccTree.Keys];
+        long end = interval.IsOpen ? keys.Count : TreeReader.Rank(versions.Reader, keys.Root, interval.End);
+        return Math.Max(0, end - TreeReader.Rank(versions.Reader, keys.Root, interval.Start.Span));
+    }
+
+    // Keys created less keys deleted, from a place on.
+    private static long Growth(VersionReader versions, KeyInterval interval, ReadOnlySpan<byte> from)
+    {
+        var changes = new TreeCursor(versions.Reader, versions.Trees[MvccTree.Revisions].Root);
+        var finder = new VersionFinder(versions);
+        byte[] buffer = [];
+        long growth = 0;
+        for (bool more = changes.SeekAtLeast(from); more; more = changes.MoveNext())
+        {
+            versions.Reader.Pin();
+            RevisionEntry change = RevisionEntry.Of(changes);
+            ReadOnlySpan<byte> key = change.CopyKey(versions.Reader.File, ref buffer);
+            if (!interval.Contains(key))
+                continue;
+            if (change.Kind == ChangeKind.Delete)
+                growth--;
+            else if (change.IsCarrying ? !change.HasReplaced : !WasThere(finder, changes, key))
+                growth++;
+        }
+        return growth;
+    }
+
+    // Right before the change on which the cursor stands.
+    private static bool WasThere(VersionFinder finder, TreeCursor changes, ReadOnlySpan<byte> key)
+    {
+        Span<byte> place = stackalloc byte[HistoryKey.SuffixBytes];
+        changes.CopyKey(place);
+        (long revision, int order) = HistoryKey.ReadSuffix(place);
+        return finder.TryFind(key, order > 0 ? (revision, order - 1) : (revision - 1, int.MaxValue), out VersionRecord before) && !before.IsDeletion;
+    }
+}
