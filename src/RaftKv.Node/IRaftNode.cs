@@ -42,6 +42,13 @@ public interface IRaftNode
     /// <inheritdoc cref="RaftNode.ReadBarrierAsync"/>
     ValueTask ReadBarrierAsync(CancellationToken cancellationToken = default);
 
+    /// <summary>
+    /// Goes on with a read on a thread that may be held up. For layers that continue where <see cref="ReadBarrierAsync"/> completes, which is the
+    /// thread that also sends heartbeats and commits writes. A plain <c>await</c> continues elsewhere and needs none of this.
+    /// </summary>
+    /// <param name="continuation">The rest of an <c>async</c> method; it must not throw. A simulated member runs it at once.</param>
+    void ContinueRead(Action continuation) => continuation();
+
     /// <inheritdoc cref="RaftNode.TransferLeadershipAsync"/>
     Task<NodeId> TransferLeadershipAsync(NodeId? target = null, CancellationToken cancellationToken = default);
 

@@ -211,6 +211,8 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     /// <param name="receiver">Called on the connections' tasks, several at a time, with the sender; must not wait.</param>
     public void ReceiveDatagrams(Action<NodeId, ReadOnlyMemory<byte>> receiver) => _parts.DatagramHeard = receiver;
 
+    void IRaftNode.ContinueRead(Action continuation) => _parts.Host.ReadThreads.Add(continuation);
+
     // A host that carries this group alone.
     private static GroupParts Open(RaftNodeOptions options, Func<IStorageDirectory, IStateMachine> openMachine)
     {
@@ -270,7 +272,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
 
     private ValueTask ReadBarrier(CancellationToken cancellationToken)
     {
-        if (!_parts.ReadLimit.TryEnter(0))
+        if (_parts.Host.ReadThreads.Waiting >= _options.PendingReadsMax || !_parts.ReadLimit.TryEnter(0))
             return ValueTask.FromException(Refusal(RaftKvError.Busy, "Too many reads are waiting already."));
         ReadTask read = ReadTask.Begin(_parts.ReadLimit, _parts.Host.Metrics);
         read.CancelWith(cancellationToken);

@@ -51,7 +51,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         _proposer = new StoreProposer(node, _rules, guard, options.RequestTimeout);
         Alarms = new StoreAlarms(node, machine, _proposer);
         _keeper = new StoreKeeper(node, machine, guard, _proposer, options);
-        Records = new StoreRecords(node, _reader, _proposer);
+        Records = new StoreRecords(_reader, _proposer);
         _leases = new StoreLeases(node, machine, _reader, _proposer, options.RequestTimeout);
         Watches = new WatchHub(_reader, machine.Signal, options.WatchCacheBytes, node.Time, machine.Waiting);
         (machine.Signal.Restarted, machine.Signal.Closed) = (Watches.Restart, Watches.End);
@@ -241,14 +241,17 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         }
         _rules.CheckKey(key);
         ValueTask fresh = FreshenAsync(read, cancellationToken);
+        bool waits = !fresh.IsCompleted;
         // The caller may use its memory again once the call has returned. A short key is kept with the method's own state.
         ShortKey kept = default;
         int length = key.Length;
-        if (!fresh.IsCompleted && length > ShortKey.BytesMax)
+        if (waits && length > ShortKey.BytesMax)
             key = key.ToArray();
         else
             kept.Take(key.Span);
         await fresh.InPlace();
+        if (waits && !_machine.FitsCache)
+            await new ReadThread(_node, cancellationToken);
         return length > ShortKey.BytesMax ? _reader.Get(key.Span) : _reader.Get(kept[..length]);
     }
 
@@ -263,7 +266,9 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         RangeOptions read = options ?? RangeOptions.Default;
         _rules.CheckRange(range);
         RequestRules.CheckOptions(read);
-        await FreshenAsync(read, cancellationToken).InPlace();
+        ValueTask fresh = FreshenAsync(read, cancellationToken);
+        bool isShort = range.IsSingle && read.Revision == 0 && _machine is { IsOpen: true, FitsCache: true };
+        await (isShort ? fresh : ReadThread.AfterAsync(fresh, _node, cancellationToken)).InPlace();
         return _reader.Range(range, read);
     }
 
@@ -282,7 +287,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         for (KeyRange? rest = range; rest is not null && left > 0;)
         {
             int size = read.IsBounded ? read.PageSize : (int)Math.Min(left, read.PageSize);
-            RangeResult page = _reader.Range(rest, new RangeOptions { Limit = size, Revision = revision, KeysOnly = read.KeysOnly });
+            RangeResult page = _reader.Page(rest, revision, size, read.KeysOnly);
             revision = revision <= 0 ? page.Revision : revision;
             foreach (KeyValue pair in page.Items)
             {
@@ -302,7 +307,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     {
         ReadOptions read = options ?? ReadOptions.Default;
         _rules.CheckRange(range);
-        await FreshenAsync(read, cancellationToken).InPlace();
+        await ReadThread.AfterAsync(FreshenAsync(read, cancellationToken), _node, cancellationToken).InPlace();
         return _reader.Count(range, read.Revision);
     }
 
@@ -333,7 +338,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     {
         _rules.CheckTransaction(transaction);
         if (!Mutation.Is(Mutant.TransactionReadsUnbarred))
-            await _node.ReadBarrierAsync(cancellationToken).InPlace();
+            await _reader.BarrierAsync(cancellationToken).InPlace();
         return (TransactionResult)StoreProposer.Accept(_reader.Read(snapshot => OperationRunner.Read(snapshot, transaction))).Operation!;
     }
 

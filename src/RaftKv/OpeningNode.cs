@@ -80,6 +80,8 @@ internal sealed class OpeningNode(KeyValueStoreOptions options, KeyValueStateMac
     public ValueTask ReadBarrierAsync(CancellationToken cancellationToken = default) =>
         _node is { } node ? node.ReadBarrierAsync(cancellationToken) : ReadLaterAsync(cancellationToken);
 
+    public void ContinueRead(Action continuation) => ((IRaftNode)_node!).ContinueRead(continuation);
+
     public async Task<NodeId> TransferLeadershipAsync(NodeId? target = null, CancellationToken cancellationToken = default)
     {
         await UntilOpenAsync(cancellationToken).InPlace();

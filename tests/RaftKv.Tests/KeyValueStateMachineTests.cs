@@ -203,7 +203,8 @@ public sealed class KeyValueStateMachineTests
             long revision = random.Chance(0.5) ? 0 : oldest + random.Next(model.Revision - oldest + 1);
             int limit = random.Next(4);
             bool keysOnly = random.Chance(0.3);
-            RangeResult found = Queries.Result(snapshot.Range(Queries.Range(keys, revision, limit, keysOnly)), snapshot.Revision);
+            RangeResult found = Queries.Result(snapshot.Range(
+                Queries.Range(keys, new RangeOptions { Revision = revision, Limit = limit, KeysOnly = keysOnly })), snapshot.Revision);
             Assert.Equal(Text.Of(model.Range(keys, revision, limit, keysOnly)), Text.Of(found));
         }
     }

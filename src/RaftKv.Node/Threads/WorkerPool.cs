@@ -5,7 +5,7 @@ namespace RaftKv.Node.Threads;
 /// none is free; beyond the usual number, when all of them have been stuck for a while.
 /// </summary>
 /// <remarks>
-/// Each queue stands here once at most, so there is as much as there are queues.
+/// Each queue stands here once at most, so there is as much as there are queues. Whoever adds other work bounds it by <see cref="Waiting"/>.
 /// </remarks>
 internal sealed class WorkerPool
 {
@@ -15,7 +15,7 @@ internal sealed class WorkerPool
     private readonly string _name;
     private readonly int _threadsMax;
     private readonly Lock _lock = new();
-    private readonly Queue<IPoolWork> _ready = new();
+    private readonly Queue<Job> _ready = new();
     private readonly TaskCompletionSource _ended = new();
 
     // What the threads that have nothing to do wait for, each for its own. It is set outside of the lock, which the thread takes next.
@@ -42,7 +42,14 @@ internal sealed class WorkerPool
     /// <value>Default all.</value>
     public int IdleMax { get; init; } = int.MaxValue;
 
-    public void Add(IPoolWork work)
+    /// <summary>How many pieces of work wait for a thread, as of some moment.</summary>
+    public int Waiting => _ready.Count;
+
+    public void Add(IPoolWork work) => Add(new Job(static work => ((IPoolWork)work!).Run(), work));
+
+    public void Add(Action work) => Add(new Job(static work => ((Action)work!)(), work));
+
+    private void Add(Job work)
     {
         AutoResetEvent? idle;
         lock (_lock)
@@ -53,9 +60,6 @@ internal sealed class WorkerPool
         }
         idle?.Set();
     }
-
-    /// <inheritdoc cref="Add(IPoolWork)"/>
-    public void Add(Action work) => Add(new PostedWork(static work => ((Action)work!)(), work));
 
     /// <summary>Begins something here that goes on here after each <c>await</c>; completes with it.</summary>
     public Task RunAsync(Func<Task> begin) => RunAsync(async () =>
@@ -129,13 +133,13 @@ internal sealed class WorkerPool
     }
 
     // Null when the thread is to end.
-    private IPoolWork? Take(AutoResetEvent wake)
+    private Job? Take(AutoResetEvent wake)
     {
         while (true)
         {
             lock (_lock)
             {
-                if (_ready.TryDequeue(out IPoolWork? work))
+                if (_ready.TryDequeue(out Job work))
                 {
                     _isMoving = true;
                     return work;
@@ -154,7 +158,7 @@ internal sealed class WorkerPool
         return null;
     }
 
-    private sealed class PostedWork(SendOrPostCallback work, object? state) : IPoolWork
+    private readonly struct Job(SendOrPostCallback work, object? state)
     {
         public void Run() => work(state);
     }
@@ -162,7 +166,7 @@ internal sealed class WorkerPool
     // Marks the threads as OwnThread does.
     private sealed class Home(WorkerPool pool) : SynchronizationContext
     {
-        public override void Post(SendOrPostCallback d, object? state) => pool.Add(new PostedWork(d, state));
+        public override void Post(SendOrPostCallback d, object? state) => pool.Add(new Job(d, state));
 
         public override SynchronizationContext CreateCopy() => this;
     }

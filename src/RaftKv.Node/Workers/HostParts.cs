@@ -59,6 +59,7 @@ internal sealed class HostParts : IObservedHost
         Peers = new PeerBook(options.NodeId, options.Members);
         Register = new MemberRegister(options.NodeId, options.ClusterId, RandomNumber.Next() | 1);
         Transport = OpenTransport(options, listener);
+        ReadThreads = new WorkerPool($"{name} read", Environment.ProcessorCount);
         _diskThread = new WorkerPool($"{name} log", 1);
         CatchUpPace pace = new(options.CatchUpBytesPerSecond, _time);
         Disk = new DiskWorker(_diskThread, log, Transport, Metrics, pace, _time, full => TellOfRoom(options.NodeId, full), Fail);
@@ -97,6 +98,9 @@ internal sealed class HostParts : IObservedHost
 
     /// <inheritdoc cref="HostServices.WorkThreads"/>
     public WorkerPool WorkThreads => Services.WorkThreads;
+
+    /// <summary>For reads of a machine that follow a barrier.</summary>
+    public WorkerPool ReadThreads { get; }
 
     public EnvelopePool Envelopes { get; } = new();
 
@@ -225,6 +229,8 @@ internal sealed class HostParts : IObservedHost
         await _loopThread.StopAsync().ConfigureAwait(true);
         Log.Dispose();
         Metrics.Dispose();
+        // Whoever closes a machine waits for its readers.
+        _ = ReadThreads.StopAsync();
         // This is one of its threads: they end when nothing is left to do.
         _ = WorkThreads.StopAsync();
     }
@@ -238,6 +244,7 @@ internal sealed class HostParts : IObservedHost
         Services.ApplyThreads.Relieve();
         Services.CheckpointThreads.Relieve();
         WorkThreads.Relieve();
+        ReadThreads.Relieve();
         if (_isLogShort || !Log.HasRoom)
             MakeRoomForLog();
     }

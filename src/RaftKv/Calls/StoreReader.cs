@@ -13,6 +13,10 @@ namespace RaftKv.Calls;
 /// </summary>
 internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
 {
+    /// <summary>Waits until the store has every acknowledged write, and ends on a thread where a read may take long.</summary>
+    public ValueTask BarrierAsync(CancellationToken cancellationToken) =>
+        ReadThread.AfterAsync(node.ReadBarrierAsync(cancellationToken), node, cancellationToken);
+
     /// <summary>Runs a read on a snapshot of its own. Nothing of the snapshot may be used afterwards.</summary>
     public T Read<T>(Func<MvccReadTransaction, T> read) => Use(store =>
     {
@@ -74,26 +78,27 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
         }
     }
 
-    public RangeResult Range(KeyRange keys, RangeOptions options) => Read(snapshot =>
-    {
-        RangeOptions read = Mutation.Is(Mutant.HistoricalReadOfNewest) ? RangeOptions.Default : options;
-        Storage.Mvcc.RangeResult found = snapshot.Range(Queries.Range(keys, read));
-        Require(found.Status, options.Revision, snapshot);
-        return Queries.Result(found, snapshot.Revision);
-    });
+    public RangeResult Range(KeyRange keys, RangeOptions options) =>
+        Range(Queries.Range(keys, Mutation.Is(Mutant.HistoricalReadOfNewest) ? RangeOptions.Default : options));
 
-    public long Count(KeyRange keys, long revision) => Read(snapshot =>
-    {
-        Storage.Mvcc.RangeResult found = snapshot.Range(Queries.Count(keys, revision));
-        Require(found.Status, revision, snapshot);
-        return found.Count;
-    });
+    /// <summary>The first pairs of a range. The rest is not counted, which would have each page look at all that follow.</summary>
+    public RangeResult Page(KeyRange keys, long revision, int limit, bool keysOnly) => Range(Queries.Page(keys, revision, limit, keysOnly));
+
+    public long Count(KeyRange keys, long revision) => Range(Queries.Count(keys, revision)).Count;
 
     public uint Hash(long revision) => Read(snapshot =>
     {
         RevisionStatus status = snapshot.TryHash(revision, out uint hash);
         Require(status, revision, snapshot);
         return hash;
+    });
+
+    private RangeResult Range(RangeQuery query) => Use(store =>
+    {
+        using MvccReadTransaction snapshot = store.BeginRead();
+        Storage.Mvcc.RangeResult found = snapshot.Range(query);
+        Require(found.Status, query.Revision, snapshot);
+        return Queries.Result(found, snapshot.Revision);
     });
 
     private void Enter()

@@ -140,7 +140,7 @@ internal sealed class LeaseKeeper(
         try
         {
             // A leader confirms no read before it has committed an entry of its term.
-            await node.ReadBarrierAsync().InPlace();
+            await reader.BarrierAsync(CancellationToken.None).InPlace();
             List<LeaseChange> leases = reader.Read(LeaseRecord.ReadAll);
             lock (_lock)
             {

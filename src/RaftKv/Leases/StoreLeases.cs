@@ -64,7 +64,7 @@ internal sealed class StoreLeases : ILeases, IDisposable
         IReadOnlyList<ReadOnlyMemory<byte>> keys = [];
         if (withKeys)
         {
-            await _node.ReadBarrierAsync(cancellationToken).InPlace();
+            await _reader.BarrierAsync(cancellationToken).InPlace();
             keys = _reader.Read(snapshot => snapshot.KeysOfLease(id));
         }
         return new LeaseStatus
@@ -78,7 +78,7 @@ internal sealed class StoreLeases : ILeases, IDisposable
 
     public async ValueTask<IReadOnlyList<long>> ListAsync(CancellationToken cancellationToken = default)
     {
-        await _node.ReadBarrierAsync(cancellationToken).InPlace();
+        await _reader.BarrierAsync(cancellationToken).InPlace();
         return _reader.Read(static snapshot => LeaseRecord.ReadAll(snapshot).ConvertAll(static lease => lease.Id));
     }
 

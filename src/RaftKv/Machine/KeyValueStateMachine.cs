@@ -83,6 +83,9 @@ public sealed class KeyValueStateMachine : ISnapshotMachine, IAttestedMachine, I
     /// <remarks>No: keys and values are copied into pages, and answers are encoded into memory of their own.</remarks>
     public bool KeepsCommands => false;
 
+    /// <summary>Whether the store is so small that reading a key seldom waits for the disk.</summary>
+    internal bool FitsCache => Store.UsedBytes <= _options.CacheBytes;
+
     /// <summary>Counts who reads the store, so that it is replaced and closed between reads.</summary>
     internal ReaderGate Readers { get; } = new();
 

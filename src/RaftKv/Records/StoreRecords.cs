@@ -2,7 +2,6 @@ using System.Text;
 using RaftKv.Calls;
 using RaftKv.Commands;
 using RaftKv.Machine;
-using RaftKv.Node;
 using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Records;
@@ -18,11 +17,10 @@ public sealed class StoreRecords
 
     private const int PageRecords = 1024;
 
-    private readonly IRaftNode _node;
     private readonly StoreReader _reader;
     private readonly StoreProposer _proposer;
 
-    internal StoreRecords(IRaftNode node, StoreReader reader, StoreProposer proposer) => (_node, _reader, _proposer) = (node, reader, proposer);
+    internal StoreRecords(StoreReader reader, StoreProposer proposer) => (_reader, _proposer) = (reader, proposer);
 
     /// <summary>Reads a record; null when there is none.</summary>
     /// <param name="name">Its name.</param>
@@ -94,5 +92,5 @@ public sealed class StoreRecords
     }
 
     private ValueTask FreshenAsync(bool serializable, CancellationToken cancellationToken) =>
-        serializable ? ValueTask.CompletedTask : _node.ReadBarrierAsync(cancellationToken);
+        serializable ? ValueTask.CompletedTask : _reader.BarrierAsync(cancellationToken);
 }

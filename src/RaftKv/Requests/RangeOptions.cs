@@ -18,11 +18,11 @@ public sealed class RangeOptions : ReadOptions
     public bool CountOnly { get; init; }
 
     /// <summary>What the pairs are ordered by, before the limit is applied.</summary>
-    /// <value>Default <see cref="SortBy.Key"/>. Any other order reads the whole range into memory.</value>
+    /// <value>Default <see cref="SortBy.Key"/>. Any other order reads the whole range, whatever the limit is.</value>
     public SortBy SortBy { get; init; }
 
     /// <summary>Whether the largest comes first.</summary>
-    /// <value>Default false. True reads the whole range into memory.</value>
+    /// <value>Default false. True reads the whole range, whatever the limit is.</value>
     public bool Descending { get; init; }
 
     /// <summary>The oldest last put that a key may have.</summary>

@@ -7,6 +7,9 @@ internal sealed class HangingDirectory(IStorageDirectory inner, ManualResetEvent
 {
     public bool Hang { get; set; }
 
+    /// <summary>Reads that bring these bytes wait for permission too, also in directories below.</summary>
+    public byte[]? SlowBytes { get; init; }
+
     public string Path => inner.Path;
 
     public IReadOnlyList<string> List() => inner.List();
@@ -21,7 +24,7 @@ internal sealed class HangingDirectory(IStorageDirectory inner, ManualResetEvent
 
     public void Delete(string name) => inner.Delete(name);
 
-    public IStorageDirectory OpenDirectory(string name) => inner.OpenDirectory(name);
+    public IStorageDirectory OpenDirectory(string name) => new HangingDirectory(inner.OpenDirectory(name), hangs, goOn) { SlowBytes = SlowBytes };
 
     public void Flush() => inner.Flush();
 
@@ -31,8 +34,6 @@ internal sealed class HangingDirectory(IStorageDirectory inner, ManualResetEvent
 
     private void WaitForPermission()
     {
-        if (!Hang)
-            return;
         hangs.Set();
         goOn.Wait();
     }
@@ -43,7 +44,12 @@ internal sealed class HangingDirectory(IStorageDirectory inner, ManualResetEvent
 
         public long Length => file.Length;
 
-        public void ReadExactly(long offset, Span<byte> destination) => file.ReadExactly(offset, destination);
+        public void ReadExactly(long offset, Span<byte> destination)
+        {
+            file.ReadExactly(offset, destination);
+            if (owner.SlowBytes is { } slow && destination.IndexOf(slow) >= 0)
+                owner.WaitForPermission();
+        }
 
         public void Write(long offset, ReadOnlySpan<byte> source) => file.Write(offset, source);
 
@@ -51,7 +57,8 @@ internal sealed class HangingDirectory(IStorageDirectory inner, ManualResetEvent
 
         public void Flush()
         {
-            owner.WaitForPermission();
+            if (owner.Hang)
+                owner.WaitForPermission();
             file.Flush();
         }
 

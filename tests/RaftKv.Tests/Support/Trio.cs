@@ -22,6 +22,8 @@ internal sealed class Trio : IAsyncDisposable
     private readonly long _logBytesKeptMax;
     private readonly TimeSpan _attestationInterval;
     private readonly TimeSpan _tickInterval;
+    private Func<string, IStorageDirectory>? _openStorage;
+    private long _cacheBytes;
 
     private Trio(long logBytesKeptMax, TimeSpan attestationInterval, TimeSpan tickInterval) =>
         (_logBytesKeptMax, _attestationInterval, _tickInterval) = (logBytesKeptMax, attestationInterval, tickInterval);
@@ -37,9 +39,11 @@ internal sealed class Trio : IAsyncDisposable
     private string ClusterId => Path.GetFileName(_folder.Path);
 
     public static async Task<Trio> OpenAsync(
-        long logBytesKeptMax = long.MaxValue, TimeSpan? attestationInterval = null, TimeSpan? tickInterval = null)
+        long logBytesKeptMax = long.MaxValue, TimeSpan? attestationInterval = null, TimeSpan? tickInterval = null,
+        Func<string, IStorageDirectory>? openStorage = null, long? cacheBytes = null)
     {
         Trio trio = new(logBytesKeptMax, attestationInterval ?? TimeSpan.FromSeconds(5), tickInterval ?? TimeSpan.FromMilliseconds(20));
+        (trio._openStorage, trio._cacheBytes) = (openStorage, cacheBytes ?? new KeyValueStoreOptions().CacheBytes);
         foreach (IPEndPoint address in FreePorts.Pick(3))
             trio._members.Add(new NodeId(trio._members.Count + 1), address);
         for (int i = 0; i < 3; i++)
@@ -170,7 +174,9 @@ internal sealed class Trio : IAsyncDisposable
 
     private KeyValueStoreOptions Options(int place) => new()
     {
-        DataDirectory = Path.Combine(_folder.Path, $"{place + 1}"),
+        DataDirectory = _openStorage is null ? Path.Combine(_folder.Path, $"{place + 1}") : null,
+        Storage = _openStorage?.Invoke(Path.Combine(_folder.Path, $"{place + 1}")),
+        CacheBytes = _cacheBytes,
         ClusterId = ClusterId,
         NodeId = new NodeId(place + 1),
         Members = _members,

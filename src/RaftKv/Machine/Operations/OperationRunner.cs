@@ -161,5 +161,5 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
     }
 
     private KeyValue[] Newest(KeyRange keys) =>
-        Queries.Pairs(view.Range(Queries.Range(keys, revision: 0, limit: 0, keysOnly: false)).Items);
+        Queries.Pairs(view.Range(Queries.Page(keys, revision: 0, limit: 0, keysOnly: false)).Items);
 }

@@ -13,13 +13,15 @@ internal static class Queries
     // Where a range that holds nothing begins and ends. Not one zero byte: as an end that would mean that there is none.
     private static readonly byte[] Nowhere = [1];
 
-    public static RangeQuery Range(KeyRange keys, long revision, int limit, bool keysOnly) => new()
+    /// <summary>Asks for pairs, and not how many more there are.</summary>
+    public static RangeQuery Page(KeyRange keys, long revision, int limit, bool keysOnly) => new()
     {
         Key = Start(keys),
         RangeEnd = End(keys),
         Revision = revision,
         Limit = limit,
         KeysOnly = keysOnly,
+        SkipsCount = true,
     };
 
     public static RangeQuery Range(KeyRange keys, RangeOptions options) => new()
@@ -46,15 +48,7 @@ internal static class Queries
     {
         for (KeyRange? rest = keys; rest is not null;)
         {
-            Storage.Mvcc.RangeResult page = view.Range(new RangeQuery
-            {
-                Key = Start(rest),
-                RangeEnd = End(rest),
-                Revision = revision,
-                Limit = KeysAtOnce,
-                KeysOnly = true,
-                SkipsCount = true,
-            });
+            Storage.Mvcc.RangeResult page = view.Range(Page(rest, revision, KeysAtOnce, keysOnly: true));
             foreach (Storage.Mvcc.KeyValue pair in page.Items)
                 yield return pair;
             rest = page.More ? rest.After(page.Items[^1].Key) : null;
