@@ -3,5 +3,9 @@ namespace RaftKv.Cli;
 /// <summary>Where the program begins.</summary>
 internal static class Program
 {
-    private static Task<int> Main(string[] args) => CommandLine.RunAsync(ProgramName.Current, args, Surroundings.OfProcess());
+    private static async Task<int> Main(string[] args)
+    {
+        using IDisposable tuning = RuntimeTuning.Apply();
+        return await CommandLine.RunAsync(ProgramName.Current, args, Surroundings.OfProcess()).ConfigureAwait(false);
+    }
 }
