@@ -11,6 +11,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using RaftKv.Etcd.Calls;
 using RaftKv.Etcd.Contests;
@@ -114,10 +115,15 @@ public static class EtcdApiExtensions
     {
         ArgumentNullException.ThrowIfNull(kestrel);
         LiftLimits(kestrel);
-        ServerCertificates certificates = new(tls);
+        IServiceProvider services = kestrel.ApplicationServices;
+        ServerCertificates certificates =
+            new(tls, services.GetService<TimeProvider>() ?? TimeProvider.System, services.GetRequiredService<ILogger<EtcdTls>>());
         kestrel.Listen(address, listen =>
         {
-            listen.UseHttps(new TlsHandshakeCallbackOptions { OnConnection = _ => ValueTask.FromResult(certificates.Current()) });
+            listen.UseHttps(new TlsHandshakeCallbackOptions
+            {
+                OnConnection = context => ValueTask.FromResult(certificates.For(context.Connection.RemoteEndPoint)),
+            });
             listen.Use(HostRepairPipe.Use);
         });
     }

@@ -26,6 +26,14 @@ public sealed class EtcdApiOptions
     /// <value>Default true.</value>
     public bool ChecksReconfiguration { get; set; } = true;
 
+    /// <summary>Whether a client without a token is the user whose name its certificate has as common name.</summary>
+    /// <value>Default true.</value>
+    public bool TakesUsersFromCertificates { get; set; } = true;
+
+    /// <summary>The origins whose pages may read the answers of the JSON gateway, such as <c>https://admin.example.com</c>.</summary>
+    /// <value>Default empty: all, as with etcd.</value>
+    public IList<string> AllowedOrigins { get; } = [];
+
     /// <summary>The work for hashing a password with bcrypt: one more doubles it.</summary>
     /// <value>Default 10; 4 to 31.</value>
     public int PasswordCost { get; set; } = 10;

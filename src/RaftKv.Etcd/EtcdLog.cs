@@ -1,3 +1,4 @@
+using System.Net;
 using Microsoft.Extensions.Logging;
 
 namespace RaftKv.Etcd;
@@ -8,9 +9,18 @@ internal static partial class EtcdLog
     [LoggerMessage(100, LogLevel.Error, "{method} failed unexpectedly")]
     public static partial void CallFailed(ILogger logger, string method, Exception met);
 
+    [LoggerMessage(106, LogLevel.Warning, "{file} cannot be used, so the certificates that were read before stay in use: {error}")]
+    public static partial void CertificatesKept(ILogger logger, string file, string error);
+
+    [LoggerMessage(107, LogLevel.Warning, "The certificate in {file} expired at {end:u}; clients will refuse it until the file is renewed")]
+    public static partial void CertificateExpired(ILogger logger, string file, DateTime end);
+
     // The very text that tools look for in etcd's log: what else is to tell goes beside it.
 #pragma warning disable SYSLIB1015
     [LoggerMessage(104, LogLevel.Warning, "apply request took too long")]
     public static partial void SlowRequest(ILogger logger, string took, string expectedDuration, string prefix, string request);
+
+    [LoggerMessage(105, LogLevel.Warning, "rejected connection")]
+    public static partial void ConnectionRejected(ILogger logger, EndPoint? remoteAddr, string error);
 #pragma warning restore SYSLIB1015
 }

@@ -1,3 +1,5 @@
+using RaftKv.Node.Transport;
+
 namespace RaftKv.Etcd;
 
 /// <summary>The files with which clients are served over TLS, as etcd takes them. They are read again when they change.</summary>
@@ -12,4 +14,8 @@ public sealed class EtcdTls
     /// <summary>Who must have signed the certificates of clients, which are then required.</summary>
     /// <value>Default null: clients need none.</value>
     public string? TrustedRootsFile { get; init; }
+
+    /// <summary>Versions of TLS, cipher suites, and further checks of clients' certificates.</summary>
+    /// <value>Default <see cref="TlsPolicy.Default"/>.</value>
+    public TlsPolicy Policy { get; init; } = TlsPolicy.Default;
 }

@@ -22,10 +22,15 @@ public sealed class CommandLineTests
     [InlineData("--config-file=/nowhere/etcd.yml", 1, "open /nowhere/etcd.yml: no such file or directory")]
     [InlineData("--initial-cluster=a=http://127.0.0.1:1", 1, "couldn't find local name \\\"default\\\" in the initial cluster configuration")]
     [InlineData("--discovery-srv=example.com", 1, "--discovery-srv is not offered by this server")]
+    [InlineData("--proxy=on", 1, "--proxy is not offered by this server")]
+    [InlineData("--tls-min-version=TLS1.1", 1, "(must be one of: TLS1.2, TLS1.3)")]
+    [InlineData("--tls-min-version=TLS1.3 --tls-max-version=TLS1.2", 1, "min version (TLS1.3) is greater than max version (TLS1.2)")]
+    [InlineData("--cipher-suites=47", 1, "unexpected TLS cipher suite")]
+    [InlineData("--listen-metrics-urls=https://127.0.0.1:1 --auto-tls --client-cert-auth", 1, "--client-cert-auth needs --trusted-ca-file")]
     [InlineData("--version", 0, "etcd Version: 3.5.30")]
     public async Task A_command_line_is_refused_as_etcd_refuses_it(string argument, int exitCode, string said)
     {
-        (int code, string output) = await TestServer.RunAsync(Nothing, argument);
+        (int code, string output) = await TestServer.RunAsync(Nothing, argument.Split(' '));
         Assert.Contains(said, output, StringComparison.Ordinal);
         Assert.Equal(exitCode, code);
     }

@@ -1,3 +1,7 @@
+using System.Net.Security;
+using System.Net.Sockets;
+using System.Security.Authentication;
+using System.Security.Cryptography.X509Certificates;
 using RaftKv.Etcd.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;
@@ -16,5 +20,128 @@ public sealed class TlsTests
         Assert.Equal((0, "OK\n"), await Programs.RunAsync("etcdctl", "", [.. known, "put", "greeting", "hello"]));
         (int exitCode, string _) = await Programs.RunAsync("etcdctl", "", [.. secure, "--command-timeout=2s", "get", "greeting"]);
         Assert.NotEqual(0, exitCode);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_client_is_refused_with_the_reason_in_the_log(bool listIsPem)
+    {
+        using CertificateFolder files = new();
+        files.Issue("expired", isExpired: true);
+        files.Issue("elsewhere", host: "127.0.0.9");
+        files.Issue("serving", onlyServes: true);
+        files.Revoke(listIsPem);
+        await using TestServer server = await TestServer.StartSecureAsync(
+            files, $"--client-crl-file={files["revoked.crl"]}", "--client-cert-allowed-hostname=localhost");
+        Assert.NotNull(await ConnectAsync(server, files));
+
+        files.Revoke(listIsPem, "client");
+        foreach ((string name, string reason) in
+            new[] { ("client", " revoked"), ("expired", "not valid now"), ("elsewhere", "not for localhost"), ("serving", "NotValidForUsage") })
+        {
+            Assert.Null(await ConnectAsync(server, files, name));
+            await server.SaysAsync(reason);
+        }
+        Assert.NotNull(await ConnectAsync(server, files, "peer"));
+        File.Delete(files["revoked.crl"]);
+        Assert.Null(await ConnectAsync(server, files, "peer"));
+    }
+
+    [Fact]
+    public async Task A_certificate_is_renewed_behind_links_and_kept_while_only_half_of_it_is()
+    {
+        Assert.SkipWhen(OperatingSystem.IsWindows(), "Links need a privilege there.");
+        using CertificateFolder files = new();
+        files.Issue("renewed");
+        files.Issue("server", isExpired: true);
+        File.CreateSymbolicLink(files["tls.crt"], files["server.crt"]);
+        File.CreateSymbolicLink(files["tls.key"], files["server.key"]);
+        await using TestServer server = await TestServer.StartSecureAsync(files, $"--cert-file={files["tls.crt"]}", $"--key-file={files["tls.key"]}");
+        await server.SaysAsync("tls.crt expired at");
+
+        File.Move(files["renewed.crt"], files["server.crt"], overwrite: true);
+        Assert.Equal("CN=server", (await ConnectAsync(server, files))?.Subject);
+        await server.SaysAsync("are not a certificate and its key");
+        File.Move(files["renewed.key"], files["server.key"], overwrite: true);
+        Assert.Equal("CN=renewed", (await ConnectAsync(server, files))?.Subject);
+    }
+
+    [Theory]
+    [InlineData("--tls-min-version=TLS1.3", null, true)]
+    [InlineData("--tls-max-version=TLS1.2", "TLS_ECDHE_RSA_", false)]
+    [InlineData("--cipher-suites=TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305", "AES_128_GCM", true)]
+    public async Task Versions_and_cipher_suites_are_those_of_the_flags(string flag, string? suiteOfOlder, bool speaksNewer)
+    {
+        Assert.SkipUnless(OperatingSystem.IsLinux(), "Other systems choose for themselves.");
+        using CertificateFolder files = new();
+        await using TestServer server = await TestServer.StartSecureAsync(files, flag);
+        string? suite = (await ConnectAsync(server, files, version: SslProtocols.Tls12))?.Suite;
+        Assert.Contains(suiteOfOlder ?? "none", suite ?? "none", StringComparison.Ordinal);
+        Assert.Equal(speaksNewer, await ConnectAsync(server, files, version: SslProtocols.Tls13) is not null);
+    }
+
+    [Theory]
+    [InlineData("127.0.0.9", "--peer-client-cert-auth", "is for 127.0.0.9, not for 127.0.0.1")]
+    [InlineData("127.0.0.9", "--peer-skip-client-san-verification", "ready to serve")]
+    [InlineData("localhost", "--peer-cert-allowed-cn=peer,caller", "ready to serve")]
+    [InlineData("localhost", "--peer-cert-allowed-cn=peer", "common name 'caller', not peer")]
+    [InlineData("127.0.0.1", "--peer-cert-allowed-hostname=localhost", "is not for localhost")]
+    public async Task A_member_that_calls_is_known_by_root_address_and_name(string host, string flag, string said)
+    {
+        using CertificateFolder files = new();
+        files.Issue("caller", host);
+        TestServer[] two = TestServer.BeginTwo(
+            [.. files.ServerFlags, flag],
+            [.. files.ServerFlags, $"--peer-client-cert-file={files["caller.crt"]}", $"--peer-client-key-file={files["caller.key"]}"]);
+        await using TestServer judge = two[0], caller = two[1];
+        await judge.SaysAsync(said);
+    }
+
+    [Fact]
+    public async Task A_member_that_is_dialed_must_show_the_certificate_of_that_address()
+    {
+        using CertificateFolder files = new();
+        files.Issue("other", "127.0.0.9");
+        TestServer[] two = TestServer.BeginTwo(
+            [.. files.ServerFlags, "--peer-skip-client-san-verification"],
+            [.. files.ServerFlags, $"--peer-cert-file={files["other.crt"]}", $"--peer-key-file={files["other.key"]}"]);
+        await using TestServer dialer = two[0], dialed = two[1];
+        await dialer.SaysAsync("is for 127.0.0.9, not for 127.0.0.1");
+    }
+
+    [Fact]
+    public async Task Members_make_certificates_for_themselves()
+    {
+        string[] flags = ["--auto-tls", "--peer-auto-tls"];
+        TestServer[] two = TestServer.BeginTwo(flags, flags);
+        await using TestServer server = two[0], other = two[1];
+        await server.SaysAsync("serving client traffic securely");
+        string made = Path.Combine(server.DataDirectory, "fixtures", "client", "cert.pem");
+        Assert.Equal((0, "OK\n"), await Programs.RunAsync("etcdctl", "", $"--endpoints={server.Url}", $"--cacert={made}", "put", "a", "b"));
+    }
+
+    // What was agreed on with a server that answered a request; null when it refused.
+    private static async Task<(string Subject, string Suite)?> ConnectAsync(
+        TestServer server, CertificateFolder files, string name = "client", SslProtocols version = SslProtocols.None)
+    {
+        using X509Certificate2 own = files.Load(name);
+        using TcpClient socket = new("127.0.0.1", server.Port);
+        await using SslStream stream = new(socket.GetStream(), false, (_, shown, _, _) => shown?.Issuer == own.Issuer);
+        try
+        {
+            await stream.AuthenticateAsClientAsync(new SslClientAuthenticationOptions
+            {
+                ClientCertificateContext = SslStreamCertificateContext.Create(own, null, offline: true),
+                EnabledSslProtocols = version,
+            });
+            await stream.WriteAsync("GET /version HTTP/1.1\r\nHost: localhost\r\n\r\n"u8.ToArray());
+            await stream.ReadExactlyAsync(new byte[1]);
+            return (stream.RemoteCertificate!.Subject, $"{stream.NegotiatedCipherSuite}");
+        }
+        catch (Exception e) when (e is AuthenticationException or IOException)
+        {
+            return null;
+        }
     }
 }

@@ -24,7 +24,7 @@ internal static class HelpText
             text.Append("      ").Append(flag.Help).Append('\n');
         }
         text.Append("\nAccepted without effect: ");
-        text.AppendJoin(", ", FlagTable.All.Values.Where(flag => flag.Help.Length == 0).Select(flag => flag.Name).Order(StringComparer.Ordinal));
+        text.AppendJoin(", ", FlagTable.WithoutEffect().Select(flag => flag.Name).Order(StringComparer.Ordinal));
         return text.Append('\n').ToString();
     }
 }

@@ -32,15 +32,16 @@ internal sealed class Server(ServerSettings settings, JsonLog log, CancellationT
             using ILoggerFactory loggers = LoggerFactory.Create(Log);
             log.Info("starting an etcd server", ("etcd-version", EtcdApiOptions.EtcdVersion), ("raftkv-version", VersionText.Product),
                 ("name", settings.Name), ("data-dir", settings.DataDirectory));
-            ICertificateSource? certificates = settings.PeerCertificates(loggers.CreateLogger<PemCertificateSource>());
+            ICertificateSource? certificates = settings.Tls.ForPeers(loggers.CreateLogger<PemCertificateSource>());
+            ClientPorts ports = new(settings, settings.Tls.ForClients());
             await new DirectoryTakeover(settings, certificates, log).RunAsync().ConfigureAwait(false);
             MemberIdentity identity = await ClusterEntrance.EnterAsync(settings, certificates).ConfigureAwait(false);
             await using KeyValueStore store =
                 await KeyValueStore.OpenAsync(settings.Store(identity, certificates, loggers)).ConfigureAwait(false);
-            await using WebApplication app = Build(store);
+            await using WebApplication app = Build(store, ports);
             return await ServeAsync(store, app).ConfigureAwait(false);
         }
-        catch (Exception e) when (e is RaftKvException or IOException or UnauthorizedAccessException or CryptographicException)
+        catch (Exception e) when (e is RaftKvException or IOException or UnauthorizedAccessException or CryptographicException or SocketException)
         {
             log.Fatal("failed to start etcd", ("error", Describe(e)));
             return 1;
@@ -58,12 +59,19 @@ internal sealed class Server(ServerSettings settings, JsonLog log, CancellationT
         using CancellationTokenRegistration stopped = stop.Register(lifetime.StopApplication);
         if (!await WaitForLeaderAsync(store, lifetime.ApplicationStopping).ConfigureAwait(false))
             return store.Completion.IsFaulted ? Failed(store.Completion) : 0;
-        await app.StartAsync().ConfigureAwait(false);
+        try
+        {
+            await app.StartAsync().ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (lifetime.ApplicationStopping.IsCancellationRequested)
+        {
+            return 0;
+        }
         log.Info("ready to serve client requests");
-        foreach ((IPEndPoint address, bool isSecure) in settings.Listen)
+        foreach ((EndPoint address, bool isSecure, string traffic) in settings.Listeners.Where(listener => listener.Traffic != Listener.Metrics))
         {
             log.Info(isSecure ? "serving client traffic securely" : "serving client traffic insecurely; this is strongly discouraged!",
-                ("traffic", "grpc+http"), ("address", address.ToString()));
+                ("traffic", traffic), ("address", address.ToString()));
         }
         SystemdNotification.Send("READY=1");
         TaskCompletionSource stopping = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -100,7 +108,7 @@ internal sealed class Server(ServerSettings settings, JsonLog log, CancellationT
         return false;
     }
 
-    private WebApplication Build(KeyValueStore store)
+    private WebApplication Build(KeyValueStore store, ClientPorts ports)
     {
         // Without what ASP.NET Core reads from files and variables of its own: the flags say everything.
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
@@ -112,19 +120,9 @@ internal sealed class Server(ServerSettings settings, JsonLog log, CancellationT
         builder.Services.AddSingleton<IHostLifetime, QuietLifetime>();
         // A buffer of 4 KiB for a connection on which nothing happens spares one system call for each that something does.
         builder.Services.Configure<SocketTransportOptions>(static sockets => sockets.WaitForDataBeforeAllocatingBuffer = false);
-        builder.WebHost.ConfigureKestrel(kestrel =>
-        {
-            kestrel.AddServerHeader = false;
-            foreach ((IPEndPoint address, bool isSecure) in settings.Listen.Concat(settings.ListenForMetrics))
-            {
-                if (isSecure)
-                    kestrel.ListenEtcd(address, settings.Tls!);
-                else
-                    kestrel.ListenEtcd(address);
-            }
-        });
+        builder.WebHost.ConfigureKestrel(ports.Listen);
         WebApplication app = builder.Build();
-        MetricsPorts.Restrict(app, [.. settings.ListenForMetrics.Select(listen => listen.Address.Port)]);
+        ports.Restrict(app);
         app.MapEtcdApi();
         if (settings.ServesConsole)
         {

@@ -32,9 +32,9 @@ internal sealed class ServerSettings
         Check();
         _historyMax = ReadHistoryMax(values);
         Cluster = FoundingMembers.Read(values);
-        Listen = [.. values.Urls("listen-client-urls").Select(url => (UrlList.ToListen(url), IsSecure(url)))];
-        ListenForMetrics = [.. values.Urls("listen-metrics-urls").Select(url => (UrlList.ToListen(url), IsSecure(url)))];
-        PeerListen = UrlList.ToListen(values.Urls("listen-peer-urls")[0]);
+        Listeners = Listener.Read(values);
+        Tls = new TlsSettings(values, DataDirectory);
+        PeerListen = ReadPeerListen(values);
     }
 
     public FoundingMembers Cluster { get; }
@@ -43,20 +43,18 @@ internal sealed class ServerSettings
 
     public string DataDirectory => _values.IsSet("data-dir") ? _values.Text("data-dir") : $"{Name}.etcd";
 
-    /// <summary>Where clients are served, and whether over TLS.</summary>
-    public IReadOnlyList<(IPEndPoint Address, bool IsSecure)> Listen { get; }
+    public IReadOnlyList<Listener> Listeners { get; }
 
-    /// <summary>Where metrics and health are told to whoever asks, and nothing else.</summary>
-    public IReadOnlyList<(IPEndPoint Address, bool IsSecure)> ListenForMetrics { get; }
+    public TlsSettings Tls { get; }
 
-    /// <summary>The certificates for clients; null when none are given.</summary>
-    public EtcdTls? Tls => _values.Text("cert-file").Length == 0 || _values.Text("key-file").Length == 0 ? null : new EtcdTls
-    {
-        CertificateFile = _values.Text("cert-file"),
-        KeyFile = _values.Text("key-file"),
-        // Naming it is enough, as with etcd.
-        TrustedRootsFile = _values.Text("trusted-ca-file") is { Length: > 0 } roots ? roots : null,
-    };
+    /// <summary>The names by which HTTP without TLS may reach the server; empty for any.</summary>
+    public string[] AllowedHosts => _values.Allowed("host-whitelist");
+
+    /// <summary>How long a client may be silent until it is pinged, and then has to answer; null when none is pinged.</summary>
+    public (TimeSpan Interval, TimeSpan Timeout)? KeepAlive =>
+        _values.Duration("grpc-keepalive-interval") is { Ticks: > 0 } interval && _values.Duration("grpc-keepalive-timeout") is { Ticks: > 0 } timeout
+            ? (interval, timeout)
+            : null;
 
     public IPEndPoint PeerListen { get; }
 
@@ -78,7 +76,7 @@ internal sealed class ServerSettings
     public string StoreDirectory => Path.Combine(DataDirectory, "raftkv");
 
     /// <summary>Where an etcd kept its log, if not in the data directory; else null.</summary>
-    public string? LogDirectory => _values.Text("wal-dir") is { Length: > 0 } folder ? folder : null;
+    public string? LogDirectory => _values.Path("wal-dir");
 
     /// <summary>The shortest time for which a lease is granted.</summary>
     public TimeSpan LeaseTimeMin => TimeSpan.FromSeconds(Math.Ceiling(1.5 * ElectionTimeout.TotalSeconds));
@@ -142,18 +140,19 @@ internal sealed class ServerSettings
         api.ChecksReconfiguration = _values.Switch("strict-reconfig-check");
         api.PasswordCost = _values.Number("bcrypt-cost") is >= 4 and <= 31 and var cost ? (int)cost : api.PasswordCost;
         api.TokenTime = TimeSpan.FromSeconds(_values.Number("auth-token-ttl"));
+        api.TakesUsersFromCertificates = _values.Switch("client-cert-auth");
+        foreach (string origin in _values.Allowed("cors"))
+            api.AllowedOrigins.Add(origin);
         api.Jwt = TokenSettings.Read(_values.Text("auth-token"));
     }
 
-    private bool HasPeerCertificate => _values.Text("peer-cert-file").Length > 0 && _values.Text("peer-key-file").Length > 0;
-
-    /// <summary>The certificates for other members; null when they are reached without TLS.</summary>
-    /// <exception cref="RaftKvException">The files cannot be used.</exception>
-    public ICertificateSource? PeerCertificates(ILogger logger) => !_values.Urls("listen-peer-urls").Any(IsSecure) ? null : new PemCertificateSource(
-        _values.Text("peer-cert-file"), _values.Text("peer-key-file"), _values.Text("peer-trusted-ca-file"), null, logger)
+    // Members are heard at one address. Of several it is the one that they were told, else one that other machines can reach.
+    private static IPEndPoint ReadPeerListen(FlagValues values)
     {
-        AcceptsUnnamed = true,
-    };
+        EndPoint? told = values.Urls("initial-advertise-peer-urls").Select(UrlList.ToReach).FirstOrDefault();
+        return values.Urls("listen-peer-urls").Select(UrlList.ToListen).MinBy(place => (!place.Equals(told), IPAddress.IsLoopback(place.Address)))
+            ?? throw new SettingsException("--listen-peer-urls is empty; name an address, or leave the flag out");
+    }
 
     private static (long Revisions, TimeSpan Time) ReadHistoryMax(FlagValues values)
     {
@@ -167,11 +166,9 @@ internal sealed class ServerSettings
         return (0, time <= TimeSpan.Zero ? TimeSpan.Zero : time < HistoryTimeMin ? HistoryTimeMin : time);
     }
 
-    private static bool IsSecure(string url) => url.StartsWith("https", StringComparison.Ordinal);
-
     private void Check()
     {
-        if (FlagTable.NotOffered().FirstOrDefault(flag => _values.Text(flag.Name).Length > 0) is { } missing)
+        if (FlagTable.NotOffered().FirstOrDefault(flag => _values.Text(flag.Name) != flag.Default) is { } missing)
             throw new SettingsException($"--{missing.Name} is not offered by this server");
         if (_values.IsSet("listen-client-urls") && !_values.IsSet("advertise-client-urls"))
             throw new SettingsException("--advertise-client-urls is required when --listen-client-urls is set explicitly");
@@ -187,22 +184,6 @@ internal sealed class ServerSettings
             throw new SettingsException($"--election-timeout[{election}ms] is too long, and should be set less than 50000ms");
         if (_values.Text("auto-compaction-mode") is not ("periodic" or "revision") and var mode)
             throw new SettingsException($"unknown auto-compaction-mode \"{mode}\"");
-        CheckSecurity();
-    }
-
-    private void CheckSecurity()
-    {
-        if (Tls is null && _values.Urls("listen-client-urls").Concat(_values.Urls("listen-metrics-urls")).FirstOrDefault(IsSecure) is { } secure)
-        {
-            throw new SettingsException(
-                $"cannot listen on TLS for {new Uri(secure).Authority}: KeyFile and CertFile are not presented");
-        }
-        if (_values.Switch("auto-tls") || _values.Switch("peer-auto-tls"))
-            throw new SettingsException("--auto-tls and --peer-auto-tls are not offered yet; make certificates and name their files");
-        if (_values.Urls("listen-peer-urls").FirstOrDefault(IsSecure) is { } peer && !HasPeerCertificate)
-            throw new SettingsException($"cannot listen on TLS for {new Uri(peer).Authority}: KeyFile and CertFile are not presented");
-        if (HasPeerCertificate && _values.Text("peer-trusted-ca-file").Length == 0)
-            throw new SettingsException("--peer-trusted-ca-file is missing: members know each other by the root of their certificates");
         TokenSettings.Read(_values.Text("auth-token"));
     }
 }

@@ -16,7 +16,7 @@ internal sealed class EtcdPeers(ICertificateSource? certificates)
     public async Task<string?> FindVersionAsync(string peerUrl)
     {
         SslClientAuthenticationOptions security = new() { RemoteCertificateValidationCallback = static (_, _, _, _) => true };
-        if (certificates?.Current().Certificate is { } own)
+        if (certificates?.CurrentForDialing().Certificate is { } own)
             security.ClientCertificates = new X509CertificateCollection { own };
         using SocketsHttpHandler handler = new() { UseProxy = false, ConnectTimeout = Patience, SslOptions = security };
         using HttpClient client = new(handler) { Timeout = Patience };

@@ -73,7 +73,11 @@ internal sealed class JsonGateway(CallGate gate, IOptions<EtcdApiOptions> option
         IHeaderDictionary headers = http.Response.Headers;
         headers.AccessControlAllowHeaders = "accept, content-type, authorization";
         headers.AccessControlAllowMethods = "POST, GET, OPTIONS, PUT, DELETE";
-        headers.AccessControlAllowOrigin = "*";
+        IList<string> origins = options.Value.AllowedOrigins;
+        if (origins.Count == 0)
+            headers.AccessControlAllowOrigin = "*";
+        else if (origins.Contains(http.Request.Headers.Origin.ToString()))
+            headers.AccessControlAllowOrigin = http.Request.Headers.Origin;
         if (HttpMethods.IsOptions(http.Request.Method))
             return Task.CompletedTask;
         return _calls.TryGetValue((string?)http.Request.RouteValues["path"] ?? "", out Func<HttpContext, Task>? serve)

@@ -1,6 +1,9 @@
+using System.Net;
 using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using Microsoft.Extensions.Logging;
+using RaftKv.Node.Transport;
 
 namespace RaftKv.Etcd.Listening;
 
@@ -11,20 +14,49 @@ namespace RaftKv.Etcd.Listening;
 internal sealed class ServerCertificates
 {
     private readonly EtcdTls _files;
+    private readonly TimeProvider _time;
+    private readonly ILogger _logger;
     private readonly Lock _lock = new();
-    private SslServerAuthenticationOptions _current;
+    private (SslStreamCertificateContext Own, X509ChainPolicy? Trust) _current;
     private string _seen;
+    private string? _failure;
 
     /// <exception cref="IOException">A file cannot be read.</exception>
     /// <exception cref="CryptographicException">A file holds something else, or the files do not fit together.</exception>
-    public ServerCertificates(EtcdTls files)
+    public ServerCertificates(EtcdTls files, TimeProvider time, ILogger logger)
     {
-        _files = files;
+        (_files, _time, _logger) = (files, time, logger);
         _seen = Look();
         _current = Read();
     }
 
-    public SslServerAuthenticationOptions Current()
+    /// <summary>How the connection from an address is secured.</summary>
+    public SslServerAuthenticationOptions For(EndPoint? client)
+    {
+        (SslStreamCertificateContext own, X509ChainPolicy? trust) = Current();
+        SslServerAuthenticationOptions options = new()
+        {
+            ServerCertificateContext = own,
+            ApplicationProtocols = [SslApplicationProtocol.Http2, SslApplicationProtocol.Http11],
+            EnabledSslProtocols = _files.Policy.Protocols,
+            CipherSuitesPolicy = _files.Policy.CipherSuites,
+        };
+        if (trust is null)
+            return options;
+        // A certificate may have been revoked since the client's last session.
+        (options.ClientCertificateRequired, options.CertificateChainPolicy, options.AllowTlsResume) = (true, trust, false);
+        options.RemoteCertificateValidationCallback = (_, certificate, chain, errors) =>
+        {
+            string? refusal = CertificateChecks.Distrust(certificate, chain, errors)
+                ?? _files.Policy.Refuses?.Invoke(new TlsPeer(chain!, client, wasDialed: false));
+            if (refusal is not null)
+                EtcdLog.ConnectionRejected(_logger, client, refusal);
+            return refusal is null;
+        };
+        return options;
+    }
+
+    private (SslStreamCertificateContext Own, X509ChainPolicy? Trust) Current()
     {
         lock (_lock)
         {
@@ -33,59 +65,26 @@ internal sealed class ServerCertificates
                 string seen = Look();
                 if (seen != _seen)
                     (_current, _seen) = (Read(), seen);
+                _failure = null;
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException)
             {
-                // The next connection looks again.
+                if (_failure != e.Message)
+                    EtcdLog.CertificatesKept(_logger, _files.CertificateFile, e.Message);
+                _failure = e.Message;
             }
             return _current;
         }
     }
 
-    // What tells a changed file without reading it.
-    private string Look() =>
-        string.Join(' ', new[] { _files.CertificateFile, _files.KeyFile, _files.TrustedRootsFile }.OfType<string>().Select(path =>
-        {
-            FileInfo file = new(path);
-            return $"{file.LastWriteTimeUtc.Ticks} {file.Length}";
-        }));
+    private string Look() => CertificateChecks.Fingerprint(_files.CertificateFile, _files.KeyFile, _files.TrustedRootsFile);
 
-    private SslServerAuthenticationOptions Read()
+    private (SslStreamCertificateContext Own, X509ChainPolicy? Trust) Read()
     {
-        X509Certificate2Collection chain = [];
-        chain.ImportFromPemFile(_files.CertificateFile);
-        if (chain.Count > 0)
-            chain.RemoveAt(0);
-        SslServerAuthenticationOptions options = new()
-        {
-            ServerCertificateContext = SslStreamCertificateContext.Create(ReadOwn(), chain, offline: true),
-            ApplicationProtocols = [SslApplicationProtocol.Http2, SslApplicationProtocol.Http11],
-        };
-        if (_files.TrustedRootsFile is not { } rootsFile)
-            return options;
-        X509ChainPolicy policy = new()
-        {
-            TrustMode = X509ChainTrustMode.CustomRootTrust,
-            RevocationMode = X509RevocationMode.NoCheck,
-            DisableCertificateDownloads = true,
-        };
-        policy.CustomTrustStore.ImportFromPemFile(rootsFile);
-        if (policy.CustomTrustStore.Count == 0)
-            throw new CryptographicException($"{rootsFile} holds no certificate");
-        options.ClientCertificateRequired = true;
-        options.CertificateChainPolicy = policy;
-        options.RemoteCertificateValidationCallback = static (_, certificate, _, errors) =>
-            certificate is not null && errors == SslPolicyErrors.None;
-        return options;
-    }
-
-    private X509Certificate2 ReadOwn()
-    {
-        X509Certificate2 certificate = X509Certificate2.CreateFromPemFile(_files.CertificateFile, _files.KeyFile);
-        if (!OperatingSystem.IsWindows())
-            return certificate;
-        // There TLS needs a key that the system stores.
-        using (certificate)
-            return X509CertificateLoader.LoadPkcs12(certificate.Export(X509ContentType.Pkcs12), null);
+        (X509Certificate2 own, X509Certificate2Collection intermediates) = CertificateChecks.ReadOwn(_files.CertificateFile, _files.KeyFile);
+        if (own.NotAfter < _time.GetUtcNow())
+            EtcdLog.CertificateExpired(_logger, _files.CertificateFile, own.NotAfter.ToUniversalTime());
+        return (SslStreamCertificateContext.Create(own, intermediates, offline: true),
+            _files.TrustedRootsFile is { } roots ? CertificateChecks.Trusting(CertificateChecks.ReadRoots(roots)) : null);
     }
 }

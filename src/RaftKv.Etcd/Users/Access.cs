@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using Grpc.Core;
+using Microsoft.Extensions.Options;
 using RaftKv.Etcd.Errors;
 using RaftKv.Etcd.Gateway;
 using RaftKv.Etcd.Wire;
@@ -9,7 +10,7 @@ using Kind = RaftKv.Etcd.Wire.Permission.Types.Type;
 namespace RaftKv.Etcd.Users;
 
 /// <summary>Whether the user behind a call may do what it asks. While users do not count, everybody may do everything.</summary>
-internal sealed class Access(AuthBook book, ITokens tokens)
+internal sealed class Access(AuthBook book, ITokens tokens, IOptions<EtcdApiOptions> options)
 {
     private const string CommonName = "x509_common_name";
 
@@ -61,7 +62,7 @@ internal sealed class Access(AuthBook book, ITokens tokens)
             return AuthBook.FindUser(data, name) ?? throw EtcdStatus.InvalidToken.Error();
         }
         // The name in a client's certificate, which counts over gRPC only.
-        if (context.Header(GatewayContext.Mark) is null
+        if (options.Value.TakesUsersFromCertificates && context.Header(GatewayContext.Mark) is null
             && context.AuthContext.FindPropertiesByName(CommonName).FirstOrDefault()?.Value is { Length: > 0 } common)
         {
             return AuthBook.FindUser(data, common) ?? throw EtcdStatus.PermissionDenied.Error();

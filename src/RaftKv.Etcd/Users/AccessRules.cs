@@ -50,9 +50,9 @@ internal sealed class AccessRules(Access access, KeyValueStore store)
     /// <summary>Refuses a request about a lease whose keys its user has no right to.</summary>
     public async ValueTask CheckLeaseAsync(ServerCallContext context, long lease, Kind right)
     {
-        if (!access.IsOn || lease == 0)
+        // Root needs no look at the keys, of which a lease may have many.
+        if (lease == 0 || access.Is(context, user: null, AuthBook.Root))
             return;
-        access.RequireUser(context);
         if (await store.Leases.GetAsync(lease, withKeys: true, context.CancellationToken).ConfigureAwait(false) is not { } found)
             return;
         foreach (ReadOnlyMemory<byte> key in found.Keys)

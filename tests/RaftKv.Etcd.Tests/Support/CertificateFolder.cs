@@ -10,6 +10,7 @@ internal sealed class CertificateFolder : IDisposable
     private static readonly OidCollection BothSides = [new Oid("1.3.6.1.5.5.7.3.1"), new Oid("1.3.6.1.5.5.7.3.2")];
 
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("raftkv-pki-");
+    private readonly X509Certificate2 _root;
 
     public CertificateFolder()
     {
@@ -17,10 +18,10 @@ internal sealed class CertificateFolder : IDisposable
         CertificateRequest request = new("CN=etcd-ca", rootKey, HashAlgorithmName.SHA256, RSASignaturePadding.Pkcs1);
         request.CertificateExtensions.Add(new X509BasicConstraintsExtension(true, false, 0, true));
         request.CertificateExtensions.Add(new X509SubjectKeyIdentifierExtension(request.PublicKey, false));
-        using X509Certificate2 root = request.CreateSelfSigned(Start, End);
-        File.WriteAllText(this["ca.crt"], root.ExportCertificatePem());
+        _root = request.CreateSelfSigned(Start, End);
+        File.WriteAllText(this["ca.crt"], _root.ExportCertificatePem());
         foreach (string name in (string[])["server", "peer", "client"])
-            Issue(name, root);
+            Issue(name);
     }
 
     private static DateTimeOffset Start => DateTimeOffset.UtcNow.AddDays(-1);
@@ -41,18 +42,45 @@ internal sealed class CertificateFolder : IDisposable
     /// <summary>The path of one of the files.</summary>
     public string this[string file] => System.IO.Path.Combine(_folder.FullName, file);
 
-    public void Dispose() => _folder.Delete(recursive: true);
+    public void Dispose()
+    {
+        _root.Dispose();
+        _folder.Delete(recursive: true);
+    }
 
-    private void Issue(string name, X509Certificate2 root)
+    /// <summary>One of the certificates, with its key.</summary>
+    public X509Certificate2 Load(string name) => X509Certificate2.CreateFromPemFile(this[$"{name}.crt"], this[$"{name}.key"]);
+
+    /// <summary>Writes the list <c>revoked.crl</c> anew.</summary>
+    public void Revoke(bool asPem, params string[] names)
+    {
+        CertificateRevocationListBuilder list = new();
+        foreach (string name in names)
+        {
+            using X509Certificate2 certificate = Load(name);
+            list.AddEntry(certificate);
+        }
+        byte[] bytes = list.Build(_root, 1, End, HashAlgorithmName.SHA256, RSASignaturePadding.Pkcs1);
+        File.WriteAllBytes(this["revoked.crl"], asPem ? PemEncoding.WriteUtf8("X509 CRL"u8, bytes) : bytes);
+    }
+
+    /// <summary>Writes <c>name.crt</c> and <c>name.key</c>; by default for this machine, and for servers and clients.</summary>
+    public void Issue(string name, string? host = null, bool isExpired = false, bool onlyServes = false)
     {
         using RSA key = RSA.Create(2048);
         CertificateRequest request = new($"CN={name}", key, HashAlgorithmName.SHA256, RSASignaturePadding.Pkcs1);
-        request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension(BothSides, false));
+        request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension(onlyServes ? [BothSides[0]] : BothSides, false));
         SubjectAlternativeNameBuilder names = new();
-        names.AddDnsName("localhost");
-        names.AddIpAddress(IPAddress.Loopback);
+        foreach (string named in host is null ? ["localhost", "127.0.0.1"] : new[] { host })
+        {
+            if (IPAddress.TryParse(named, out IPAddress? address))
+                names.AddIpAddress(address);
+            else
+                names.AddDnsName(named);
+        }
         request.CertificateExtensions.Add(names.Build());
-        using X509Certificate2 certificate = request.Create(root, Start.AddHours(1), End.AddDays(-1), RandomNumberGenerator.GetBytes(8));
+        using X509Certificate2 certificate =
+            request.Create(_root, Start.AddHours(1), isExpired ? Start.AddHours(2) : End.AddDays(-1), RandomNumberGenerator.GetBytes(8));
         File.WriteAllText(this[$"{name}.crt"], certificate.ExportCertificatePem());
         File.WriteAllText(this[$"{name}.key"], key.ExportRSAPrivateKeyPem());
     }

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
 using RaftKv.Cli;
+using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Etcd.Tests.Support;
 
@@ -57,6 +58,26 @@ internal sealed class TestServer : IAsyncDisposable
         (string Name, int Port)[] members = [("etcd-1", FreePort()), ("etcd-2", FreePort()), ("etcd-3", FreePort())];
         string cluster = string.Join(',', members.Select(member => $"{member.Name}=https://127.0.0.1:{member.Port}"));
         return await Task.WhenAll(members.Select(member => StartSecureAsync(files, PeerFlags(member.Name, member.Port, cluster, "https"))));
+    }
+
+    /// <summary>Starts a cluster of two with TLS, each with flags of its own, and does not wait for them to find each other.</summary>
+    public static TestServer[] BeginTwo(string[] first, string[] second)
+    {
+        (int one, int two) = (FreePort(), FreePort());
+        string cluster = $"a=https://127.0.0.1:{one},b=https://127.0.0.1:{two}";
+        return
+        [
+            new TestServer("https").BeginHere([.. PeerFlags("a", one, cluster, "https"), .. first]),
+            new TestServer("https").BeginHere([.. PeerFlags("b", two, cluster, "https"), .. second]),
+        ];
+    }
+
+    /// <summary>Waits until it has said something.</summary>
+    public async Task SaysAsync(string text)
+    {
+        bool HasSaid() => Log.Contains(text, StringComparison.Ordinal);
+        await Until.True(() => HasSaid() || _ended.IsCompleted, $"the server says '{text}'");
+        Assert.True(HasSaid(), Log);
     }
 
     /// <summary>Starts a cluster of three.</summary>
@@ -170,11 +191,13 @@ internal sealed class TestServer : IAsyncDisposable
         ];
     }
 
-    private Task<TestServer> StartHereAsync(string[] flags)
+    private Task<TestServer> StartHereAsync(string[] flags) => BeginHere(flags).WaitAsync();
+
+    private TestServer BeginHere(string[] flags)
     {
         Surroundings around = new(_log, _log, new Dictionary<string, string>(), _stop.Token);
         _ended = Task.Run(() => CommandLine.RunAsync("raftkv", ["serve", .. Complete(flags)], around));
-        return WaitAsync();
+        return this;
     }
 
     private Task<TestServer> StartProgramAsync(ProcessStartInfo start, string[] flags)

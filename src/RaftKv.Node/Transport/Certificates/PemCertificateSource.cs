@@ -87,31 +87,12 @@ public sealed class PemCertificateSource : ICertificateSource
         }
     }
 
-    // What tells a changed file without reading it.
-    private string Look() => string.Join(' ', new[] { _certificatePath, _keyPath, _rootsPath }.Select(path =>
-    {
-        FileInfo file = new(path);
-        return $"{file.LastWriteTimeUtc.Ticks} {file.Length}";
-    }));
+    private string Look() => CertificateChecks.Fingerprint(_certificatePath, _keyPath, _rootsPath);
 
     private TransportCertificates Read()
     {
-        X509Certificate2Collection chain = [];
-        chain.ImportFromPemFile(_certificatePath);
-        X509Certificate2 certificate = X509Certificate2.CreateFromPemFile(_certificatePath, _keyPath);
-        // Windows secures no connection with a key that is in memory alone.
-        if (OperatingSystem.IsWindows())
-        {
-            using X509Certificate2 read = certificate;
-            certificate = X509CertificateLoader.LoadPkcs12(read.Export(X509ContentType.Pkcs12), null);
-        }
-        if (chain.Count > 0)
-            chain.RemoveAt(0);
-        X509Certificate2Collection roots = [];
-        roots.ImportFromPemFile(_rootsPath);
-        if (roots.Count == 0)
-            throw new CryptographicException($"{_rootsPath} holds no certificate");
-        return Of(certificate, chain, roots);
+        (X509Certificate2 own, X509Certificate2Collection intermediates) = CertificateChecks.ReadOwn(_certificatePath, _keyPath);
+        return Of(own, intermediates, CertificateChecks.ReadRoots(_rootsPath));
     }
 
     private TransportCertificates Of(X509Certificate2 certificate, X509Certificate2Collection intermediates, X509Certificate2Collection roots) =>

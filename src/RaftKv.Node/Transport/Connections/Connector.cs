@@ -32,7 +32,7 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
             using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(patience.Token, token);
             connection = new Connection(Dialer.Dial(address, either.Token));
             using CancellationTokenRegistration end = either.Token.UnsafeRegister(static late => ((Connection)late!).Close(Silent), connection);
-            string? refused = _tls.Connect(connection, peer) ?? _secret.Connect(connection) ?? Introduce(connection, peer, purpose, about);
+            string? refused = _tls.Connect(connection, peer, address) ?? _secret.Connect(connection) ?? Introduce(connection, peer, purpose, about);
             if (refused is null)
                 return (connection, "");
             connection.Dispose();

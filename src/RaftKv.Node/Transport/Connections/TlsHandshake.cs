@@ -1,4 +1,5 @@
 using System.Formats.Asn1;
+using System.Net;
 using System.Net.Security;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
@@ -28,14 +29,15 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
         byte? first = connection.Peek();
         if (first != HandshakeRecord)
             return first is null ? FrameReader.Describe(FrameStatus.NeedMore) : "it does not speak TLS";
-        if (Certificates(source, out string? unusable) is not var (context, policy, acceptsUnnamed))
+        if (Certificates(source.Current, out string? unusable) is not var (context, policy, acceptsUnnamed))
             return unusable;
-        Verdict verdict = new();
+        Verdict verdict = new(source, connection.Remote, wasDialed: false);
         SslServerAuthenticationOptions tls = new()
         {
             ServerCertificateContext = context,
             ClientCertificateRequired = true,
-            EnabledSslProtocols = _protocols,
+            EnabledSslProtocols = Protocols(source.Policy),
+            CipherSuitesPolicy = source.Policy.CipherSuites,
             AllowRenegotiation = false,
             CertificateChainPolicy = policy,
             RemoteCertificateValidationCallback = verdict.Judge,
@@ -45,17 +47,18 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
     }
 
     /// <summary>Secures a connection to a member, or to nobody in particular; returns why not, in words, or null.</summary>
-    public string? Connect(Connection connection, NodeId peer)
+    public string? Connect(Connection connection, NodeId peer, EndPoint address)
     {
         if (options.Certificates is not { } source)
             return null;
-        if (Certificates(source, out string? unusable) is not var (context, policy, acceptsUnnamed))
+        if (Certificates(source.CurrentForDialing, out string? unusable) is not var (context, policy, acceptsUnnamed))
             return unusable;
-        Verdict verdict = new();
+        Verdict verdict = new(source, address, wasDialed: true);
         SslClientAuthenticationOptions tls = new()
         {
             ClientCertificateContext = context,
-            EnabledSslProtocols = _protocols,
+            EnabledSslProtocols = Protocols(source.Policy),
+            CipherSuitesPolicy = source.Policy.CipherSuites,
             AllowRenegotiation = false,
             CertificateChainPolicy = policy,
             RemoteCertificateValidationCallback = verdict.Judge,
@@ -84,6 +87,8 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
         return $"its certificate names {found}, not {TransportCertificates.UriOf(clusterId, member)}";
     }
 
+    private static SslProtocols Protocols(TlsPolicy policy) => policy.Protocols == SslProtocols.None ? _protocols : policy.Protocols;
+
     private static string? Authenticate(Connection connection, Verdict verdict, bool acceptsUnnamed, Action<SslStream> authenticate)
     {
         SslStream stream = connection.BeginTls();
@@ -102,19 +107,13 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
 
     // What to show and whom to trust; or why that cannot be had, in words.
     private (SslStreamCertificateContext Context, X509ChainPolicy Policy, bool AcceptsUnnamed)? Certificates(
-        ICertificateSource source, out string? reason)
+        Func<TransportCertificates> current, out string? reason)
     {
         try
         {
-            TransportCertificates certificates = source.Current();
-            X509ChainPolicy policy = new()
-            {
-                TrustMode = X509ChainTrustMode.CustomRootTrust,
-                RevocationMode = X509RevocationMode.NoCheck,
-                DisableCertificateDownloads = true,
-                VerificationTime = options.Time.GetUtcNow().LocalDateTime,
-            };
-            policy.CustomTrustStore.AddRange(certificates.TrustedRoots);
+            TransportCertificates certificates = current();
+            X509ChainPolicy policy = CertificateChecks.Trusting(certificates.TrustedRoots);
+            policy.VerificationTime = options.Time.GetUtcNow().LocalDateTime;
             reason = null;
             SslStreamCertificateContext context =
                 SslStreamCertificateContext.Create(certificates.Certificate, certificates.Intermediates, offline: true);
@@ -154,36 +153,16 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
         return names;
     }
 
-    // What the check of the other side's certificate came to. Its host name does not matter: it must name its cluster and number.
-    private sealed class Verdict
+    // What the check of the other side's certificate came to. Host names matter only to a policy.
+    private sealed class Verdict(ICertificateSource source, EndPoint? address, bool wasDialed)
     {
         public string? Reason { get; private set; }
 
         public bool Judge(object sender, X509Certificate? certificate, X509Chain? chain, SslPolicyErrors errors)
         {
-            if (errors.HasFlag(SslPolicyErrors.RemoteCertificateNotAvailable) || certificate is not X509Certificate2 shown)
-                Reason = "it showed no certificate";
-            else if (errors.HasFlag(SslPolicyErrors.RemoteCertificateChainErrors))
-                Reason = Describe(shown, chain);
+            Reason = CertificateChecks.Distrust(certificate, chain, source.TrustsAnybody ? SslPolicyErrors.None : errors)
+                ?? source.Policy.Refuses?.Invoke(new TlsPeer(chain!, address, wasDialed));
             return Reason is null;
-        }
-
-        // A signature that does not hold is that of another root with the same name.
-        private static string Describe(X509Certificate2 shown, X509Chain? chain)
-        {
-            X509ChainStatusFlags found = X509ChainStatusFlags.NoError;
-            foreach (X509ChainStatus status in chain?.ChainStatus ?? [])
-                found |= status.Status;
-            const X509ChainStatusFlags Untrusted = X509ChainStatusFlags.UntrustedRoot | X509ChainStatusFlags.PartialChain
-                | X509ChainStatusFlags.NotSignatureValid;
-            if ((found & Untrusted) != 0)
-                return "its certificate does not lead to a trusted root";
-            if (found.HasFlag(X509ChainStatusFlags.NotTimeValid))
-            {
-                return "its certificate, or one that it leads to, is not valid now; its own is from "
-                    + $"{shown.NotBefore.ToUniversalTime():u} to {shown.NotAfter.ToUniversalTime():u}";
-            }
-            return $"its certificate is not good: {found}";
         }
     }
 }

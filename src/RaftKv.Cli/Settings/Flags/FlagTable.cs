@@ -16,12 +16,15 @@ internal static class FlagTable
         new("data-dir", FlagKind.Text, "", "where it keeps its data; default <name>.etcd"),
         new("wal-dir", FlagKind.Text, "", "where an etcd kept its log whose data directory is taken over, if it had a place of its own"),
         new("listen-client-urls", FlagKind.Urls, DefaultClientUrls, "where it listens for clients, gRPC and HTTP on one port"),
+        new("listen-client-http-urls", FlagKind.Urls, "", "where it serves HTTP apart; the other addresses then serve gRPC alone"),
         new("listen-peer-urls", FlagKind.Urls, DefaultPeerUrls, "where it listens for the other members"),
         new("heartbeat-interval", FlagKind.Number, "100", "milliseconds between a leader's heartbeats"),
         new("election-timeout", FlagKind.Number, "1000", "milliseconds without a heartbeat until another member campaigns"),
         new("quota-backend-bytes", FlagKind.Number, "0", "how large the store may grow; 0 for 2 GiB, negative for no limit"),
         new("max-txn-ops", FlagKind.Number, "128", "most comparisons or operations of a transaction"),
         new("max-request-bytes", FlagKind.Number, "1572864", "the largest request"),
+        new("grpc-keepalive-interval", FlagKind.Duration, "2h", "how long a client may be silent until it is pinged; 0 for ever"),
+        new("grpc-keepalive-timeout", FlagKind.Duration, "20s", "how long it then has to answer"),
         new("config-file", FlagKind.Text, "", "a YAML or JSON file with these settings; flags and environment are then not asked"),
     ];
 
@@ -49,7 +52,22 @@ internal static class FlagTable
         new("peer-client-cert-auth", FlagKind.Switch, "false", "whether other members must show a certificate"),
         new("peer-trusted-ca-file", FlagKind.Text, "", "who must have signed it"),
         new("auto-tls", FlagKind.Switch, "false", "make a certificate for clients"),
-        new("peer-auto-tls", FlagKind.Switch, "false", "make a certificate for other members"),
+        new("peer-auto-tls", FlagKind.Switch, "false", "make a certificate for other members, and accept any of theirs"),
+        new("self-signed-cert-validity", FlagKind.Number, "1", "years for which such certificates are made"),
+        new("peer-client-cert-file", FlagKind.Text, "", "another certificate for the connections that this member opens"),
+        new("peer-client-key-file", FlagKind.Text, "", "its private key"),
+        new("client-crl-file", FlagKind.Text, "", "a list of revoked certificates of clients"),
+        new("peer-crl-file", FlagKind.Text, "", "the same for members"),
+        new("client-cert-allowed-hostname", FlagKind.Text, "", "hosts, one of which a client's certificate must name"),
+        new("peer-cert-allowed-hostname", FlagKind.Text, "", "the same for members"),
+        new("peer-cert-allowed-cn", FlagKind.Text, "", "common names, one of which a member's certificate must have"),
+        new("experimental-peer-skip-client-san-verification", FlagKind.Switch, "false", "let members connect from any address"),
+        new("peer-skip-client-san-verification", FlagKind.Switch, "false", "the same"),
+        new("tls-min-version", FlagKind.Text, "TLS1.2", "TLS1.2 or TLS1.3"),
+        new("tls-max-version", FlagKind.Text, "", "TLS1.2 or TLS1.3"),
+        new("cipher-suites", FlagKind.Text, "", "those allowed with TLS 1.2, separated by commas"),
+        new("cors", FlagKind.Text, "*", "origins whose pages may read the JSON gateway"),
+        new("host-whitelist", FlagKind.Text, "*", "host names by which HTTP without TLS may reach the server"),
         new("auth-token", FlagKind.Text, "simple", "simple, or jwt with its options"),
         new("auth-token-ttl", FlagKind.Number, "300", "seconds that a simple token lives unused"),
         new("bcrypt-cost", FlagKind.Number, "10", "the work for hashing a password, 4 to 31"),
@@ -74,34 +92,32 @@ internal static class FlagTable
     ];
 
     // Settings of parts that RaftKv has not got, or that it settles by itself.
-    private static IEnumerable<Flag> WithoutEffect() =>
+    public static IEnumerable<Flag> WithoutEffect() =>
     [
         .. Of(FlagKind.Switch, "initial-election-tick-advance", "socket-reuse-port", "socket-reuse-address", "pre-vote", "enable-v2",
             "enable-pprof", "enable-log-rotation", "experimental-initial-corrupt-check", "experimental-compact-hash-check-enabled",
             "experimental-enable-lease-checkpoint", "experimental-enable-lease-checkpoint-persist", "experimental-memory-mlock",
             "experimental-txn-mode-write-with-shared-buffer", "experimental-stop-grpc-service-on-defrag",
-            "experimental-peer-skip-client-san-verification", "experimental-enable-distributed-tracing", "memory-mlock"),
+            "unsafe-no-fsync", "experimental-enable-distributed-tracing", "memory-mlock"),
         .. Of(FlagKind.Number, "snapshot-count", "max-snapshots", "max-wals", "backend-batch-limit", "max-concurrent-streams",
-            "self-signed-cert-validity", "wal-file-size", "experimental-compaction-batch-limit", "experimental-snapshot-catchup-entries",
+            "proxy-failure-wait", "proxy-refresh-interval", "proxy-dial-timeout", "proxy-write-timeout", "proxy-read-timeout",
+            "wal-file-size", "experimental-compaction-batch-limit", "experimental-snapshot-catchup-entries",
             "experimental-bootstrap-defrag-threshold-megabytes", "compaction-batch-limit", "snapshot-catchup-entries", "max-learners",
             "bootstrap-defrag-threshold-megabytes", "experimental-distributed-tracing-sampling-rate"),
-        .. Of(FlagKind.Duration, "backend-batch-interval", "grpc-keepalive-min-time", "grpc-keepalive-interval", "grpc-keepalive-timeout",
+        .. Of(FlagKind.Duration, "backend-batch-interval", "grpc-keepalive-min-time",
             "raft-read-timeout", "raft-write-timeout", "experimental-corrupt-check-time", "experimental-compact-hash-check-time",
             "experimental-compaction-sleep-interval", "experimental-downgrade-check-time",
             "corrupt-check-time", "compact-hash-check-time", "compaction-sleep-interval",
             "warning-unary-request-duration", "experimental-warning-unary-request-duration", "downgrade-check-time"),
         .. Of(FlagKind.Text, "backend-bbolt-freelist-type", "v2-deprecation", "logger", "log-format", "feature-gates",
-            "log-rotation-config-json", "cors", "client-cert-file", "client-key-file", "peer-client-cert-file", "peer-client-key-file",
-            "discovery-fallback", "discovery-proxy",
+            "log-rotation-config-json", "client-cert-file", "client-key-file", "discovery-fallback", "discovery-proxy",
             "experimental-enable-v2v3", "experimental-distributed-tracing-address", "experimental-distributed-tracing-service-name",
             "experimental-distributed-tracing-instance-id"),
     ];
 
     /// <summary>Flags that are refused when they are set: to pass over them would be less than what was asked for.</summary>
     public static IEnumerable<Flag> NotOffered() =>
-        Of(FlagKind.Text, "discovery", "discovery-srv", "discovery-srv-name", "listen-client-http-urls", "client-crl-file", "peer-crl-file",
-            "client-cert-allowed-hostname", "peer-cert-allowed-cn", "peer-cert-allowed-hostname", "host-whitelist", "tls-min-version",
-            "tls-max-version", "cipher-suites");
+        [.. Of(FlagKind.Text, "discovery", "discovery-srv", "discovery-srv-name"), new("proxy", FlagKind.Text, "off")];
 
     private static IEnumerable<Flag> Of(FlagKind kind, params string[] names) => names.Select(name => new Flag(name, kind, ""));
 }

@@ -15,6 +15,13 @@ internal sealed class FlagValues
 
     public TimeSpan Duration(string name) => GoValues.Duration(Text(name)) ?? TimeSpan.Zero;
 
+    public string? Path(string name) => Text(name) is { Length: > 0 } path ? path : null;
+
+    public string[] List(string name) => Text(name).Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
+
+    /// <summary>A list of what is allowed; empty when everything is.</summary>
+    public string[] Allowed(string name) => List(name).Contains("*") ? [] : List(name);
+
     public string[] Urls(string name) => UrlList.Split(Text(name));
 
     /// <summary>Sets a flag.</summary>

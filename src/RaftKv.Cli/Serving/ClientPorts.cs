@@ -1,0 +1,84 @@
+using System.Net;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+using RaftKv.Cli.Settings;
+using RaftKv.Etcd;
+
+namespace RaftKv.Cli;
+
+/// <summary>Opens the ports for clients, and keeps each to what it is for: those for metrics often have no TLS, and anybody may reach them.</summary>
+internal sealed class ClientPorts(ServerSettings settings, EtcdTls? tls)
+{
+    private static readonly PathString[] ForMonitoring = ["/metrics", "/health", "/livez", "/readyz"];
+
+    private readonly string[] _hosts = settings.AllowedHosts;
+
+    public void Listen(KestrelServerOptions kestrel)
+    {
+        kestrel.AddServerHeader = false;
+        if (settings.KeepAlive is var (interval, timeout))
+            (kestrel.Limits.Http2.KeepAlivePingDelay, kestrel.Limits.Http2.KeepAlivePingTimeout) = (WholeSeconds(interval), WholeSeconds(timeout));
+        foreach (Listener listener in settings.Listeners)
+        {
+            listener.RemoveStaleSocket();
+            if (listener.IsSecure)
+                kestrel.ListenEtcd((IPEndPoint)listener.Address, tls!);
+            else
+                kestrel.ListenEtcd(listener.Address);
+        }
+    }
+
+    public void Restrict(WebApplication app)
+    {
+        if (_hosts.Length > 0 || settings.Listeners.Any(listener => listener.Traffic != Listener.Everything))
+            app.Use(PassAsync);
+    }
+
+    // Kestrel looks at its connections once a second, and takes no shorter time.
+    private static TimeSpan WholeSeconds(TimeSpan time) => TimeSpan.FromSeconds(Math.Ceiling(time.TotalSeconds));
+
+    private Task PassAsync(HttpContext context, RequestDelegate next)
+    {
+        HttpRequest request = context.Request;
+        bool isGrpc = context.GetEndpoint()?.Metadata.GetMetadata<Grpc.AspNetCore.Server.GrpcMethodMetadata>() is not null;
+        string traffic = TrafficAt(context.Connection);
+        bool isServed = traffic switch
+        {
+            Listener.Metrics => ForMonitoring.Any(request.Path.StartsWithSegments),
+            Listener.Grpc => isGrpc,
+            Listener.Http => !isGrpc,
+            _ => true,
+        };
+        if (!isServed)
+            return RefuseAsync(context, StatusCodes.Status404NotFound, "404 page not found\n");
+        // Against pages in a browser whose own name was pointed at this server.
+        bool isGuarded = _hosts.Length > 0 && !isGrpc && !request.IsHttps && traffic != Listener.Metrics;
+        return isGuarded && !_hosts.Contains(request.Host.Host.Trim('[', ']'), StringComparer.OrdinalIgnoreCase)
+            ? RefuseAsync(context, StatusCodes.Status421MisdirectedRequest, "This host name is not in --host-whitelist; add it, or use TLS.\n")
+            : next(context);
+    }
+
+    // One that listens at the very address comes before one that listens at all of them. Unix sockets have no port.
+    private string TrafficAt(ConnectionInfo connection)
+    {
+        string traffic = Listener.Metrics;
+        foreach (Listener listener in settings.Listeners)
+        {
+            IPEndPoint? place = listener.Address as IPEndPoint;
+            if ((place?.Port ?? 0) != connection.LocalPort)
+                continue;
+            if (Equals(place?.Address, connection.LocalIpAddress))
+                return listener.Traffic;
+            if (IPAddress.Any.Equals(place?.Address) || IPAddress.IPv6Any.Equals(place?.Address))
+                traffic = listener.Traffic;
+        }
+        return traffic;
+    }
+
+    private static Task RefuseAsync(HttpContext context, int status, string text)
+    {
+        context.Response.StatusCode = status;
+        return context.Response.WriteAsync(text);
+    }
+}

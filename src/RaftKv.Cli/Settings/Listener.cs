@@ -1,0 +1,60 @@
+using System.Net;
+using System.Net.Sockets;
+
+namespace RaftKv.Cli.Settings;
+
+/// <summary>An address at which clients are served.</summary>
+/// <param name="Address">A port, or the file of a unix socket.</param>
+/// <param name="IsSecure">Whether it speaks TLS.</param>
+/// <param name="Traffic">What is served there.</param>
+internal sealed record Listener(EndPoint Address, bool IsSecure, string Traffic)
+{
+    // As etcd's log calls them.
+    public const string Everything = "grpc+http";
+    public const string Grpc = "grpc";
+    public const string Http = "http";
+    public const string Metrics = "metrics";
+
+    private const string Unix = "unix://";
+
+    public static Listener[] Read(FlagValues values)
+    {
+        string[] http = values.Urls("listen-client-http-urls");
+        return
+        [
+            .. values.Urls("listen-client-urls").Select(url => Of(url, http.Length == 0 ? Everything : Grpc)),
+            .. http.Select(url => Of(url, Http)),
+            .. values.Urls("listen-metrics-urls").Select(url => Of(url, Metrics)),
+        ];
+    }
+
+    /// <summary>Removes the file of a unix socket that a killed server left behind.</summary>
+    public void RemoveStaleSocket()
+    {
+        if (Address is not UnixDomainSocketEndPoint || new FileInfo(Address.ToString()!) is not { Exists: true, Length: 0 } file)
+            return;
+        using Socket probe = new(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
+        try
+        {
+            probe.Connect(Address);
+        }
+        catch (SocketException e) when (e.SocketErrorCode == SocketError.ConnectionRefused)
+        {
+            file.Delete();
+        }
+    }
+
+    private static Listener Of(string url, string traffic)
+    {
+        if (!url.StartsWith(Unix, StringComparison.Ordinal) || traffic is Http or Metrics)
+            return new Listener(UrlList.ToListen(url), UrlList.IsSecure(url), traffic);
+        try
+        {
+            return new Listener(new UnixDomainSocketEndPoint(url[Unix.Length..]), IsSecure: false, traffic);
+        }
+        catch (ArgumentOutOfRangeException)
+        {
+            throw new SettingsException($"the path of a unix socket has 1 to about 100 bytes; name another one than {url}");
+        }
+    }
+}

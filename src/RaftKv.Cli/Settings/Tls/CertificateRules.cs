@@ -1,0 +1,123 @@
+using System.Net;
+using System.Net.Sockets;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using System.Text;
+using RaftKv.Node.Transport;
+
+namespace RaftKv.Cli.Settings;
+
+/// <summary>What etcd asks of a certificate beside its root: that it is not revoked, has an allowed name, and is used at its own address.</summary>
+internal sealed class CertificateRules
+{
+    private readonly string? _revocationsFile;
+
+    /// <param name="revocationsFile">A revocation list in PEM or DER, read for each connection; null for none.</param>
+    /// <exception cref="IOException">It cannot be read.</exception>
+    public CertificateRules(string? revocationsFile)
+    {
+        _revocationsFile = revocationsFile;
+        _ = ReadRevocations();
+    }
+
+    /// <summary>A caller's certificate must have one of them; empty for any.</summary>
+    public string[] CommonNames { get; init; } = [];
+
+    /// <inheritdoc cref="CommonNames"/>
+    public string[] Hosts { get; init; } = [];
+
+    /// <summary>Whether a certificate that names hosts must name the one that was dialed.</summary>
+    public bool ChecksDialed { get; init; }
+
+    /// <summary>Whether a certificate that names hosts must name the one from which a connection comes.</summary>
+    public bool ChecksCallers { get; init; }
+
+    /// <inheritdoc cref="TlsPolicy.Refuses"/>
+    public string? Refusal(TlsPeer peer)
+    {
+        try
+        {
+            return Revoked(peer) ?? (peer.WasDialed ? null : NotAllowed(peer.Certificates[0])) ?? Misplaced(peer);
+        }
+        catch (Exception e) when (e is IOException or CryptographicException or ArgumentException)
+        {
+            return $"its certificate cannot be checked: {e.Message}";
+        }
+    }
+
+    private CertificateRevocationListBuilder? ReadRevocations()
+    {
+        if (_revocationsFile is null)
+            return null;
+        try
+        {
+            byte[] list = File.ReadAllBytes(_revocationsFile);
+            return list.AsSpan().IndexOf("-----BEGIN"u8) is >= 0 and var at
+                ? CertificateRevocationListBuilder.LoadPem(Encoding.ASCII.GetString(list.AsSpan(at)), out _)
+                : CertificateRevocationListBuilder.Load(list, out _);
+        }
+        catch (Exception e) when (e is CryptographicException or UnauthorizedAccessException)
+        {
+            throw new IOException($"{_revocationsFile} cannot be read as a certificate revocation list: {e.Message}", e);
+        }
+    }
+
+    // Removing an entry is the platform's only way to ask for it. The root's number is not of its own list.
+    private string? Revoked(TlsPeer peer) =>
+        ReadRevocations() is { } list
+        && peer.Certificates.Take(Math.Max(1, peer.Certificates.Count - 1))
+            .FirstOrDefault(shown => list.RemoveEntry(shown.SerialNumberBytes.Span)) is { } revoked
+            ? $"certificate serial {revoked.SerialNumber} revoked"
+            : null;
+
+    private string? NotAllowed(X509Certificate2 shown)
+    {
+        const string CommonName = "2.5.4.3";
+        string? name = shown.SubjectName.EnumerateRelativeDistinguishedNames()
+            .FirstOrDefault(part => !part.HasMultipleElements && part.GetSingleElementType().Value == CommonName)?.GetSingleElementValue();
+        if (CommonNames.Length > 0 && !CommonNames.Contains(name))
+            return $"its certificate has the common name '{name}', not {string.Join(" or ", CommonNames)}";
+        return Hosts.Length > 0 && !Hosts.Any(host => Names(shown, host)) ? $"its certificate is not for {string.Join(" or ", Hosts)}" : null;
+    }
+
+    private string? Misplaced(TlsPeer peer)
+    {
+        X509Certificate2 shown = peer.Certificates[0];
+        if (!(peer.WasDialed ? ChecksDialed : ChecksCallers)
+            || shown.Extensions.OfType<X509SubjectAlternativeNameExtension>().FirstOrDefault() is not { } names)
+        {
+            return null;
+        }
+        string[] hosts = [.. names.EnumerateDnsNames()];
+        string[] all = [.. hosts, .. names.EnumerateIPAddresses().Select(address => address.ToString())];
+        bool fits = all.Length == 0 || peer.Address switch
+        {
+            DnsEndPoint named => Names(shown, named.Host),
+            IPEndPoint { Address: var address } => IsAt(shown, hosts, address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address),
+            _ => false,
+        };
+        string place = (peer.Address as DnsEndPoint)?.Host ?? $"{(peer.Address as IPEndPoint)?.Address}";
+        return fits ? null : $"its certificate is for {string.Join(", ", all)}, not for {place}";
+    }
+
+    // The name of the address is asked for last: only that can match a wildcard.
+    private static bool IsAt(X509Certificate2 shown, string[] hosts, IPAddress address) =>
+        Names(shown, address.ToString())
+        || hosts.Any(host => !host.StartsWith('*') && DnsSays(() => Dns.GetHostAddresses(host).Contains(address)))
+        || (hosts.Length > 0 && DnsSays(() => Names(shown, Dns.GetHostEntry(address).HostName)));
+
+    private static bool Names(X509Certificate2 shown, string host) => shown.MatchesHostname(host, allowWildcards: true, allowCommonName: false);
+
+    private static bool DnsSays(Func<bool> question)
+    {
+        try
+        {
+            return question();
+        }
+        catch (SocketException)
+        {
+            // Certificates often have names that only some networks know.
+            return false;
+        }
+    }
+}

@@ -1,0 +1,49 @@
+using System.Net.Security;
+using System.Security.Authentication;
+using RaftKv.Node.Transport;
+
+namespace RaftKv.Cli.Settings;
+
+/// <summary>The versions of TLS and the cipher suites that the flags allow.</summary>
+internal sealed record TlsAlgorithms(SslProtocols Protocols, CipherSuitesPolicy? Suites)
+{
+    // With etcd the list is about TLS 1.2 alone. Here one without these would turn TLS 1.3 off.
+    private static readonly TlsCipherSuite[] OfTls13 =
+        [TlsCipherSuite.TLS_AES_128_GCM_SHA256, TlsCipherSuite.TLS_AES_256_GCM_SHA384, TlsCipherSuite.TLS_CHACHA20_POLY1305_SHA256];
+
+    /// <exception cref="SettingsException">They name something unknown, or leave nothing.</exception>
+    public static TlsAlgorithms Read(FlagValues values)
+    {
+        (string minText, string maxText) = (values.Text("tls-min-version"), values.Text("tls-max-version"));
+        (SslProtocols min, SslProtocols max) = (Version(minText) ?? SslProtocols.Tls12, Version(maxText) ?? SslProtocols.Tls13);
+        if (min > max)
+            throw new SettingsException($"min version ({minText}) is greater than max version ({maxText})");
+        // Where a platform lacks TLS 1.3, naming it fails every connection.
+        SslProtocols protocols = min == max || OperatingSystem.IsLinux() ? min | max : SslProtocols.None;
+        TlsCipherSuite[] suites = [.. values.List("cipher-suites").Select(Suite)];
+        if (suites.Length == 0)
+            return new TlsAlgorithms(protocols, null);
+        if (min == SslProtocols.Tls13)
+            throw new SettingsException("cipher suites cannot be configured when only TLS1.3 is enabled");
+        if (OperatingSystem.IsWindows())
+            throw new SettingsException("--cipher-suites is not offered on Windows; set them for the whole system");
+        return new TlsAlgorithms(protocols, new CipherSuitesPolicy(suites.Union(OfTls13)));
+    }
+
+    public TlsPolicy With(CertificateRules rules) => new() { Protocols = Protocols, CipherSuites = Suites, Refuses = rules.Refusal };
+
+    private static SslProtocols? Version(string text) => text switch
+    {
+        "" => null,
+        "TLS1.2" => SslProtocols.Tls12,
+        "TLS1.3" => SslProtocols.Tls13,
+        _ => throw new SettingsException($"unexpected TLS version \"{text}\" (must be one of: TLS1.2, TLS1.3)"),
+    };
+
+    // Go has a second name for two suites, without their hash.
+    private static TlsCipherSuite Suite(string name) =>
+        name.StartsWith("TLS_", StringComparison.Ordinal)
+        && Enum.TryParse(name.EndsWith("_POLY1305", StringComparison.Ordinal) ? $"{name}_SHA256" : name, out TlsCipherSuite suite)
+            ? suite
+            : throw new SettingsException($"unexpected TLS cipher suite \"{name}\"");
+}

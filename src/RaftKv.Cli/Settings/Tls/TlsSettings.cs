@@ -1,0 +1,97 @@
+using Microsoft.Extensions.Logging;
+using RaftKv.Etcd;
+using RaftKv.Node.Transport;
+
+namespace RaftKv.Cli.Settings;
+
+/// <summary>What the flags mean for TLS with clients and with members.</summary>
+internal sealed class TlsSettings
+{
+    private const string Client = "";
+    private const string Peer = "peer-";
+
+    private readonly FlagValues _values;
+    private readonly string _dataDirectory;
+    private readonly TlsAlgorithms _algorithms;
+
+    /// <exception cref="SettingsException">The flags contradict each other.</exception>
+    public TlsSettings(FlagValues values, string dataDirectory)
+    {
+        (_values, _dataDirectory, _algorithms) = (values, dataDirectory, TlsAlgorithms.Read(values));
+        Check(Client, "client-cert-auth", "client-crl-file", "client-cert-allowed-hostname");
+        Check(Peer, "peer-client-cert-auth", "peer-crl-file", "peer-cert-allowed-hostname", "peer-cert-allowed-cn");
+        if (Files(Peer) is not null && values.Path("peer-trusted-ca-file") is null)
+            throw new SettingsException("--peer-trusted-ca-file is missing: members know each other by the root of their certificates");
+        if (values.Path("peer-client-cert-file") is null != values.Path("peer-client-key-file") is null)
+            throw new SettingsException("--peer-client-cert-file and --peer-client-key-file must both be present or both absent");
+    }
+
+    /// <summary>The certificates for clients; null when they are served without TLS.</summary>
+    public EtcdTls? ForClients()
+    {
+        if (SecureUrls(Client).Length == 0)
+            return null;
+        (string certificate, string key) = Files(Client) ?? SelfSigned(Client, "client");
+        CertificateRules rules = new(_values.Path("client-crl-file")) { Hosts = _values.List("client-cert-allowed-hostname") };
+        // Naming roots is enough to require certificates, as with etcd.
+        return new EtcdTls { CertificateFile = certificate, KeyFile = key, TrustedRootsFile = Roots(Client), Policy = _algorithms.With(rules) };
+    }
+
+    /// <summary>The certificates for other members; null when they are reached without TLS.</summary>
+    /// <exception cref="RaftKvException">The files cannot be used.</exception>
+    public ICertificateSource? ForPeers(ILogger logger)
+    {
+        if (SecureUrls(Peer).Length == 0)
+            return null;
+        string? roots = Roots(Peer);
+        PemCertificateSource Source((string Certificate, string Key) own) =>
+            new(own.Certificate, own.Key, roots ?? own.Certificate, null, logger) { AcceptsUnnamed = true };
+
+        CertificateRules rules = new(_values.Path("peer-crl-file"))
+        {
+            Hosts = _values.List("peer-cert-allowed-hostname"),
+            CommonNames = _values.List("peer-cert-allowed-cn"),
+            ChecksDialed = roots is not null,
+            ChecksCallers = roots is not null
+                && !_values.Switch("experimental-peer-skip-client-san-verification") && !_values.Switch("peer-skip-client-san-verification"),
+        };
+        PemCertificateSource listening = Source(Files(Peer) ?? SelfSigned(Peer, "peer"));
+        PemCertificateSource dialing = Files("peer-client-") is { } files ? Source(files) : listening;
+        return new PeerCertificates(listening, dialing, _algorithms.With(rules), TrustsAnybody: roots is null);
+    }
+
+    private void Check(string side, params string[] needRoots)
+    {
+        if (SecureUrls(side) is not [var first, ..])
+            return;
+        if (Files(side) is null && !_values.Switch($"{side}auto-tls"))
+            throw new SettingsException($"cannot listen on TLS for {new Uri(first).Authority}: KeyFile and CertFile are not presented");
+        // Or everybody would be let in by a server that was told to check.
+        if (Roots(side) is null && needRoots.FirstOrDefault(IsAskedFor) is { } flag)
+            throw new SettingsException($"--{flag} needs --{side}trusted-ca-file: name the roots that certificates must lead to");
+    }
+
+    private bool IsAskedFor(string flag) => FlagTable.All[flag].Kind == FlagKind.Switch ? _values.Switch(flag) : _values.Text(flag).Length > 0;
+
+    private string[] SecureUrls(string side)
+    {
+        string[] flags = side == Peer ? ["listen-peer-urls"] : ["listen-client-urls", "listen-client-http-urls", "listen-metrics-urls"];
+        return [.. flags.SelectMany(_values.Urls).Where(UrlList.IsSecure)];
+    }
+
+    private string? Roots(string side) => _values.Path($"{side}trusted-ca-file");
+
+    private (string Certificate, string Key)? Files(string prefix) =>
+        _values.Path($"{prefix}cert-file") is { } certificate && _values.Path($"{prefix}key-file") is { } key ? (certificate, key) : null;
+
+    private (string Certificate, string Key) SelfSigned(string side, string folder) => SelfSignedCertificate.FindOrMake(
+        Path.Combine(_dataDirectory, "fixtures", folder), SecureUrls(side), _values.Number("self-signed-cert-validity"));
+
+    private sealed record PeerCertificates(PemCertificateSource Listening, PemCertificateSource Dialing, TlsPolicy Policy, bool TrustsAnybody)
+        : ICertificateSource
+    {
+        public TransportCertificates Current() => Listening.Current();
+
+        public TransportCertificates CurrentForDialing() => Dialing.Current();
+    }
+}
