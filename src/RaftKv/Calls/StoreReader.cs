@@ -43,6 +43,9 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
         }
     }
 
+    /// <summary>Whether what was read from a store before may still be told.</summary>
+    public bool Serves(MvccStore? store) => store == machine.Store && node.Status is { StopReason: null, IsRebuilding: false };
+
     /// <summary>Opens what the store holds now.</summary>
     public StoreImage OpenImage()
     {

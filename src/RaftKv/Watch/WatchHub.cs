@@ -148,9 +148,20 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, long w
 
     /// <summary>Reads what is for a watch, and moves it on.</summary>
     /// <exception cref="CompactedException">The history no longer has its next revision.</exception>
-    public IReadOnlyList<WatchEvent> Read(Watcher watcher) => reader.Use(store =>
+    public IReadOnlyList<WatchEvent> Read(Watcher watcher)
     {
+        // Most watches find their changes in memory, and need not enter the store.
         List<WatchEvent> events = [];
+        long next;
+        lock (_lock)
+            next = watcher.HasBegun && reader.Serves(_store) ? _window.Collect(watcher, events) : 0;
+        (watcher.Next, watcher.HasBegun) = (next != 0 ? next : ReadStore(watcher, events), true);
+        return events;
+    }
+
+    // Returns the revision to go on from.
+    private long ReadStore(Watcher watcher, List<WatchEvent> events) => reader.Use(store =>
+    {
         // A watch that begins is refused what was given up, though it may still be at hand. One that goes on misses nothing.
         bool isGone = !watcher.HasBegun && watcher.Next < store.CompactedRevision;
         long next = 0;
@@ -162,10 +173,7 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, long w
             if (!isGone)
                 next = _window.Collect(watcher, events);
         }
-        if (next == 0)
-            next = Pull(store, watcher, events);
-        (watcher.Next, watcher.HasBegun) = (next, true);
-        return events;
+        return next != 0 ? next : Pull(store, watcher, events);
     });
 
     // Ends when nobody watches any more, or when something is in the way that each watch is to be told of; the next one to wait begins it anew.
