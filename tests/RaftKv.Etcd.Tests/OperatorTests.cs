@@ -6,6 +6,15 @@ namespace RaftKv.Etcd.Tests;
 public sealed class OperatorTests
 {
     [Fact]
+    public async Task A_server_serves_although_its_log_is_on_a_full_disk()
+    {
+        Assert.SkipUnless(File.Exists("/dev/full"), "There is no device that is always full.");
+        await using TestServer server = await TestServer.StartAsync("--log-outputs=/dev/full,stdout");
+        Assert.Equal("OK\n", await Etcdctl.RunAsync(server, "put a b"));
+        Assert.Single(server.Log.Split('\n'), line => line.StartsWith("the log cannot be written", StringComparison.Ordinal));
+    }
+
+    [Fact]
     public async Task Everyday_commands_succeed()
     {
         await using TestServer server = await TestServer.StartAsync(

@@ -38,6 +38,21 @@ public sealed class SignInTests
         Assert.Contains("authentication failed", await Etcdctl.RunAsync(server, "--user=root:wrong put a b"), StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task A_certificate_serves_as_public_key_and_a_file_without_a_key_is_named()
+    {
+        using CertificateFolder files = new();
+        string keys = $"priv-key={files["server.key"]},pub-key={files["server.crt"]}";
+        await using TestServer server = await TestServer.StartAsync($"--auth-token=jwt,sign-method=RS256,{keys}");
+        await EnableAsync(server, "");
+        Assert.Equal("OK\n", await Etcdctl.RunAsync(server, "--user=root:secret put a b"));
+
+        (int code, string output) = await TestServer.RunAsync(new Dictionary<string, string>(), $"--auth-token=jwt,sign-method=ES256,{keys}",
+            $"--data-dir={files["data"]}", $"--listen-peer-urls=http://127.0.0.1:{TestServer.FreePort()}");
+        Assert.Contains("server.key holds no key or certificate", output, StringComparison.Ordinal);
+        Assert.Equal(1, code);
+    }
+
     private static async Task EnableAsync(TestServer server, string flags)
     {
         foreach (string command in (string[])["user add root:secret", "role add root", "user grant-role root root", "auth enable"])

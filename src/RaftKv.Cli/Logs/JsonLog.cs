@@ -7,12 +7,13 @@ using Microsoft.Extensions.Logging;
 namespace RaftKv.Cli.Logs;
 
 /// <summary>Writes one JSON object a line, with the fields by which tools read etcd's log.</summary>
-internal sealed class JsonLog(LogLevel least, IReadOnlyList<TextWriter> outputs) : ILoggerProvider
+internal sealed class JsonLog(LogLevel least, IReadOnlyList<TextWriter> outputs, TextWriter errors) : ILoggerProvider
 {
     // People read it too; nobody puts it into a web page.
     private static readonly JsonWriterOptions Plain = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
     private readonly Lock _lock = new();
+    private readonly HashSet<TextWriter> _failing = [];
 
     public ILogger CreateLogger(string categoryName) => new JsonLogger(this, categoryName);
 
@@ -47,17 +48,38 @@ internal sealed class JsonLog(LogLevel least, IReadOnlyList<TextWriter> outputs)
             json.WriteEndObject();
         }
         string line = Encoding.UTF8.GetString(buffer.GetBuffer().AsSpan(0, (int)buffer.Length));
+        ToEach(output => output.WriteLine(line));
+    }
+
+    public void Dispose() => ToEach(static output => output.Flush());
+
+    // A full disk costs lines of the log, never the member: it has to serve on, so that room can be made.
+    private void ToEach(Action<TextWriter> write)
+    {
         lock (_lock)
         {
             foreach (TextWriter output in outputs)
-                output.WriteLine(line);
+            {
+                if (Try(write, output) is not { } failure)
+                    _failing.Remove(output);
+                else if (_failing.Add(output))
+                    Try(other => other.WriteLine($"the log cannot be written, and loses lines until it can: {failure}"), errors);
+            }
         }
     }
 
-    public void Dispose()
+    // Why it failed, or null.
+    private static string? Try(Action<TextWriter> write, TextWriter output)
     {
-        foreach (TextWriter output in outputs)
-            output.Flush();
+        try
+        {
+            write(output);
+            return null;
+        }
+        catch (IOException e)
+        {
+            return e.Message;
+        }
     }
 
     private static void WriteField(Utf8JsonWriter json, string name, object? value)

@@ -19,7 +19,7 @@ internal static class LogOutputs
             _ => throw new SettingsException($"unrecognized level: \"{level}\""),
         };
         return new JsonLog(least, [.. values.Text("log-outputs").Split(',', StringSplitOptions.RemoveEmptyEntries).Distinct()
-            .Select(output => Open(output, around))]);
+            .Select(output => Open(output, around))], around.Errors);
     }
 
     private static TextWriter Open(string output, Surroundings around)

@@ -27,7 +27,7 @@ internal static class ServeCommand
             return 0;
         }
         FlagValues values;
-        JsonLog log = new(LogLevel.Information, [around.Errors]);
+        JsonLog log = new(LogLevel.Information, [around.Errors], around.Errors);
         try
         {
             values = SettingsReader.Read(args, around.Variables);

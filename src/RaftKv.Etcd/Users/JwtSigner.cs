@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
 
 namespace RaftKv.Etcd.Users;
 
@@ -58,8 +59,22 @@ internal sealed class JwtSigner
     private static T ReadKey<T>(T key, string file)
         where T : AsymmetricAlgorithm
     {
-        key.ImportFromPem(File.ReadAllText(file));
-        return key;
+        string text = File.ReadAllText(file);
+        try
+        {
+            if (text.Contains(" KEY-----", StringComparison.Ordinal))
+            {
+                key.ImportFromPem(text);
+                return key;
+            }
+            using X509Certificate2 certificate = X509Certificate2.CreateFromPem(text);
+            key.ImportSubjectPublicKeyInfo(certificate.PublicKey.ExportSubjectPublicKeyInfo(), out _);
+            return key;
+        }
+        catch (Exception e) when (e is ArgumentException or CryptographicException)
+        {
+            throw new CryptographicException($"{file} holds no key or certificate for this sign-method; name one in PEM that is not encrypted", e);
+        }
     }
 
     private static byte[] Hmac(HashAlgorithmName hash, byte[] secret, byte[] data)
