@@ -331,13 +331,22 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <summary>Runs a transaction: conditions and the operations of one branch, atomically. One that only reads is not logged.</summary>
     public ValueTask<TransactionResult> TransactAsync(Transaction transaction, CancellationToken cancellationToken = default) =>
         transaction is null or { IsReadOnly: true }
-            ? ReadAsync(transaction!, cancellationToken)
+            ? ReadAsync(transaction!, serializable: false, cancellationToken)
             : _proposer.RunAsync<TransactionResult>(Operation.Nested(transaction), cancellationToken);
 
-    private async ValueTask<TransactionResult> ReadAsync(Transaction transaction, CancellationToken cancellationToken)
+    /// <summary>Runs a transaction that only reads, all of it at one revision.</summary>
+    /// <param name="transaction">The transaction.</param>
+    /// <param name="serializable">Whether this member answers from what it has, possibly stale, and also without a leader.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <exception cref="InvalidRequestException">It could write, or breaks a limit; nothing was done.</exception>
+    public async ValueTask<TransactionResult> ReadAsync(Transaction transaction, bool serializable, CancellationToken cancellationToken = default)
     {
         _rules.CheckTransaction(transaction);
-        if (!Mutation.Is(Mutant.TransactionReadsUnbarred))
+        if (!transaction.IsReadOnly)
+            throw new InvalidRequestException(RequestError.Contradiction, "The transaction could write: run it with TransactAsync.");
+        if (serializable || Mutation.Is(Mutant.TransactionReadsUnbarred))
+            await FreshenAsync(new ReadOptions { Serializable = true }, cancellationToken).InPlace();
+        else
             await _reader.BarrierAsync(cancellationToken).InPlace();
         return (TransactionResult)StoreProposer.Accept(_reader.Read(snapshot => OperationRunner.Read(snapshot, transaction))).Operation!;
     }

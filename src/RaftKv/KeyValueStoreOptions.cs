@@ -81,7 +81,7 @@ public sealed class KeyValueStoreOptions
     public int RequestBytesMax { get; init; } = 3 * 512 * 1024;
 
     /// <summary>Most comparisons, or operations in one branch, of a transaction together with those it is nested in.</summary>
-    /// <value>Default 128, as in etcd; 1 to 250.</value>
+    /// <value>Default 128, as in etcd; 1 to 10,000.</value>
     public int TransactionOperationsMax { get; init; } = 128;
 
     /// <summary>How much may be held in memory for requests, messages and log entries; beyond it requests are refused as busy.</summary>
@@ -214,7 +214,7 @@ public sealed class KeyValueStoreOptions
 
     internal const int KeyBytesLimit = 32 * 1024;
     internal const int RequestBytesLimit = 16 * 1024 * 1024;
-    internal const int TransactionOperationsLimit = 250;
+    internal const int TransactionOperationsLimit = 10_000;
 
     /// <summary>What the node needs to know of these options.</summary>
     internal RaftNodeOptions ForNode() => new()

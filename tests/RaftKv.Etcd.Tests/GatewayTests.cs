@@ -20,6 +20,8 @@ public sealed class GatewayTests
             ("kv/range", "", HttpStatusCode.BadRequest, "\"code\":3,\"message\":\"etcdserver: key is not provided\""),
             ("kv/range", """{"key":"Zm9v","sort_order":"NOPE"}""", HttpStatusCode.BadRequest, "unknown value"),
             ("kv/put", """{"key":"Zm9v","lease":"99"}""", HttpStatusCode.NotFound, "requested lease not found"),
+            ("kv/range", """{"key":"Zm9v","min_mod_revision":-1}""", HttpStatusCode.OK, "\"kvs\""),
+            ("kv/range", """{"key":"Zm9v","max_create_revision":-1}""", HttpStatusCode.OK, "\"},\"count\":\"1\"}"),
             ("nothing", "{}", HttpStatusCode.NotFound, "\"Not Found\""),
             ("lease/grant", """{"TTL":"60","ID":"9"}""", HttpStatusCode.OK, "\"ID\":\"9\",\"TTL\":\"60\""),
             ("lease/keepalive", """{"ID":"9"}{"ID":"10"}""", HttpStatusCode.OK, "\"ID\":\"10\"}}"),
@@ -79,6 +81,15 @@ public sealed class GatewayTests
         using StringContent body = new("""{"key":"Zm9v","value":"YmFy"}""");
         using HttpResponseMessage put = await Http.PostAsync($"http://127.0.0.1:{port}/v3/kv/put", body);
         Assert.Equal(HttpStatusCode.NotFound, put.StatusCode);
+    }
+
+    [Fact]
+    public async Task A_transaction_of_serializable_reads_needs_no_majority()
+    {
+        TestServer[] members = await TestServer.StartThreeAsync(processes: 0);
+        await using TestServer left = members[0];
+        await Task.WhenAll(members[1..].Select(member => member.DisposeAsync().AsTask()));
+        await PostAsync(left, "kv/txn", """{"success":[{"request_range":{"key":"Zm9v","serializable":true}}]}""");
     }
 
     private static async Task PostAsync(TestServer server, string path, string body)

@@ -239,11 +239,11 @@ public sealed class KeyValueStoreTests
     public async Task Every_mistake_in_the_options_is_one_sentence()
     {
         RaftKvException refusal = await Assert.ThrowsAsync<RaftKvException>(() => KeyValueStore.OpenAsync(
-            new KeyValueStoreOptions { KeyBytesMax = 0, TransactionOperationsMax = 1000 }));
+            new KeyValueStoreOptions { KeyBytesMax = 0, TransactionOperationsMax = 10_001 }));
 
         Assert.Equal(RaftKvError.InvalidOptions, refusal.Error);
         Assert.Contains("KeyBytesMax is 0, but must be between 1 and 32768.", refusal.Message, StringComparison.Ordinal);
-        Assert.Contains("TransactionOperationsMax is 1000, but must be between 1 and 250.", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("TransactionOperationsMax is 10001, but must be between 1 and 10000.", refusal.Message, StringComparison.Ordinal);
     }
 
     [Fact]

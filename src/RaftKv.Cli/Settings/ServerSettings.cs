@@ -10,7 +10,7 @@ namespace RaftKv.Cli.Settings;
 internal sealed class ServerSettings
 {
     private const int ElectionTicks = 10;
-    private const int OperationsMax = 250;
+    private const int OperationsMax = 10_000;
     private const long MemoryBytes = 256L * 1024 * 1024;
 
     private const long QuotaBytesDefault = 2L * 1024 * 1024 * 1024;

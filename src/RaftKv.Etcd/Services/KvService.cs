@@ -40,7 +40,9 @@ internal sealed class KvService(KeyValueStore store, Headers headers) : KV.KVBas
     public override async Task<TxnResponse> Txn(TxnRequest request, ServerCallContext context)
     {
         Transaction transaction = TransactionReader.Read(request);
-        TransactionResult done = await store.TransactAsync(transaction, context.CancellationToken).ConfigureAwait(false);
+        TransactionResult done = TransactionReader.IsSerializable(request)
+            ? await store.ReadAsync(transaction, serializable: true, context.CancellationToken).ConfigureAwait(false)
+            : await store.TransactAsync(transaction, context.CancellationToken).ConfigureAwait(false);
         return TransactionWriter.Write(request, done, headers.At(done.Revision));
     }
 

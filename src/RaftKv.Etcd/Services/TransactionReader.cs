@@ -11,6 +11,10 @@ internal static class TransactionReader
     public static Transaction Read(TxnRequest request) =>
         Transaction.When([.. request.Compare.Select(Read)]).Then([.. request.Success.Select(Read)]).Else([.. request.Failure.Select(Read)]);
 
+    /// <summary>Whether it has nothing but reads that may be stale. Conditions alone are judged on the newest state, unlike in etcd.</summary>
+    public static bool IsSerializable(TxnRequest request) => request.Success.Count + request.Failure.Count > 0
+        && request.Success.Concat(request.Failure).All(static operation => operation.RequestRange is { Serializable: true });
+
     public static PutOptions Options(PutRequest put)
     {
         if (put.Key.IsEmpty)
@@ -42,10 +46,11 @@ internal static class TransactionReader
             // Both have the same members in the same order.
             SortBy = (SortBy)range.SortTarget,
             Descending = range.SortOrder == RangeRequest.Types.SortOrder.Descend,
-            ModRevisionMin = range.MinModRevision,
-            ModRevisionMax = range.MaxModRevision,
-            CreateRevisionMin = range.MinCreateRevision,
-            CreateRevisionMax = range.MaxCreateRevision,
+            // Negative bounds keep all keys or none. No key has revision 1.
+            ModRevisionMin = Math.Max(0, range.MinModRevision),
+            ModRevisionMax = range.MaxModRevision < 0 ? 1 : range.MaxModRevision,
+            CreateRevisionMin = Math.Max(0, range.MinCreateRevision),
+            CreateRevisionMax = range.MaxCreateRevision < 0 ? 1 : range.MaxCreateRevision,
         };
     }
 

@@ -3,6 +3,9 @@ namespace RaftKv.Transactions;
 /// <summary>What may be sent. The limits come from the options; the rules on overlapping writes are etcd's.</summary>
 internal sealed class RequestRules(int keyBytesMax, int requestBytesMax, int transactionOperationsMax)
 {
+    // Within what every version reads from the log.
+    private const int NestingMax = 250;
+
     /// <summary>A key is at most this long.</summary>
     public int KeyBytesMax => keyBytesMax;
 
@@ -37,7 +40,7 @@ internal sealed class RequestRules(int keyBytesMax, int requestBytesMax, int tra
         if (operation is TransactionOperation whole)
             CheckTransaction(whole.Transaction);
         else
-            CheckOperation(operation, transactionOperationsMax);
+            CheckOperation(operation, transactionOperationsMax, depth: 0);
     }
 
     public void CheckPut(PutOperation put)
@@ -106,12 +109,14 @@ internal sealed class RequestRules(int keyBytesMax, int requestBytesMax, int tra
     public void CheckTransaction(Transaction transaction)
     {
         ArgumentNullException.ThrowIfNull(transaction);
-        CheckShape(transaction, transactionOperationsMax);
+        CheckShape(transaction, transactionOperationsMax, depth: 0);
         WriteSet.Check(transaction);
     }
 
-    private void CheckShape(Transaction transaction, int budget)
+    private void CheckShape(Transaction transaction, int budget, int depth)
     {
+        if (depth > NestingMax)
+            throw new InvalidRequestException(RequestError.TooManyOperations, $"Transactions may be nested {NestingMax} deep; this one is deeper.");
         int size = Math.Max(transaction.Compares.Count, Math.Max(transaction.Success.Count, transaction.Failure.Count));
         if (size > budget)
         {
@@ -122,12 +127,12 @@ internal sealed class RequestRules(int keyBytesMax, int requestBytesMax, int tra
         foreach (Compare compare in transaction.Compares)
             CheckRange(compare.Keys);
         foreach (Operation operation in transaction.Success)
-            CheckOperation(operation, budget - size);
+            CheckOperation(operation, budget - size, depth);
         foreach (Operation operation in transaction.Failure)
-            CheckOperation(operation, budget - size);
+            CheckOperation(operation, budget - size, depth);
     }
 
-    private void CheckOperation(Operation operation, int budget)
+    private void CheckOperation(Operation operation, int budget, int depth)
     {
         switch (operation)
         {
@@ -142,7 +147,7 @@ internal sealed class RequestRules(int keyBytesMax, int requestBytesMax, int tra
                 CheckOptions(range.Options);
                 break;
             case TransactionOperation nested:
-                CheckShape(nested.Transaction, budget);
+                CheckShape(nested.Transaction, budget, depth + 1);
                 break;
             default:
                 throw new ArgumentNullException(nameof(operation));

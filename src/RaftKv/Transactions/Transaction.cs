@@ -58,7 +58,7 @@ public sealed class Transaction
     private static bool IsRead(Operation operation) => operation switch
     {
         RangeOperation => true,
-        TransactionOperation nested => nested.Transaction.IsReadOnly,
+        TransactionOperation nested => nested.IsReadOnly,
         _ => false,
     };
 }
