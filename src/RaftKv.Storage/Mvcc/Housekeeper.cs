@@ -23,7 +23,7 @@ internal sealed class Housekeeper(MvccStore owner, TreeStore store)
 
     /// <summary>Whether slices freed so much that a checkpoint is worth its cost, and no more can be freed before it.</summary>
     public bool AwaitsCheckpoint => !SweepDue && !_isInRound && _futileRounds < FutileRoundsMax
-        && _lastSlice > store.Durable.Transaction && store.Shrinker.WillBeDue;
+        && _lastSlice > store.Durable.Transaction && store.Shrinker.IsWorthCheckpoint(store.SinceDurable.Pages);
 
     /// <summary>Whether a slice would find something to do.</summary>
     public bool IsDue => SweepDue || ShrinkDue || _settler.IsDue(store.Current);

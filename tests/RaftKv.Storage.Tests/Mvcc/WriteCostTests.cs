@@ -29,14 +29,20 @@ public class WriteCostTests(ITestOutputHelper output)
     public void It_writes_little_more_when_more_keys_wait_than_may_be_named_in_one_tree()
         => ExpectPages(format: 4, 10 * Keys, pagesMax: 0.45, lateKeysMax: Keys / 3);
 
-    private void ExpectPages(int format, int keys, double pagesMax, long? lateKeysMax = null)
+    // As in a member, which finishes each compaction while it waits for the next batch.
+    [Theory]
+    [InlineData(2000)]
+    [InlineData(Keys)]
+    public void It_writes_no_more_when_there_is_time_to_tidy_between_batches(int keys) => ExpectPages(format: 4, keys, pagesMax: 0.11, idles: true);
+
+    private void ExpectPages(int format, int keys, double pagesMax, long? lateKeysMax = null, bool idles = false)
     {
-        double pages = PagesPerPut(format, keys, lateKeysMax);
+        double pages = PagesPerPut(format, keys, lateKeysMax, idles);
         output.WriteLine($"{pages:F3} pages for each put");
         Assert.InRange(pages, 0, pagesMax);
     }
 
-    private static double PagesPerPut(int format, int keys, long? lateKeysMax)
+    private static double PagesPerPut(int format, int keys, long? lateKeysMax, bool idles)
     {
         var options = new MvccOptions { CacheBytes = 4 << 20, CheckpointBytes = 4 << 20 };
         var disk = new SimulatedDisk(new SplittableRandom(1));
@@ -50,18 +56,20 @@ public class WriteCostTests(ITestOutputHelper output)
         }
         for (int key = 0; key < keys; key += 100)
             Put(store, Enumerable.Range(key, 100));
-        Overwrite(store, random, keys, Puts / 4 + keys / 2);
+        Overwrite(store, random, keys, Puts / 4 + keys / 2, idles);
         long before = disk.BytesWritten;
-        Overwrite(store, random, keys, Puts);
+        Overwrite(store, random, keys, Puts, idles);
         return (disk.BytesWritten - before) / (double)options.PageSizeBytes / Puts;
     }
 
-    private static void Overwrite(MvccStore store, SplittableRandom random, int keys, int puts)
+    private static void Overwrite(MvccStore store, SplittableRandom random, int keys, int puts, bool idles)
     {
         for (int at = 0; at < puts; at += 100)
         {
             Put(store, Enumerable.Range(0, 100).Select(_ => random.Next(keys)));
-            store.Tidy(100);
+            bool hasMore = store.Tidy(100);
+            while (idles && hasMore)
+                hasMore = store.Tidy();
             if (store.CheckpointDue)
                 store.Checkpoint();
         }

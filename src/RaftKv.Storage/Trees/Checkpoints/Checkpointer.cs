@@ -191,7 +191,7 @@ internal sealed class Checkpointer(StorePages store, WriterGate writing, TreeShr
     private bool Adopt(FrozenState frozen)
     {
         store.DurableTransaction = frozen.State.Transaction;
-        shrinker.NoteCheckpoint(_replacedInCheckpoint);
+        shrinker.NoteCheckpoint(_replacedInCheckpoint, _inCheckpoint.Bytes);
         _pagesReplaced -= _replacedInCheckpoint;
         SinceDurable -= _inCheckpoint;
         _inCheckpoint = default;

@@ -19,6 +19,7 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
     private const int FreeShare = 16;
     private const int FreePagesKeptMin = 64;
     private const int RestingShare = 5;
+    private const int GainMin = 4;
     private const int FreePagesMin = 32;   // a path's worth: moving must never make the file longer
 
     private readonly List<byte[]> _moves = [];
@@ -33,11 +34,11 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
     // while the log is replayed.
     private long _inUse = store.FreeList.FreeCount;
 
+    // Pages that the history took in that time. Compaction frees as many, and the next puts fill them again.
+    private long _filled;
+
     /// <summary>Whether more of the file is free than it should keep.</summary>
     public bool IsDue => store.FreeList.FreeCount > FreePagesKept;
-
-    /// <summary>Whether that will be so once nobody reads what was freed and a checkpoint has followed.</summary>
-    public bool WillBeDue => store.FreeList.FreeCount + store.FreeList.WaitingCount > FreePagesKept;
 
     /// <summary>How many pages hold nothing, when they are more than a store needs to which hardly anything is written; else 0.</summary>
     public long PagesToSpare
@@ -50,13 +51,22 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
     }
 
     private long FreePagesKept
-        => Math.Max(Math.Max(FreePagesKeptMin, store.FreeList.PageCount / FreeShare), Math.Min(_inUse + _inUse / 2, UsedPages));
+        => Math.Max(Math.Max(FreePagesKeptMin, store.FreeList.PageCount / FreeShare), PagesForLoad);
+
+    private long PagesForLoad => Math.Min(_inUse + _inUse / 2, UsedPages) + Math.Min(_filled, UsedPages);
 
     private long UsedPages => store.FreeList.PageCount - store.FreeList.FreeCount - store.FreeList.WaitingCount;
 
+    /// <summary>Whether an early checkpoint frees several pages beyond those to keep, for each that it writes once more than needed.</summary>
+    /// <param name="pagesReplaced">By puts and deletions, since the last checkpoint.</param>
+    public bool IsWorthCheckpoint(long pagesReplaced)
+        => store.FreeList.FreeCount + store.FreeList.WaitingCount - FreePagesKept > GainMin * Math.Min(pagesReplaced, UsedPages);
+
     /// <summary>Learns how many pages of the checkpoint before were replaced until the one that has just become durable.</summary>
-    public void NoteCheckpoint(long pagesReplaced)
+    public void NoteCheckpoint(long pagesReplaced, long bytesPut)
     {
+        // About half of those bytes are old versions. A load that replaced no pages left none.
+        _filled = Math.Min(bytesPut / 2 / store.PageSizeBytes, 2 * pagesReplaced);
         _inUse = Math.Max(0, pagesReplaced - _moved);
         _moved = 0;
     }
