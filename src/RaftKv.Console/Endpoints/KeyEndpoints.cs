@@ -21,7 +21,7 @@ internal sealed class KeyEndpoints(KeyValueStore store, ConsoleGate gate)
 
     // A tenth of a second's work or so: the page then asks on, and can stop.
     private const int SearchedKeysMax = 100_000;
-    private const int SearchPage = 10_000;
+    private const int SearchPage = 1000;
 
     public void Map(RouteGroupBuilder console)
     {

@@ -33,18 +33,19 @@ export function keysView(main, prefix, status) {
         load(null);
     }
 
-    async function load(after) {
+    async function load(after, searched = 0) {
         asking?.abort();
         const current = asking = new AbortController();
         more.hidden = true;
-        summary.textContent = "Reading…";
+        summary.textContent = searched === 0 ? "Reading…" : `Searching… ${count(searched)} keys had no match.`;
         try {
             const page = await read("keys", { prefix: field.value, find: find.value, afterId: after }, current.signal);
             found.tBodies[0].append(...page.items.map(item => row(
                 columns, [keyLink(item.key), data(item.value), count(item.version), count(item.modRevision)])));
             next = page.next ?? null;
+            if (next !== null && page.items.length === 0 && found.isConnected)
+                return load(next, searched + page.searched);
             more.hidden = next === null;
-            more.textContent = page.items.length === 0 ? `Search on (${count(page.searched)} keys had no match)` : "More";
             const shown = found.tBodies[0].rows.length;
             summary.textContent = next ? `The first ${count(shown)} keys.` : shown === 0 ? "There are no such keys." : `${count(shown)} keys.`;
         } catch (failed) {
