@@ -116,7 +116,7 @@ public sealed class RaftNodeOptions
     /// <summary>Ticks that this node waits beyond the others before it campaigns, so that others lead if any of them can.</summary>
     /// <value>
     /// Ticks; default 0, which means no preference; up to 10,000. Each node has its own: 0 where the leader belongs, twice
-    /// <see cref="ElectionTicks"/> where it should be only for want of others. Too large: slow fail-over when only such nodes are left.
+    /// <see cref="ElectionTicks"/> where it should be only if no other can lead. Too large: slow fail-over when only such nodes are left.
     /// </value>
     /// <remarks>
     /// It decides who comes first when a leader is missing and costs no availability. A leader stays where it is until it is moved

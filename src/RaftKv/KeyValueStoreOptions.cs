@@ -65,7 +65,7 @@ public sealed class KeyValueStoreOptions
     /// <summary>
     /// Units of <see cref="TickInterval"/> that this member waits beyond the others before it campaigns, so that others lead if any can.
     /// </summary>
-    /// <value>Default 0, which means no preference; up to 10,000; 20 where the leader should be only for want of others.</value>
+    /// <value>Default 0, which means no preference; up to 10,000; 20 for a member that should lead only if no other can.</value>
     public int ElectionDelayTicks { get; init; }
 
     /// <summary>How long one request may take before it fails. What fails in passing, busy or without a leader, is tried again until then.</summary>

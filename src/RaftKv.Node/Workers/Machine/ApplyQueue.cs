@@ -99,7 +99,7 @@ internal sealed class ApplyQueue : IApplySink
         }
     }
 
-    /// <summary>Makes a checkpoint, whether one is due or not; it may be put off for want of room all the same.</summary>
+    /// <summary>Makes a checkpoint, whether one is due or not; a full disk still puts it off.</summary>
     public Task CheckpointAsync()
     {
         TaskCompletionSource done = new();

@@ -187,7 +187,7 @@ internal sealed class VersionWriter(TreeStore store, WaitingVersions waiting)
     public void ForgetOlder(TreeTransaction transaction, ReadOnlySpan<byte> key, (long Revision, int Order) place, ChangeKind kind, bool isMilestone)
     {
         transaction.BeginChange(usesReserve: true);
-        // Unless the version itself has gone there since, for want of room where it was replaced.
+        // Unless the version itself has gone there since, because the change that replaced it had no room.
         bool goes = kind == ChangeKind.Delete
             || (isMilestone && IsMilestone(transaction, KeyInHistory(ref _historyKey, key, place.Revision, place.Order)));
         ReadOnlySpan<byte> from = KeyInHistory(ref _historyKey, key, 0, 0);
