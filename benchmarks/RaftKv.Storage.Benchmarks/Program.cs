@@ -74,6 +74,7 @@ void Measure(string part)
         case "overwriting":
             new OverwritingBenchmark(root, keys / 10, keys, report).Run(bytesMax: 1024);
             new OverwritingBenchmark(root, keys, keys, report).Run(bytesMax: 2048);
+            new OverwritingBenchmark(root, 10 * keys, 5 * keys, report).Run(bytesMax: 2048);
             break;
         case "deletion":
             new DeletionBenchmark(root, keys / 4, report).Run(valueBytes: 32);

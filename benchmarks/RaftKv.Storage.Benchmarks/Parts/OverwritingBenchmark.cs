@@ -53,8 +53,8 @@ internal sealed class OverwritingBenchmark(string root, int keys, int puts, Repo
 
     private void Measure(MvccStore store, WriteAheadLog log, CountingDirectory directory, CountingDirectory logDirectory, double bytesMax)
     {
-        // One round goes first, so that the history has its length and checkpoints come as they go on coming.
-        Overwrite(store, log, RevisionsKept * 2, 2);
+        // One round goes first, until the history has its length and as many waiting versions go to their leaves as come.
+        Overwrite(store, log, Math.Max(RevisionsKept * 2, keys), 2);
         _checkpoints = 0;
         long logBefore = logDirectory.BytesWritten;
         long before = directory.BytesWritten;
