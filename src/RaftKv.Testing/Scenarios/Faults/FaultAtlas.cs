@@ -22,6 +22,7 @@ internal sealed class FaultAtlas
 
     // Each with whether its disk was replaced since.
     private readonly SortedDictionary<NodeId, bool> _damaged = [];
+    private readonly HashSet<NodeId> _lostDisks = [];
 
     // Members whose machine was shown something else than the log has, and the first entry where it was.
     private readonly SortedDictionary<NodeId, LogIndex> _distorted = [];
@@ -84,6 +85,9 @@ internal sealed class FaultAtlas
 
     /// <summary>Whether a member's disk was replaced, and not everybody knows of the new one yet.</summary>
     public bool IsReplaced(NodeId member) => _damaged.GetValueOrDefault(member);
+
+    /// <summary>The same, also when the new disk was damaged since.</summary>
+    public bool HasLostDisk(NodeId member) => _lostDisks.Contains(member);
 
     /// <summary>Members whose disks were replaced and that were not admitted with the new ones yet.</summary>
     public IEnumerable<NodeId> Awaited => _damaged.Where(member => member.Value).Select(member => member.Key)
@@ -184,6 +188,7 @@ internal sealed class FaultAtlas
         if (!_givesState || !_recorded.Contains(node.Id) || !TryDamage(node.Id))
             return false;
         _damaged[node.Id] = true;
+        _lostDisks.Add(node.Id);
         PutRight(node.Id);
         return true;
     }
@@ -240,7 +245,10 @@ internal sealed class FaultAtlas
             bool isWhole = _damaged[member] && isHeldByAll && _cluster.Network.Quarantine?.Member != member
                 && now.IsMember(member) && now.IncarnationOf(member) == _cluster.Node(member).Incarnation;
             if (isWhole)
+            {
                 _damaged.Remove(member);
+                _lostDisks.Remove(member);
+            }
         }
     }
 
