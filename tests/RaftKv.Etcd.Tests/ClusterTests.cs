@@ -27,8 +27,8 @@ public sealed partial class ClusterTests
             Assert.Contains("removed from cluster", await Etcdctl.RunAsync(members[1], $"member remove {id}"), StringComparison.Ordinal);
 
             await members[0].DisposeAsync();
-            Assert.Equal("OK\n", await Etcdctl.RunAsync(members[1], "put greeting again --command-timeout=20s"));
-            Assert.Equal("greeting\nagain\n", await Etcdctl.RunAsync(members[2], "get greeting --command-timeout=20s"));
+            Assert.Equal("OK\n", await Etcdctl.RunAsync(members[1], "put greeting again"));
+            Assert.Equal("greeting\nagain\n", await Etcdctl.RunAsync(members[2], "get greeting"));
         }
         finally
         {

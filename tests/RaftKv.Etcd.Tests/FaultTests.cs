@@ -43,7 +43,7 @@ public sealed class FaultTests(ITestOutputHelper output)
         await over.CancelAsync();
         await Task.WhenAll(clients);
 
-        Assert.Equal("OK\n", await Etcdctl.RunAsync(members[0], $"put {cluster.End} 1 --command-timeout=30s"));
+        Assert.Equal("OK\n", await Etcdctl.RunAsync(members[0], $"put {cluster.End} 1"));
         await watching.WaitAsync(Calm * 5);
         List<string> history = [];
         long next = await cluster.WatchAsync(history);

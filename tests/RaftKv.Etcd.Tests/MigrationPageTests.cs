@@ -9,6 +9,9 @@ public sealed class MigrationPageTests
 {
     private const string Mark = "--- step ";
 
+    // A step that fails leaves no server behind.
+    private const string Preamble = "set -e\ntrap 'for job in $(jobs -p); do kill -9 $job; done; wait' EXIT\n";
+
     [Fact]
     public async Task Every_command_of_the_page_prints_what_the_page_says()
     {
@@ -20,15 +23,15 @@ public sealed class MigrationPageTests
         DirectoryInfo work = Directory.CreateTempSubdirectory("raftkv-migration-");
         try
         {
-            string script = "set -e\n" + string.Concat(steps.Select((step, at) => $"echo '{Mark}{at}'\n{step.Command}\n"));
+            string script = Preamble + string.Concat(steps.Select((step, at) => $"echo '{Mark}{at}'\n{step.Command}\n"));
             (int exitCode, string output) = await Programs.RunAsync(Shell(work), ["-c", script]);
             string[] printed = output.Split(Mark)[1..];
             for (int at = 0; at < printed.Length; at++)
             {
                 string[] lines = printed[at].Split('\n', StringSplitOptions.RemoveEmptyEntries)[1..];
-                Assert.True(steps[at].Matches(lines), $"$ {steps[at].Command}\nprinted\n{printed[at]}\n{Logs(work)}");
+                Assert.True(steps[at].Matches(lines), $"{Logs(work)}\n$ {steps[at].Command}\nprinted\n{printed[at]}");
             }
-            Assert.True(exitCode == 0 && printed.Length == steps.Count, $"It ended with {exitCode} after {output}\n{Logs(work)}");
+            Assert.True(exitCode == 0 && printed.Length == steps.Count, $"{Logs(work)}\nIt ended with {exitCode} after {output}");
         }
         finally
         {
@@ -36,7 +39,7 @@ public sealed class MigrationPageTests
         }
     }
 
-    // Ports of its own, and the patience of a busy machine.
+    // The command timeout is on the page: put and get set their deadline before they read the environment.
     private static ProcessStartInfo Shell(DirectoryInfo work)
     {
         DirectoryInfo programs = work.CreateSubdirectory("bin");
@@ -56,7 +59,6 @@ public sealed class MigrationPageTests
                 ["ETCD_INITIAL_CLUSTER"] = $"default={peer}",
                 ["ETCDCTL_ENDPOINTS"] = client,
                 ["ETCDCTL_DIAL_TIMEOUT"] = "60s",
-                ["ETCDCTL_COMMAND_TIMEOUT"] = "60s",
             },
         };
     }

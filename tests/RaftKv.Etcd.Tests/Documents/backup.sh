@@ -27,7 +27,7 @@ for i in 1 2 3; do
   timeout 60 grep -q -m1 "ready to serve client requests" <(tail -n +1 -f --pid=${pids[$i]} "$WORK/log$i") || { cat "$WORK/log$i"; exit 1; }
 done
 [ "$(etcdctl $tls --endpoints="$C1,$C2,$C3" get /name/1)" = $'/name/1\ntest' ]
-etcdctl $tls --endpoints="$C1" member list | grep -q "etcd03, $P3"
+etcdctl $tls --endpoints="$C1" member list | grep "etcd03, $P3"
 
 # A member that is gone makes way for its successor.
 gone=$(etcdctl $tls --endpoints="$E1,$E2,$E3" member list | awk -F', ' '$3 == "etcd-3" { print $1 }')
@@ -36,7 +36,7 @@ etcdctl $tls --endpoints="$E1,$E2" member add etcd03 --peer-urls=$PEER4
 etcdctl $tls --endpoints="$E1,$E2" member list | grep unstarted
 
 # Space.
-revision=$(etcdctl --write-out="json" $tls --endpoints="$E1,$E2" endpoint status | grep -o '"revision":[0-9]*' | grep -o '[0-9]*' | head -1)
+revision=$(etcdctl --write-out="json" $tls --endpoints="$E1,$E2" endpoint status | grep -o '"revision":[0-9]*' | grep -o '[0-9]*' | sed -n 1p)
 etcdctl $tls --endpoints="$E1,$E2" compact $revision
 etcdctl $tls --endpoints="$E1,$E2" defrag
 etcdctl --write-out="json" $tls --endpoints="$E1,$E2" alarm disarm

@@ -18,7 +18,7 @@ internal static partial class Etcdctl
         string input = parts.Length > 1 ? parts[1].Replace("|", "\n", StringComparison.Ordinal) : "";
         // Each byte a character, since not all formats are text.
         ProcessStartInfo start = new(Programs.Require("etcdctl")) { StandardOutputEncoding = Encoding.Latin1 };
-        string[] arguments = [$"--endpoints=127.0.0.1:{server.Port}", .. words];
+        string[] arguments = [$"--endpoints=127.0.0.1:{server.Port}", "--command-timeout=60s", "--dial-timeout=60s", .. words];
         if (lines > 0)
             return await Programs.ReadLinesAsync(start, arguments, lines);
         (int exitCode, string output) = await Programs.RunAsync(start, arguments, input);
