@@ -1,3 +1,4 @@
+using System.Text;
 using RaftKv.Raft;
 using RaftKv.Storage.Mvcc;
 
@@ -50,5 +51,31 @@ public class PutBufferTests
         buffer.Clear();
         Assert.True(buffer.HasRoom(1, value.Length));
         Assert.Equal(0, buffer.Sort().Length);
+    }
+
+    [Fact]
+    public void Keys_that_differ_only_far_behind_come_in_order()
+    {
+        var buffer = new PutBuffer();
+        foreach (string key in (string[])["b/long/name/2", "a/long/name/3", "b/long/name/1", "a/long/name/1", "b/long/name/2", "a/long/name/2"])
+            buffer.Add(Encoding.ASCII.GetBytes(key), [], 0, 0, 0);
+
+        Assert.Equal([3, 5, 1, 2, 0, 4], buffer.Sort().ToArray().Select(place => place.Index));
+    }
+
+    [Fact]
+    public void The_memory_of_a_large_batch_serves_the_next_one_and_no_small_one()
+    {
+        var memory = new BatchMemory();
+        memory.Reserve(0, 3 << 20);
+        byte[] large = memory.Bytes;
+        memory.Release();
+
+        memory.Reserve(0, 100).Fill(7);
+        Assert.NotSame(large, memory.Bytes);
+        memory.Reserve(100, 2 << 20);
+
+        Assert.Same(large, memory.Bytes);
+        Assert.Equal(100, large.AsSpan(0, 100).Count((byte)7));
     }
 }

@@ -13,7 +13,7 @@ internal sealed class PutBuffer
     private const int BytesKept = 1 << 20;
 
     private readonly Comparison<Place> _order;
-    private byte[] _bytes = new byte[4096];
+    private readonly BatchMemory _memory = new();
     private PendingPut[] _puts = new PendingPut[16];
     private Place[] _places = [];
     private int _length;
@@ -26,9 +26,9 @@ internal sealed class PutBuffer
 
     public ref PendingPut this[int index] => ref _puts[index];
 
-    public ReadOnlySpan<byte> Key(in PendingPut put) => _bytes.AsSpan(put.Start, put.KeyLength);
+    public ReadOnlySpan<byte> Key(in PendingPut put) => _memory.Bytes.AsSpan(put.Start, put.KeyLength);
 
-    public ReadOnlySpan<byte> Value(in PendingPut put) => _bytes.AsSpan(put.Start + put.KeyLength, put.ValueLength);
+    public ReadOnlySpan<byte> Value(in PendingPut put) => _memory.Bytes.AsSpan(put.Start + put.KeyLength, put.ValueLength);
 
     /// <summary>Whether a put is short enough to wait.</summary>
     public static bool MayWait(int keyLength, int valueLength) => (long)keyLength + valueLength <= PutBytesMax;
@@ -39,13 +39,11 @@ internal sealed class PutBuffer
 
     public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long lease, long revision, int order, in VersionOrigin origin = default)
     {
-        int end = _length + key.Length + value.Length;
-        if (end > _bytes.Length)
-            Array.Resize(ref _bytes, Math.Max(end, 2 * _bytes.Length));
+        Span<byte> bytes = _memory.Reserve(_length, key.Length + value.Length);
         if (Count == _puts.Length)
             Array.Resize(ref _puts, 2 * Count);
-        key.CopyTo(_bytes.AsSpan(_length));
-        value.CopyTo(_bytes.AsSpan(_length + key.Length));
+        key.CopyTo(bytes);
+        value.CopyTo(bytes[key.Length..]);
         if (Count == 0)
         {
             _shared = key.Length;
@@ -58,7 +56,7 @@ internal sealed class PutBuffer
             _shared = Math.Min(_shared, before.CommonPrefixLength(key));
         }
         _puts[Count++] = new PendingPut(_length, key.Length, value.Length, lease, revision, order, origin);
-        _length = end;
+        _length += bytes.Length;
     }
 
     /// <summary>The puts' indexes in the order of keys; those of one key as they came. Good until the next change.</summary>
@@ -69,8 +67,18 @@ internal sealed class PutBuffer
         for (int i = 0; i < Count; i++)
             _places[i] = new Place(_ascends ? 0 : Head(Key(_puts[i])[_shared..]), i);
         Span<Place> places = _places.AsSpan(0, Count);
-        if (!_ascends)
-            places.Sort(_order);
+        if (_ascends)
+            return places;
+        places.Sort();
+        // Puts with one head mostly have one key, and are in order already.
+        for (int start = 0, end; start < places.Length; start = end)
+        {
+            bool isInOrder = true;
+            for (end = start + 1; end < places.Length && places[end].Head == places[start].Head; end++)
+                isInOrder = isInOrder && Compare(places[end - 1], places[end]) < 0;
+            if (!isInOrder)
+                places[start..end].Sort(_order);
+        }
         return places;
     }
 
@@ -79,8 +87,7 @@ internal sealed class PutBuffer
     {
         Count = 0;
         _length = 0;
-        if (_bytes.Length > BytesKept)
-            _bytes = new byte[BytesKept];
+        _memory.Release();
         if (_puts.Length * PendingPut.Bytes > BytesKept)
         {
             _puts = new PendingPut[16];
@@ -101,8 +108,6 @@ internal sealed class PutBuffer
 
     private int Compare(Place left, Place right)
     {
-        if (left.Head != right.Head)
-            return left.Head < right.Head ? -1 : 1;
         int order = Key(_puts[left.Index]).SequenceCompareTo(Key(_puts[right.Index]));
         return order != 0 ? order : left.Index - right.Index;
     }
@@ -110,5 +115,8 @@ internal sealed class PutBuffer
     /// <summary>Where a put stands in the order of keys.</summary>
     /// <param name="Head">The bytes of its key behind those that all keys share, as a number that sorts like them.</param>
     /// <param name="Index">Its index.</param>
-    public readonly record struct Place(ulong Head, int Index);
+    public readonly record struct Place(ulong Head, int Index) : IComparable<Place>
+    {
+        public int CompareTo(Place other) => Head == other.Head ? Index - other.Index : Head < other.Head ? -1 : 1;
+    }
 }

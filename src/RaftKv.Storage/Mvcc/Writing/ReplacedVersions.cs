@@ -9,7 +9,7 @@ internal sealed class ReplacedVersions
     private const int BytesMax = 8 << 20;
     private const int BytesKept = 1 << 20;
 
-    private byte[] _bytes = new byte[4096];
+    private readonly BatchMemory _memory = new();
     private Kept[] _kept = new Kept[16];
     private int _length;
 
@@ -32,18 +32,19 @@ internal sealed class ReplacedVersions
     public bool IsRun(int put) => _kept[put].IsRun;
 
     /// <summary>The version that a put replaced, as it is stored; empty when there was none.</summary>
-    public ReadOnlySpan<byte> this[int put] => _bytes.AsSpan(_kept[put].Start, _kept[put].Length);
+    public ReadOnlySpan<byte> this[int put] => _memory.Bytes.AsSpan(_kept[put].Start, _kept[put].Length);
 
     /// <summary>Gets ready for the puts of another batch, of which none has replaced anything yet.</summary>
     public void Begin(int puts)
     {
         _length = 0;
-        if (_bytes.Length > BytesKept)
-            _bytes = new byte[BytesKept];
         if (_kept.Length < puts || _kept.Length > Math.Max(puts, BytesKept / 16))
             _kept = new Kept[Math.Max(16, puts)];
         _kept.AsSpan(0, puts).Clear();
     }
+
+    /// <summary>All changes of the batch are written.</summary>
+    public void End() => _memory.Release();
 
     /// <summary>Whether there is room for another version; a batch of small puts over large values may replace far more than it puts.</summary>
     public bool HasRoom(int bytes) => _length + bytes <= BytesMax;
@@ -51,10 +52,7 @@ internal sealed class ReplacedVersions
     /// <summary>Keeps what a put replaced.</summary>
     public void Keep(int put, in VersionRecord replaced)
     {
-        int bytesMax = VersionRecord.HeaderBytesMax + replaced.Value.Length;
-        if (_length + bytesMax > _bytes.Length)
-            Array.Resize(ref _bytes, Math.Max(_length + bytesMax, 2 * _bytes.Length));
-        int length = replaced.Write(_bytes.AsSpan(_length));
+        int length = replaced.Write(_memory.Reserve(_length, VersionRecord.HeaderBytesMax + replaced.Value.Length));
         _kept[put] = new Kept(_length, length, State.Here, replaced.IsRun);
         _length += length;
     }

@@ -62,6 +62,7 @@ internal sealed class VersionWriter(TreeStore store, WaitingVersions waiting)
             PutRevision(transaction, i, Puts.Key(put), put.ValueLength, (put.Revision, put.Order), put.IsMilestone);
         }
         _changes.Put(transaction);
+        _replaced.End();
         Puts.Clear();
     }
 
