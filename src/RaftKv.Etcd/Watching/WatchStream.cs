@@ -36,7 +36,6 @@ internal sealed class WatchStream(
     private readonly SemaphoreSlim _turn = new(1);
     private readonly Dictionary<long, WatchTraits> _traits = [];
     private ResponseHeader? _header;
-    private (WatchEvent? Change, Event? Told) _last;
     private int _unsentBytes;
     private long _nextId;
     private bool _isAskedForProgress;
@@ -88,19 +87,31 @@ internal sealed class WatchStream(
 
     private async Task TellNewsAsync(CancellationToken cancellationToken)
     {
-        // The last one sends all.
-        WatchResponse? last = null;
-        for (int count = 0; count < NewsPerTurn && _watches.TryRead(out WatchNews? news); count++)
+        // Watches of the same keys get the same batch. A write is done with its message when it ends, so one message serves them all.
+        (WatchBatch? Batch, WatchResponse? Response, int Bytes) told = default;
+        _watches.TryRead(out WatchNews? next);
+        for (int count = 1; next is { } news; count++)
         {
-            foreach (WatchResponse response in Responses(news))
+            // The last one sends all.
+            next = null;
+            bool isLast = count == NewsPerTurn || !_watches.TryRead(out next);
+            if (news.Batch is not { } batch)
             {
-                if (last is not null)
-                    await WriteAsync(last, isLast: false, cancellationToken).ConfigureAwait(false);
-                last = response;
+                await WriteAsync(End(news), isLast, cancellationToken).ConfigureAwait(false);
+                continue;
             }
+            if (told.Response is null || batch != told.Batch)
+            {
+                WatchResponse response = Response(batch);
+                told = (batch, response, response.CalculateSize());
+            }
+            told.Response.WatchId = news.Id;
+            WatchTraits traits = _traits[news.Id];
+            traits.WasServed = true;
+            await (traits.TakesFragments && told.Bytes > fragmentBytes
+                ? WriteFragmentsAsync(told.Response, cancellationToken)
+                : WriteAsync(told.Response, told.Bytes, isLast, cancellationToken)).ConfigureAwait(false);
         }
-        if (last is not null)
-            await WriteAsync(last, isLast: true, cancellationToken).ConfigureAwait(false);
         await TellProgressAsync(cancellationToken).ConfigureAwait(false);
     }
 
@@ -192,23 +203,22 @@ internal sealed class WatchStream(
             await WriteAsync(new WatchResponse { Header = Header(revision), WatchId = id }, id == told[^1], cancellationToken).ConfigureAwait(false);
     }
 
-    private IEnumerable<WatchResponse> Responses(WatchNews news)
+    private WatchResponse End(WatchNews news)
     {
-        if (news.Ended is { } compacted)
-        {
-            _traits.Remove(news.Id);
-            // Without a revision, as etcd tells it.
-            return [new WatchResponse { Header = headers.At(0), WatchId = news.Id, Canceled = true, CompactRevision = compacted.CompactedRevision }];
-        }
-        WatchTraits traits = _traits[news.Id];
-        traits.WasServed = true;
-        WatchResponse response = new() { Header = Header(news.Batch!.Revision), WatchId = news.Id };
-        foreach (WatchEvent change in news.Batch.Events)
-            response.Events.Add(Told(change));
-        return traits.TakesFragments && response.CalculateSize() > fragmentBytes ? Split(response) : [response];
+        _traits.Remove(news.Id);
+        // Without a revision, as etcd tells it.
+        return new WatchResponse { Header = headers.At(0), WatchId = news.Id, Canceled = true, CompactRevision = news.Ended!.CompactedRevision };
     }
 
-    private IEnumerable<WatchResponse> Split(WatchResponse whole)
+    private WatchResponse Response(WatchBatch batch)
+    {
+        WatchResponse response = new() { Header = Header(batch.Revision) };
+        foreach (WatchEvent change in batch.Events)
+            response.Events.Add(Conversions.Event(change));
+        return response;
+    }
+
+    private async Task WriteFragmentsAsync(WatchResponse whole, CancellationToken cancellationToken)
     {
         WatchResponse part = new() { Header = whole.Header, WatchId = whole.WatchId };
         int bytes = 0;
@@ -218,29 +228,25 @@ internal sealed class WatchStream(
             if (part.Events.Count > 0 && bytes + size > fragmentBytes)
             {
                 part.Fragment = true;
-                yield return part;
+                await WriteAsync(part, bytes, isLast: true, cancellationToken).ConfigureAwait(false);
                 (part, bytes) = (new WatchResponse { Header = whole.Header, WatchId = whole.WatchId }, 0);
             }
             part.Events.Add(change);
             bytes += size;
         }
-        yield return part;
+        await WriteAsync(part, bytes, isLast: true, cancellationToken).ConfigureAwait(false);
     }
 
-    // Many watches are told of the same revision, and of the same change.
+    // Many watches are told of the same revision.
     private ResponseHeader Header(long revision) => _header?.Revision == revision ? _header : _header = headers.At(revision);
 
-    private Event Told(WatchEvent change)
-    {
-        if (_last.Change != change)
-            _last = (change, Conversions.Event(change));
-        return _last.Told!;
-    }
+    private Task WriteAsync(WatchResponse response, bool isLast, CancellationToken cancellationToken) =>
+        WriteAsync(response, response.CalculateSize(), isLast, cancellationToken);
 
     // Only what has to be taken by the connection can take long.
-    private Task WriteAsync(WatchResponse response, bool isLast, CancellationToken cancellationToken)
+    private Task WriteAsync(WatchResponse response, int bytes, bool isLast, CancellationToken cancellationToken)
     {
-        _unsentBytes += response.CalculateSize();
+        _unsentBytes += bytes;
         bool sends = isLast || _unsentBytes > UnsentBytesMax;
         responses.WriteOptions = sends ? WriteOptions.Default : Unsent;
         _unsentBytes = sends ? 0 : _unsentBytes;

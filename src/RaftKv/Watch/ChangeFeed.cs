@@ -27,9 +27,9 @@ internal sealed class ChangeFeed(WatchHub hub, RevisionSignal signal, TimeProvid
                 if (await hub.UntilNewsAsync(watcher, cancellationToken).ConfigureAwait(false) is { } closedBy)
                     throw closedBy;
                 long known = signal.Revision;
-                IReadOnlyList<WatchEvent> events = await ReadAsync(watcher, cancellationToken).ConfigureAwait(false);
-                if (events.Count > 0 || (options.ReportsProgress && watcher.Next > known))
-                    yield return new WatchBatch { Revision = watcher.Next - 1, Events = events };
+                WatchBatch batch = await ReadAsync(watcher, cancellationToken).ConfigureAwait(false);
+                if (batch.Events.Count > 0 || (options.ReportsProgress && watcher.Next > known))
+                    yield return batch;
                 cancellationToken.ThrowIfCancellationRequested();
             }
         }
@@ -40,7 +40,7 @@ internal sealed class ChangeFeed(WatchHub hub, RevisionSignal signal, TimeProvid
     }
 
     // A member whose state is being rebuilt goes on where it was.
-    private async ValueTask<IReadOnlyList<WatchEvent>> ReadAsync(Watcher watcher, CancellationToken cancellationToken)
+    private async ValueTask<WatchBatch> ReadAsync(Watcher watcher, CancellationToken cancellationToken)
     {
         while (true)
         {

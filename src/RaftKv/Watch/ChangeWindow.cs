@@ -16,6 +16,9 @@ internal sealed class ChangeWindow(long bytesMax)
     private readonly LinkedList<Part> _parts = new();
     private long _bytes;
 
+    // Watches of the same keys are woken together and ask one after the other. Forgotten whenever the window moves on.
+    private (Watcher? For, long From, WatchBatch? Batch) _last;
+
     // The changes of one reading, or what is left of them.
     private sealed record Part(long Start, long End, WatchEvent[] Changes, long Bytes, WatchCover Cover);
 
@@ -32,7 +35,7 @@ internal sealed class ChangeWindow(long bytesMax)
     public void Restart(long end)
     {
         _parts.Clear();
-        (_bytes, End) = (0, end);
+        (_bytes, End, _last) = (0, end, default);
     }
 
     /// <summary>Adds what was read from <see cref="End"/> on.</summary>
@@ -41,7 +44,7 @@ internal sealed class ChangeWindow(long bytesMax)
     {
         Part part = Of(read, End, read.NextRevision, cover);
         _parts.AddLast(part);
-        (_bytes, End) = (_bytes + part.Bytes, part.End);
+        (_bytes, End, _last) = (_bytes + part.Bytes, part.End, default);
         while (_bytes > bytesMax)
         {
             _bytes -= _parts.First!.Value.Bytes;
@@ -63,8 +66,21 @@ internal sealed class ChangeWindow(long bytesMax)
     }
 
     /// <summary>Collects what is for a watch, from its next revision on, up to the size of a batch.</summary>
-    /// <returns>The revision to go on from; 0 when the window does not have what the watch needs.</returns>
-    public long Collect(Watcher watcher, List<WatchEvent> events)
+    /// <returns>The changes, which other watches may be given too; null when the window does not have what the watch needs.</returns>
+    public WatchBatch? Collect(Watcher watcher)
+    {
+        if (_last.From == watcher.Next && _last.For?.IsLike(watcher) == true)
+            return _last.Batch;
+        List<WatchEvent> events = [];
+        long next = Collect(watcher, events);
+        if (next == 0)
+            return null;
+        _last = (watcher, watcher.Next, new WatchBatch { Revision = next - 1, Events = events.AsReadOnly() });
+        return _last.Batch;
+    }
+
+    // Returns the revision to go on from, or 0.
+    private long Collect(Watcher watcher, List<WatchEvent> events)
     {
         if (watcher.Next < Start || watcher.Next >= End)
             return 0;

@@ -148,32 +148,30 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, long w
 
     /// <summary>Reads what is for a watch, and moves it on.</summary>
     /// <exception cref="CompactedException">The history no longer has its next revision.</exception>
-    public IReadOnlyList<WatchEvent> Read(Watcher watcher)
+    public WatchBatch Read(Watcher watcher)
     {
         // Most watches find their changes in memory, and need not enter the store.
-        List<WatchEvent> events = [];
-        long next;
+        WatchBatch? batch;
         lock (_lock)
-            next = watcher.HasBegun && reader.Serves(_store) ? _window.Collect(watcher, events) : 0;
-        (watcher.Next, watcher.HasBegun) = (next != 0 ? next : ReadStore(watcher, events), true);
-        return events;
+            batch = watcher.HasBegun && reader.Serves(_store) ? _window.Collect(watcher) : null;
+        batch ??= ReadStore(watcher);
+        (watcher.Next, watcher.HasBegun) = (batch.Revision + 1, true);
+        return batch;
     }
 
-    // Returns the revision to go on from.
-    private long ReadStore(Watcher watcher, List<WatchEvent> events) => reader.Use(store =>
+    private WatchBatch ReadStore(Watcher watcher) => reader.Use(store =>
     {
         // A watch that begins is refused what was given up, though it may still be at hand. One that goes on misses nothing.
         bool isGone = !watcher.HasBegun && watcher.Next < store.CompactedRevision;
-        long next = 0;
         lock (_lock)
         {
             Know(store);
             if (watcher.Next < _window.Start)
                 ReachBack(store, watcher.Next);
-            if (!isGone)
-                next = _window.Collect(watcher, events);
+            if (!isGone && _window.Collect(watcher) is { } batch)
+                return batch;
         }
-        return next != 0 ? next : Pull(store, watcher, events);
+        return Pull(store, watcher);
     });
 
     // Ends when nobody watches any more, or when something is in the way that each watch is to be told of; the next one to wait begins it anew.
@@ -262,7 +260,7 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, long w
             _unreachable = read.NextRevision;
     }
 
-    private long Pull(MvccStore store, Watcher watcher, List<WatchEvent> events)
+    private WatchBatch Pull(MvccStore store, Watcher watcher)
     {
         ChangeBatch pulled = Read(store, new ChangeQuery
         {
@@ -274,8 +272,8 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, long w
         });
         if (pulled.Status == RevisionStatus.Compacted)
             throw new CompactedException(watcher.Next, pulled.CompactedRevision);
-        events.AddRange(Caught(pulled.Changes).Select(WatchEvent.Of).Where(watcher.Wants));
-        return pulled.NextRevision;
+        List<WatchEvent> events = [.. Caught(pulled.Changes).Select(WatchEvent.Of).Where(watcher.Wants)];
+        return new WatchBatch { Revision = pulled.NextRevision - 1, Events = events };
     }
 
     private ChangeBatch Read(MvccStore store, ChangeQuery query)

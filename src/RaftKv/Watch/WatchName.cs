@@ -15,7 +15,9 @@ internal readonly record struct WatchName(int Length, ReadOnlyMemory<byte> Key)
         if (IsPrefix(keys))
             return new WatchName(keys.Start.Length, keys.Start);
         ReadOnlyMemory<byte> end = keys.End ?? default;
-        return new WatchName(OtherRange, (byte[])[.. BitConverter.GetBytes(keys.Start.Length), .. keys.Start.Span, .. end.Span]);
+        // Without an end a range has all keys from its start on, and with an empty end it has none.
+        int endLength = keys.End?.Length ?? -1;
+        return new WatchName(OtherRange, (byte[])[.. BitConverter.GetBytes(endLength), .. keys.Start.Span, .. end.Span]);
     }
 
     public bool Equals(WatchName other) => Length == other.Length && Key.Span.SequenceEqual(other.Key.Span);

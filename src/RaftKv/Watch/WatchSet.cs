@@ -149,10 +149,10 @@ public sealed class WatchSet : IDisposable
     private WatchNews? Read(Watcher watcher)
     {
         long known = _signal.Revision;
-        IReadOnlyList<WatchEvent> events;
+        WatchBatch batch;
         try
         {
-            events = _hub.Read(watcher);
+            batch = _hub.Read(watcher);
         }
         catch (CompactedException compacted)
         {
@@ -170,10 +170,9 @@ public sealed class WatchSet : IDisposable
             Wake(watcher);
             throw;
         }
-        long revision = watcher.Next - 1;
         GoOn(watcher);
-        return events.Count > 0 || (watcher.Options.ReportsProgress && revision >= known)
-            ? new WatchNews { Id = watcher.Id, Batch = new WatchBatch { Revision = revision, Events = events } }
+        return batch.Events.Count > 0 || (watcher.Options.ReportsProgress && batch.Revision >= known)
+            ? new WatchNews { Id = watcher.Id, Batch = batch }
             : null;
     }
 

@@ -56,5 +56,10 @@ internal sealed class Watcher
             Set.Wake(this);
     }
 
+    /// <summary>Whether both get the same batches when they go on from the same revision.</summary>
+    public bool IsLike(Watcher other) => Name == other.Name && Options.IncludePrevious == other.Options.IncludePrevious
+        && Options.ExcludePuts == other.Options.ExcludePuts && Options.ExcludeDeletes == other.Options.ExcludeDeletes
+        && Options.BatchBytesMax == other.Options.BatchBytesMax;
+
     public bool Wants(WatchEvent change) => !(change.Kind == WatchEventKind.Put ? Options.ExcludePuts : Options.ExcludeDeletes);
 }

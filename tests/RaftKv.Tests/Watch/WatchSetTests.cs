@@ -1,5 +1,6 @@
 using System.Text;
 using RaftKv.Tests.Support;
+using RaftKv.Transactions;
 using RaftKv.Watch;
 
 namespace RaftKv.Tests.Watch;
@@ -106,6 +107,41 @@ public sealed class WatchSetTests
 
         await waiting;
         Assert.Throws<ObjectDisposedException>(() => watches.TryRead(out _));
+    }
+
+    [Fact]
+    public async Task Watches_of_the_same_keys_get_what_their_own_options_ask_for()
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        await member.PutAsync(["k0", "k1"]);
+        using WatchSet watches = member.Store.OpenWatches();
+        WatchOptions[] options =
+            [new(), new() { IncludePrevious = true }, new(), new() { ExcludeDeletes = true }, new(), new() { ExcludePuts = true }];
+        for (int id = 0; id < options.Length; id++)
+            watches.Add(id, KeyRange.Prefix("k"), options[id]);
+
+        await member.Store.TransactAsync(Transaction.Always(Operation.Put("k0", "new"), Operation.Delete("k1")), Cancel);
+
+        string[] told = new string[options.Length];
+        for (int i = 0; i < told.Length; i++)
+        {
+            WatchNews news = await NextAsync(watches);
+            told[news.Id] = string.Join(' ', news.Batch!.Events.Select(change => Text(change) + (change.Previous is null ? "" : "+")));
+        }
+        Assert.Equal(["k0 k1", "k0+ k1+", "k0 k1", "k0", "k0 k1", "k1"], told);
+    }
+
+    [Fact]
+    public async Task A_watch_of_no_keys_takes_nothing_from_one_without_an_end()
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        using WatchSet watches = member.Store.OpenWatches();
+        watches.Add(0, KeyRange.Between("k", ""));
+        watches.Add(1, KeyRange.From("k"));
+
+        await member.PutAsync(["k0"]);
+
+        Assert.Equal(1, (await NextAsync(watches)).Id);
     }
 
     private static async Task<WatchNews> NextAsync(WatchSet watches)
