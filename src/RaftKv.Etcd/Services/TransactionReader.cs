@@ -8,6 +8,8 @@ namespace RaftKv.Etcd.Services;
 /// <summary>Makes transactions of the store from those that clients send.</summary>
 internal static class TransactionReader
 {
+    private static readonly PutOptions Plain = new();
+
     public static Transaction Read(TxnRequest request) =>
         Transaction.When([.. request.Compare.Select(Read)]).Then([.. request.Success.Select(Read)]).Else([.. request.Failure.Select(Read)]);
 
@@ -23,6 +25,8 @@ internal static class TransactionReader
             throw EtcdStatus.ValueProvided.Error();
         if (put.IgnoreLease && put.Lease != 0)
             throw EtcdStatus.LeaseProvided.Error();
+        if (put is { PrevKv: false, Lease: 0, IgnoreValue: false, IgnoreLease: false })
+            return Plain;
         return new PutOptions
         {
             ReturnPrevious = put.PrevKv,

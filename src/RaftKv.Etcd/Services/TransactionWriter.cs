@@ -12,8 +12,14 @@ internal static class TransactionWriter
     {
         TxnResponse response = new() { Header = header, Succeeded = result.Succeeded };
         RepeatedField<RequestOp> ran = result.Succeeded ? request.Success : request.Failure;
+        response.Responses.Capacity = result.Results.Count;
+        // All puts have the transaction's revision, so those that return no pair share one message.
+        ResponseOp? put = null;
         for (int at = 0; at < result.Results.Count; at++)
-            response.Responses.Add(Write(ran[at], result.Results[at]));
+        {
+            OperationResult inner = result.Results[at];
+            response.Responses.Add(inner is PutResult { Previous: null } ? put ??= Write(ran[at], inner) : Write(ran[at], inner));
+        }
         return response;
     }
 

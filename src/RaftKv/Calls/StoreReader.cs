@@ -96,9 +96,8 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
         return hash;
     });
 
-    private RangeResult Range(RangeQuery query) => Use(store =>
+    private RangeResult Range(RangeQuery query) => Read(snapshot =>
     {
-        using MvccReadTransaction snapshot = store.BeginRead();
         Storage.Mvcc.RangeResult found = snapshot.Range(query);
         Require(found.Status, query.Revision, snapshot);
         return Queries.Result(found, snapshot.Revision);

@@ -276,7 +276,7 @@ internal static class CommandCodec
                 bool putPrevious = reader.Flag();
                 ReadOnlyMemory<byte> key = ReadKey(ref reader);
                 ReadOnlyMemory<byte> value = reader.Bytes();
-                return new PutOperation(key, value, new PutOptions { ReturnPrevious = putPrevious });
+                return new PutOperation(key, value, putPrevious ? new PutOptions { ReturnPrevious = true } : PutOptions.Default);
             case PutWithTag:
                 return ReadPutWith(ref reader);
             case DeleteTag:
@@ -457,7 +457,7 @@ internal static class CommandCodec
             compares.Add(ReadCompare(ref reader));
         List<Operation> success = ReadBranch(ref reader, depth);
         List<Operation> failure = ReadBranch(ref reader, depth);
-        return reader.Failed ? Transaction.When() : Transaction.When(compares).Then(success).Else(failure);
+        return reader.Failed ? Transaction.When() : new Transaction(compares, success, failure);
     }
 
     private static List<Operation> ReadBranch(ref WireReader reader, int depth)

@@ -47,7 +47,7 @@ internal static class ResultCodec
         writer.Fixed(result.RequestedRevision);
         writer.Varint(result.Number);
         if (result.IsPlainPut)
-            WritePut(writer, result.Revision, []);
+            WritePut(writer, result.Revision, null);
         else if (result.Operation is null)
             writer.Byte(NothingTag);
         else
@@ -89,7 +89,7 @@ internal static class ResultCodec
         switch (result)
         {
             case PutResult put:
-                WritePut(writer, put.Revision, put.Previous is null ? [] : [put.Previous]);
+                WritePut(writer, put.Revision, put.Previous);
                 break;
             case DeleteResult delete:
                 writer.Byte(DeleteTag);
@@ -117,11 +117,13 @@ internal static class ResultCodec
         }
     }
 
-    private static void WritePut(WireWriter writer, long revision, KeyValue[] previous)
+    private static void WritePut(WireWriter writer, long revision, KeyValue? previous)
     {
         writer.Byte(PutTag);
         writer.Varint(revision);
-        WritePairs(writer, previous);
+        writer.Flag(previous is not null);
+        if (previous is not null)
+            WritePair(writer, previous);
     }
 
     private static OperationResult? ReadOperation(ref WireReader reader, byte tag, int depth)
@@ -163,14 +165,17 @@ internal static class ResultCodec
     {
         writer.Varint(pairs.Count);
         foreach (KeyValue pair in pairs)
-        {
-            writer.Bytes(pair.Key.Span);
-            writer.Bytes(pair.Value.Span);
-            writer.Varint(pair.CreateRevision);
-            writer.Varint(pair.ModRevision);
-            writer.Varint(pair.Version);
-            writer.Lease(pair.Lease);
-        }
+            WritePair(writer, pair);
+    }
+
+    private static void WritePair(WireWriter writer, KeyValue pair)
+    {
+        writer.Bytes(pair.Key.Span);
+        writer.Bytes(pair.Value.Span);
+        writer.Varint(pair.CreateRevision);
+        writer.Varint(pair.ModRevision);
+        writer.Varint(pair.Version);
+        writer.Lease(pair.Lease);
     }
 
     private static List<KeyValue> ReadPairs(ref WireReader reader, int max)

@@ -7,7 +7,7 @@ internal sealed class KeyCover
 
     public IReadOnlyCollection<KeyRange> Ranges => _ranges;
 
-    public bool Contains(ReadOnlyMemory<byte> key) => AtOrBefore(key) is { } range && range.Contains(key.Span);
+    public bool Contains(ReadOnlyMemory<byte> key) => _ranges.Count > 0 && AtOrBefore(key) is { } range && range.Contains(key.Span);
 
     public void Add(KeyRange range)
     {

@@ -12,11 +12,14 @@ namespace RaftKv.Transactions;
 /// <example><c>Transaction.When(Compare.Version("k").Equal(0)).Then(Operation.Put("k", "v")).Else(Operation.Get("k"))</c></example>
 public sealed class Transaction
 {
-    private Transaction(IReadOnlyList<Compare> compares, IReadOnlyList<Operation> success, IReadOnlyList<Operation> failure)
+    // Keeps the lists themselves, so nobody may change them afterwards.
+    internal Transaction(IReadOnlyList<Compare> compares, IReadOnlyList<Operation> success, IReadOnlyList<Operation> failure)
     {
         Compares = compares;
         Success = success;
         Failure = failure;
+        // Known from the start, so that asking never descends into a nest that is too deep for the stack.
+        IsReadOnly = success.All(IsRead) && failure.All(IsRead);
     }
 
     /// <summary>The conditions; with none, the first branch always runs.</summary>
@@ -29,7 +32,7 @@ public sealed class Transaction
     public IReadOnlyList<Operation> Failure { get; }
 
     /// <summary>Whether no branch can change anything, so that the transaction needs no place in the log.</summary>
-    public bool IsReadOnly => Success.All(IsRead) && Failure.All(IsRead);
+    public bool IsReadOnly { get; }
 
     /// <summary>Begins a transaction with conditions that must all hold.</summary>
     public static Transaction When(params IReadOnlyList<Compare> compares)
@@ -58,7 +61,7 @@ public sealed class Transaction
     private static bool IsRead(Operation operation) => operation switch
     {
         RangeOperation => true,
-        TransactionOperation nested => nested.IsReadOnly,
+        TransactionOperation nested => nested.Transaction.IsReadOnly,
         _ => false,
     };
 }

@@ -7,12 +7,8 @@ public sealed class TransactionOperation : Operation
     {
         ArgumentNullException.ThrowIfNull(transaction);
         Transaction = transaction;
-        IsReadOnly = transaction.IsReadOnly;
     }
 
     /// <summary>The inner transaction.</summary>
     public Transaction Transaction { get; }
-
-    // Known from the start, so that asking for it never descends into a nest that is too deep for the stack.
-    internal bool IsReadOnly { get; }
 }

@@ -11,6 +11,9 @@ namespace RaftKv.Machine;
 /// </summary>
 internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
 {
+    // All puts of a transaction that return no pair have the same result.
+    private PutResult? _put;
+
     /// <summary>Runs a transaction that only reads on a snapshot.</summary>
     public static StoreResult Read(MvccReadTransaction snapshot, Transaction transaction) =>
         new OperationRunner(new SnapshotView(snapshot), writer: null).Run(Operation.Nested(transaction));
@@ -131,7 +134,10 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
     {
         KeyValue? previous = put.ReturnPrevious ? Newest(KeyRange.Single(put.Key)).FirstOrDefault() : null;
         Store(put);
-        return new PutResult { Revision = view.Revision, Previous = previous };
+        long revision = view.Revision;
+        if (previous is not null)
+            return new PutResult { Revision = revision, Previous = previous };
+        return _put?.Revision == revision ? _put : _put = new PutResult { Revision = revision };
     }
 
     private void Store(PutOperation put)
