@@ -13,12 +13,15 @@ from client import Client, field, message, put, puts
 from servers import cluster
 
 SECONDS = 2
-LOADS = [('Put', 1, 1), ('Put', 4, 25), ('Put', 20, 50), ('Range', 4, 25), ('Range', 20, 50), ('Serializable', 20, 50), ('Txn', 4, 25)]
+LOADS = [('Put', 1, 1), ('Put', 4, 25), ('Put', 20, 50), ('Range', 4, 25), ('Range', 20, 50), ('Serializable', 20, 50), ('Txn', 4, 25),
+         ('Empty', 20, 50)]
 REQUESTS = {
-    'Put': ('Put', put(b'key')),
-    'Range': ('Range', field(1, b'key')),
-    'Serializable': ('Range', field(1, b'key') + field(7, 1)),
-    'Txn': ('Txn', puts(b'key%02d' % at for at in range(64))),
+    'Put': ('etcdserverpb.KV/Put', put(b'key')),
+    'Range': ('etcdserverpb.KV/Range', field(1, b'key')),
+    'Serializable': ('etcdserverpb.KV/Range', field(1, b'key') + field(7, 1)),
+    'Txn': ('etcdserverpb.KV/Txn', puts(b'key%02d' % at for at in range(64))),
+    # What HTTP/2 and gRPC cost by themselves.
+    'Empty': ('grpc.health.v1.Health/Check', b''),
 }
 
 
@@ -31,10 +34,10 @@ def drive(members, kind, connections, streams):
         body.write(message(request))
         told = subprocess.run(
             ['h2load', '-D', str(SECONDS), '-c', str(connections), '-m', str(streams), '-d', body.name, '-H', 'content-type: application/grpc',
-             '-H', 'te: trailers', f'http://127.0.0.1:{leader.port}/etcdserverpb.KV/{method}'], capture_output=True, text=True, check=True).stdout
+             '-H', 'te: trailers', f'http://127.0.0.1:{leader.port}/{method}'], capture_output=True, text=True, check=True).stdout
     done = int(re.search(r'(\d+) succeeded', told).group(1))
     # For h2load a call that gRPC refused has succeeded too.
-    if method != 'Range':
+    if kind in ('Put', 'Txn'):
         done = min(done, leader.status()[0] - revision)
     return done / SECONDS, (sum(member.processor_seconds() for member in members) - before) / done
 

@@ -92,6 +92,17 @@ public sealed class GatewayTests
         await PostAsync(left, "kv/txn", """{"success":[{"request_range":{"key":"Zm9v","serializable":true}}]}""");
     }
 
+    [Fact]
+    public async Task The_bytes_of_a_request_are_counted_once_over_gRPC_and_as_JSON()
+    {
+        await using TestServer server = await TestServer.StartAsync();
+        await PostAsync(server, "kv/put", """{"key":"Zm9v","value":"YmFy"}""");
+        Assert.Equal("OK\n", await Etcdctl.RunAsync(server, "put foo bar"));
+
+        string metrics = await Http.GetStringAsync($"{server.Url}/metrics");
+        Assert.Contains("etcd_network_client_grpc_received_bytes_total 20\n", metrics, StringComparison.Ordinal);
+    }
+
     private static async Task PostAsync(TestServer server, string path, string body)
     {
         using StringContent content = new(body);

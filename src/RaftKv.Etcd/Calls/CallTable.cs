@@ -12,6 +12,7 @@ namespace RaftKv.Etcd.Calls;
 internal sealed class CallTable(CallGate gate, JsonGateway gateway, EtcdMetrics metrics) : IServiceMethodProvider<CallTable>
 {
     private readonly List<Action<ServiceMethodProviderContext<CallTable>>> _entries = [];
+    private readonly CountedMarshallers _marshallers = new(metrics.Calls);
 
     /// <summary>Adds a call with one request and one answer.</summary>
     /// <param name="path">The method's path in gRPC.</param>
@@ -61,25 +62,11 @@ internal sealed class CallTable(CallGate gate, JsonGateway gateway, EtcdMetrics 
             add(context);
     }
 
-    private static Method<TRequest, TResponse> Method<TRequest, TResponse>(MethodType type, string path)
+    private Method<TRequest, TResponse> Method<TRequest, TResponse>(MethodType type, string path)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new()
     {
         string[] parts = path.Split('/');
-        return new Method<TRequest, TResponse>(type, parts[^2], parts[^1], Marshaller<TRequest>(), Marshaller<TResponse>());
+        return new Method<TRequest, TResponse>(type, parts[^2], parts[^1], _marshallers.For<TRequest>(), _marshallers.For<TResponse>());
     }
-
-    private static Marshaller<T> Marshaller<T>() where T : class, IMessage<T>, new() => Marshallers.Create(
-        static (message, context) =>
-        {
-            context.SetPayloadLength(message.CalculateSize());
-            message.WriteTo(context.GetBufferWriter());
-            context.Complete();
-        },
-        static context =>
-        {
-            T message = new();
-            message.MergeFrom(context.PayloadAsReadOnlySequence());
-            return message;
-        });
 }

@@ -22,8 +22,6 @@ internal sealed class ApiMetrics
     private readonly Counter _handled;
     private readonly Counter _received;
     private readonly Counter _sent;
-    private readonly Tally _receivedBytes;
-    private readonly Tally _sentBytes;
     private readonly Counter _requests;
     private readonly Histogram? _durations;
 
@@ -37,13 +35,17 @@ internal sealed class ApiMetrics
         _sent = families.CreateCounter("grpc_server_msg_sent_total", "Messages to clients.", Method);
         _requests = families.CreateCounter(
             "etcd_server_client_requests_total", "Calls by kind and by the version of the client.", "type", "client_api_version");
-        _receivedBytes = Add(families.CreateCounter("etcd_network_client_grpc_received_bytes_total", "Bytes of clients' messages."));
-        _sentBytes = Add(families.CreateCounter("etcd_network_client_grpc_sent_bytes_total", "Bytes of messages to clients."));
+        ReceivedBytes = Add(families.CreateCounter("etcd_network_client_grpc_received_bytes_total", "Bytes of clients' messages."));
+        SentBytes = Add(families.CreateCounter("etcd_network_client_grpc_sent_bytes_total", "Bytes of messages to clients."));
         HistogramConfiguration buckets = new() { Buckets = Seconds };
         _durations = measuresDurations
             ? families.CreateHistogram("grpc_server_handling_seconds", "How long calls took.", Method, buckets)
             : null;
     }
+
+    public Tally ReceivedBytes { get; }
+
+    public Tally SentBytes { get; }
 
     /// <summary>Puts a method on record from the start, so that a rate over its calls begins at nothing.</summary>
     /// <param name="path">The method's path.</param>
@@ -56,7 +58,7 @@ internal sealed class ApiMetrics
         MethodMetrics method = _methods[context.Method];
         method.Started.Add();
         Client(method.Type, context.Header("client-api-version") ?? UnknownVersion).Add();
-        return new CallMeasure(method, _receivedBytes, _sentBytes);
+        return new CallMeasure(method, context is GatewayContext ? (ReceivedBytes, SentBytes) : default);
     }
 
     /// <summary>How many calls of a method began.</summary>

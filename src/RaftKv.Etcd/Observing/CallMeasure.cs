@@ -4,7 +4,9 @@ using Grpc.Core;
 namespace RaftKv.Etcd.Observing;
 
 /// <summary>Counts one call.</summary>
-internal sealed class CallMeasure(MethodMetrics method, Tally receivedBytes, Tally sentBytes) : IDisposable
+/// <param name="method">The counters of its method.</param>
+/// <param name="bytes">Count the bytes of a call in JSON. For gRPC the marshallers do, and these are null.</param>
+internal sealed class CallMeasure(MethodMetrics method, (Tally? Received, Tally? Sent) bytes) : IDisposable
 {
     private readonly IDisposable? _timer = method.Durations is { } durations ? Prometheus.TimerExtensions.NewTimer(durations) : null;
 
@@ -14,13 +16,13 @@ internal sealed class CallMeasure(MethodMetrics method, Tally receivedBytes, Tal
     public void Received(object? message)
     {
         method.Received.Add();
-        receivedBytes.Add(BytesOf(message));
+        bytes.Received?.Add(BytesOf(message));
     }
 
     public void Sent(object? message)
     {
         method.Sent.Add();
-        sentBytes.Add(BytesOf(message));
+        bytes.Sent?.Add(BytesOf(message));
     }
 
     public void Dispose()
