@@ -27,6 +27,9 @@ public sealed class CommandLineTests
     [InlineData("--tls-min-version=TLS1.3 --tls-max-version=TLS1.2", 1, "min version (TLS1.3) is greater than max version (TLS1.2)")]
     [InlineData("--cipher-suites=47", 1, "unexpected TLS cipher suite")]
     [InlineData("--listen-metrics-urls=https://127.0.0.1:1 --auto-tls --client-cert-auth", 1, "--client-cert-auth needs --trusted-ca-file")]
+    [InlineData("--max-txn-ops=0", 1, "--max-txn-ops must be at least 1 (set to 0)")]
+    [InlineData("--max-request-bytes=10", 1, "--max-request-bytes must be at least 1024 (set to 10)")]
+    [InlineData("--initial-advertise-peer-urls=", 1, "--initial-advertise-peer-urls is empty")]
     [InlineData("--version", 0, "etcd Version: 3.5.30")]
     public async Task A_command_line_is_refused_as_etcd_refuses_it(string argument, int exitCode, string said)
     {
@@ -66,5 +69,13 @@ public sealed class CommandLineTests
         {
             File.Delete(file);
         }
+    }
+
+    [Fact]
+    public async Task Limits_above_those_of_the_store_are_lowered_with_a_warning()
+    {
+        await using TestServer server = await TestServer.StartAsync("--max-request-bytes=8589934592", "--max-txn-ops=1000000");
+        Assert.Matches("--max-request-bytes is above .*16777216", server.Log);
+        Assert.Matches("--max-txn-ops is above .*10000", server.Log);
     }
 }

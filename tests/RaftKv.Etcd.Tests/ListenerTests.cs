@@ -41,4 +41,18 @@ public sealed class ListenerTests
             $"--listen-client-urls=unix://{path}", $"--listen-metrics-urls=http://127.0.0.1:{TestServer.FreePort()}", "--unsafe-no-fsync");
         Assert.Equal((0, "OK\n"), await Programs.RunAsync("etcdctl", "", $"--endpoints=unix://{path}", "put", "a", "b"));
     }
+
+    [Fact]
+    public async Task Ports_with_TLS_keep_to_what_they_are_for()
+    {
+        using CertificateFolder files = new();
+        int port = TestServer.FreePort();
+        await using TestServer server = await TestServer.StartSecureAsync(files, $"--listen-metrics-urls=https://127.0.0.1:{port}");
+        string[] put = [$"--cacert={files["ca.crt"]}", $"--cert={files["client.crt"]}", $"--key={files["client.key"]}", "put", "a", "b"];
+        async Task<string> PutAsync(int at) =>
+            (await Programs.RunAsync("etcdctl", "", [$"--endpoints=https://127.0.0.1:{at}", "--command-timeout=60s", .. put])).Output;
+
+        Assert.Equal("OK\n", await PutAsync(server.Port));
+        Assert.Contains("404", await PutAsync(port), StringComparison.Ordinal);
+    }
 }

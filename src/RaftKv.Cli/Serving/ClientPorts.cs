@@ -1,6 +1,7 @@
 using System.Net;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using RaftKv.Cli.Settings;
 using RaftKv.Etcd;
@@ -22,6 +23,12 @@ internal sealed class ClientPorts(ServerSettings settings, EtcdTls? tls)
         foreach (Listener listener in settings.Listeners)
         {
             listener.RemoveStaleSocket();
+            // Holds for the end points that are added next. A request has the features of its connection.
+            kestrel.ConfigureEndpointDefaults(options => options.Use(next => connection =>
+            {
+                connection.Features.Set(listener);
+                return next(connection);
+            }));
             if (listener.IsSecure)
                 kestrel.ListenEtcd((IPEndPoint)listener.Address, tls!);
             else
@@ -42,7 +49,7 @@ internal sealed class ClientPorts(ServerSettings settings, EtcdTls? tls)
     {
         HttpRequest request = context.Request;
         bool isGrpc = context.GetEndpoint()?.Metadata.GetMetadata<Grpc.AspNetCore.Server.GrpcMethodMetadata>() is not null;
-        string traffic = TrafficAt(context.Connection);
+        string traffic = context.Features.GetRequiredFeature<Listener>().Traffic;
         bool isServed = traffic switch
         {
             Listener.Metrics => ForMonitoring.Any(request.Path.StartsWithSegments),
@@ -57,23 +64,6 @@ internal sealed class ClientPorts(ServerSettings settings, EtcdTls? tls)
         return isGuarded && !_hosts.Contains(request.Host.Host.Trim('[', ']'), StringComparer.OrdinalIgnoreCase)
             ? RefuseAsync(context, StatusCodes.Status421MisdirectedRequest, "This host name is not in --host-whitelist; add it, or use TLS.\n")
             : next(context);
-    }
-
-    // One that listens at the very address comes before one that listens at all of them. Unix sockets have no port.
-    private string TrafficAt(ConnectionInfo connection)
-    {
-        string traffic = Listener.Metrics;
-        foreach (Listener listener in settings.Listeners)
-        {
-            IPEndPoint? place = listener.Address as IPEndPoint;
-            if ((place?.Port ?? 0) != connection.LocalPort)
-                continue;
-            if (Equals(place?.Address, connection.LocalIpAddress))
-                return listener.Traffic;
-            if (IPAddress.Any.Equals(place?.Address) || IPAddress.IPv6Any.Equals(place?.Address))
-                traffic = listener.Traffic;
-        }
-        return traffic;
     }
 
     private static Task RefuseAsync(HttpContext context, int status, string text)

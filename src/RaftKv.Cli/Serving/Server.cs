@@ -32,6 +32,8 @@ internal sealed class Server(ServerSettings settings, JsonLog log, CancellationT
             using ILoggerFactory loggers = LoggerFactory.Create(Log);
             log.Info("starting an etcd server", ("etcd-version", EtcdApiOptions.EtcdVersion), ("raftkv-version", VersionText.Product),
                 ("name", settings.Name), ("data-dir", settings.DataDirectory));
+            foreach ((string flag, int used) in settings.Lowered)
+                log.Warn($"--{flag} is above this server's limit; requests beyond the limit are refused", ("limit", used));
             ICertificateSource? certificates = settings.Tls.ForPeers(loggers.CreateLogger<PemCertificateSource>());
             ClientPorts ports = new(settings, settings.Tls.ForClients());
             await new DirectoryTakeover(settings, certificates, log).RunAsync().ConfigureAwait(false);

@@ -24,6 +24,8 @@ internal sealed class FoundingMembers
     {
         string name = values.Text("name");
         string[] own = values.Urls("initial-advertise-peer-urls");
+        if (own.Length == 0)
+            throw new SettingsException("--initial-advertise-peer-urls is empty; name an address, or leave the flag out");
         Dictionary<string, SortedSet<string>> cluster = Parse(values.Text("initial-cluster"));
         if (cluster.Count == 0)
             cluster.Add(name, new SortedSet<string>(own, StringComparer.Ordinal));

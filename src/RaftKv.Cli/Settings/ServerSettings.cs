@@ -10,7 +10,6 @@ namespace RaftKv.Cli.Settings;
 internal sealed class ServerSettings
 {
     private const int ElectionTicks = 10;
-    private const int OperationsMax = 10_000;
     private const long MemoryBytes = 256L * 1024 * 1024;
 
     private const long QuotaBytesDefault = 2L * 1024 * 1024 * 1024;
@@ -19,6 +18,12 @@ internal sealed class ServerSettings
 
     // What the store takes.
     private static readonly TimeSpan HistoryTimeMin = TimeSpan.FromSeconds(1);
+
+    private static readonly Dictionary<string, (int Min, int Max)> Limits = new()
+    {
+        ["max-txn-ops"] = (1, 10_000),
+        ["max-request-bytes"] = (1024, 16 * 1024 * 1024),
+    };
 
     private readonly FlagValues _values;
 
@@ -60,7 +65,11 @@ internal sealed class ServerSettings
 
     public TimeSpan ElectionTimeout => TimeSpan.FromMilliseconds(_values.Number("election-timeout"));
 
-    public int RequestBytesMax => (int)_values.Number("max-request-bytes");
+    public int RequestBytesMax => Limited("max-request-bytes");
+
+    /// <summary>Flags that allow more than the store takes, with what counts instead. They are often set high just in case.</summary>
+    public IEnumerable<(string Flag, int Used)> Lowered =>
+        Limits.Where(limit => _values.Number(limit.Key) > limit.Value.Max).Select(limit => (limit.Key, limit.Value.Max));
 
     public TimeSpan WatchProgressInterval
     {
@@ -103,7 +112,7 @@ internal sealed class ServerSettings
         TickInterval = ElectionTimeout / ElectionTicks,
         RequestTimeout = TimeSpan.FromSeconds(5) + (2 * ElectionTimeout),
         RequestBytesMax = RequestBytesMax,
-        TransactionOperationsMax = (int)Math.Min(_values.Number("max-txn-ops"), OperationsMax),
+        TransactionOperationsMax = Limited("max-txn-ops"),
         MemoryBytesMax = Math.Max(MemoryBytes, (16L + (6 * Cluster.All.Count)) * (RequestBytesMax + (1024 * 1024))),
         LoggerFactory = loggers,
         HistoryRevisionsMax = _historyMax.Revisions,
@@ -166,8 +175,15 @@ internal sealed class ServerSettings
         return (0, time <= TimeSpan.Zero ? TimeSpan.Zero : time < HistoryTimeMin ? HistoryTimeMin : time);
     }
 
+    private int Limited(string flag) => (int)Math.Min(_values.Number(flag), Limits[flag].Max);
+
     private void Check()
     {
+        foreach ((string flag, (int min, int _)) in Limits)
+        {
+            if (_values.Number(flag) < min)
+                throw new SettingsException($"--{flag} must be at least {min} (set to {_values.Number(flag)})");
+        }
         if (FlagTable.NotOffered().FirstOrDefault(flag => _values.Text(flag.Name) != flag.Default) is { } missing)
             throw new SettingsException($"--{missing.Name} is not offered by this server");
         if (_values.IsSet("listen-client-urls") && !_values.IsSet("advertise-client-urls"))
