@@ -37,22 +37,31 @@ public sealed class FaultTests(ITestOutputHelper output)
     {
         using LoadedCluster cluster = new(members, round, first);
         using CancellationTokenSource over = new();
-        Task watching = cluster.WatchAsync(cluster.Watched);
-        Task[] clients = [.. Enumerable.Range(0, Clients).Select(client => cluster.UseAsync(client, over.Token)), cluster.PutAsync(over.Token)];
+        // More watches than members, so that some share one.
+        List<string>[] watched = [[], [], [], []];
+        Task watching = Task.WhenAll(watched.Select(cluster.WatchAsync));
+        Task calling = Task.WhenAll(Enumerable.Range(0, Clients).Select(client => cluster.UseAsync(client, over.Token)));
+        Task<List<string>[]> putting = Task.WhenAll(
+            cluster.PutAsync(over.Token), cluster.PutAsync("python-etcd3-puts.py", duration), cluster.PutAsync("node-etcd3-puts.js", duration));
         int kills = await KillAsync(cluster, duration);
         await over.CancelAsync();
-        await Task.WhenAll(clients);
+        await calling;
+        List<string>[] puts = await putting;
 
         Assert.Equal("OK\n", await Etcdctl.RunAsync(members[0], $"put {cluster.End} 1"));
-        await watching.WaitAsync(Calm * 5);
+        await watching.WaitAsync(RoundTime);
         List<string> history = [];
-        long next = await cluster.WatchAsync(history);
-        output.WriteLine($"Round {round}: {kills} leaders killed, {cluster.Calls.Count} calls, {cluster.Acknowledged.Count} puts of etcdctl, "
-            + $"{history.Count} changes watched");
+        long next = await cluster.WatchAsync(history, member: round);
+        output.WriteLine($"Round {round}: {kills} leaders killed, {cluster.Calls.Count} calls, puts of etcdctl {puts[0].Count}, "
+            + $"of Python {puts[1].Count}, of Node {puts[2].Count}, {history.Count} changes watched");
 
-        Assert.Equal(history, cluster.Watched);
-        HashSet<string> written = [.. history.Select(change => change.Split(' ')[2])];
-        Assert.Empty(cluster.Acknowledged.Where(put => !written.Contains(put)));
+        // Each revision is one put, but the first of a store.
+        Assert.Equal(next - Math.Max(first, 2), history.Count);
+        Assert.All(watched, seen => Assert.Equal(history, seen));
+        Assert.All(puts, Assert.NotEmpty);
+        IEnumerable<string> called = cluster.Calls.Where(call => call is { Call.Written: not null, Answer: not null })
+            .Select(call => $"{call.Call.Key}={call.Call.Written}");
+        Assert.Empty(puts.SelectMany(acknowledged => acknowledged).Concat(called).Except(history.Select(change => change.Split(' ')[2])));
         LinearizabilityVerdict<RegisterCall, string> verdict = LinearizabilityChecker.Check(new Registers(), cluster.Calls);
         Assert.True(verdict.Outcome == LinearizabilityOutcome.Linearizable, verdict.ToString());
         await cluster.CompactAsync(next - 1);

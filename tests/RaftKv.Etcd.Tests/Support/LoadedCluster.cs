@@ -20,15 +20,10 @@ internal sealed class LoadedCluster(TestServer[] members, int round, long first)
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(5);
 
     private readonly GrpcChannel[] _channels = [.. members.Select(member => GrpcChannel.ForAddress(member.Url))];
+    private readonly string[] _hosts = [.. members.Select(member => $"127.0.0.1:{member.Port}")];
 
     /// <summary>Every call whose end is known, and the writes whose end is not.</summary>
     public ConcurrentQueue<TimedCall<RegisterCall, string>> Calls { get; } = [];
-
-    /// <summary>What etcd's own client was told to be written.</summary>
-    public List<string> Acknowledged { get; } = [];
-
-    /// <summary>What a watch told that went on elsewhere whenever its member was gone.</summary>
-    public List<string> Watched { get; } = [];
 
     /// <summary>The key that is written last.</summary>
     public string End => $"end/{round}";
@@ -63,26 +58,39 @@ internal sealed class LoadedCluster(TestServer[] members, int round, long first)
     }
 
     /// <summary>Writes keys with etcd's own client, one after the other.</summary>
-    public async Task PutAsync(CancellationToken stop)
+    /// <returns>The puts that were acknowledged, as <c>key=value</c>.</returns>
+    public async Task<List<string>> PutAsync(CancellationToken stop)
     {
-        string all = string.Join(',', members.Select(member => $"127.0.0.1:{member.Port}"));
+        List<string> acknowledged = [];
+        string all = string.Join(',', _hosts);
         for (int number = 0; !stop.IsCancellationRequested; number++)
         {
             (int exitCode, string _) = await Programs.RunAsync(
                 "etcdctl", "", $"--endpoints={all}", "put", $"acknowledged/{round}/{number}", $"{number}");
             if (exitCode == 0)
-                Acknowledged.Add($"acknowledged/{round}/{number}={number}");
+                acknowledged.Add($"acknowledged/{round}/{number}={number}");
         }
+        return acknowledged;
+    }
+
+    /// <summary>Writes keys with the client of another language, one after the other.</summary>
+    /// <inheritdoc cref="PutAsync(CancellationToken)"/>
+    public async Task<List<string>> PutAsync(string script, TimeSpan duration)
+    {
+        string prefix = $"{script}/{round}/";
+        string output = await ClientScript.RunAsync(script, [prefix, $"{(int)duration.TotalSeconds}", .. _hosts]);
+        return [.. output.Split('\n').Where(line => line.StartsWith(prefix, StringComparison.Ordinal))];
     }
 
     /// <summary>Watches everything from the first revision on, until the key is written that is called <see cref="End"/>.</summary>
     /// <param name="seen">Takes the changes.</param>
+    /// <param name="member">Where it begins. It goes on with the next member whenever one is gone.</param>
     /// <returns>The revision after that.</returns>
-    public async Task<long> WatchAsync(List<string> seen)
+    public async Task<long> WatchAsync(List<string> seen, int member)
     {
         long next = first;
         bool isOver = false;
-        for (int at = 0; !isOver; at++)
+        for (int at = member; !isOver; at++)
         {
             try
             {
