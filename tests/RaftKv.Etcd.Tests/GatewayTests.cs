@@ -26,6 +26,14 @@ public sealed class GatewayTests
             ("lease/grant", """{"TTL":"60","ID":"9"}""", HttpStatusCode.OK, "\"ID\":\"9\",\"TTL\":\"60\""),
             ("lease/keepalive", """{"ID":"9"}{"ID":"10"}""", HttpStatusCode.OK, "\"ID\":\"10\"}}"),
             ("lock/lock", """{"name":"bQ==","lease":"9"}""", HttpStatusCode.OK, "\"key\":\"bS85\""),
+            ("lease/grant", """{"TTL":60.0,"ID":7587862094175639301}""", HttpStatusCode.OK, "\"ID\":\"7587862094175639301\",\"TTL\":\"60\""),
+            ("kv/txn", """{"success":[{"request_put":{"key":"Zm9v","lease":7587862094175639301}}]}""", HttpStatusCode.OK, "succeeded"),
+            ("cluster/member/remove", """{"ID":18446744073709551615}""", HttpStatusCode.NotFound, "member not found"),
+            ("lease/grant", """{"TTL":1.5}""", HttpStatusCode.BadRequest, "malformed JSON"),
+            ("auth/role/get", """{"role":"root"}""", HttpStatusCode.BadRequest, "role name not found"),
+            ("maintenance/alarm", """{"action":7}""", HttpStatusCode.BadRequest, "unknown alarm action"),
+            ("maintenance/downgrade", """{"version":"3.4"}""", HttpStatusCode.BadRequest, "invalid downgrade target version"),
+            ("maintenance/downgrade", """{"action":"CANCEL"}""", HttpStatusCode.BadRequest, "no inflight downgrade job"),
             ("maintenance/status", "", HttpStatusCode.OK, "\"version\":\"3.5"),
         ];
         foreach ((string path, string body, HttpStatusCode status, string part) in calls)

@@ -11,6 +11,9 @@ internal static class EtcdStatus
     public static readonly Status LeaseProvided = new(StatusCode.InvalidArgument, "etcdserver: lease is provided");
     public static readonly Status TooManyOperations = new(StatusCode.InvalidArgument, "etcdserver: too many operations in txn request");
     public static readonly Status DuplicateKey = new(StatusCode.InvalidArgument, "etcdserver: duplicate key given in txn request");
+    public static readonly Status UnknownAlarmAction = new(StatusCode.InvalidArgument, "etcdserver: unknown alarm action");
+    public static readonly Status DowngradeTargetInvalid = new(StatusCode.InvalidArgument, "etcdserver: invalid downgrade target version");
+    public static readonly Status NoDowngrade = new(StatusCode.FailedPrecondition, "etcdserver: no inflight downgrade job");
     public static readonly Status InvalidSortOption = new(StatusCode.InvalidArgument, "etcdserver: invalid sort option");
     public static readonly Status Compacted = new(StatusCode.OutOfRange, "etcdserver: mvcc: required revision has been compacted");
     public static readonly Status FutureRevision = new(StatusCode.OutOfRange, "etcdserver: mvcc: required revision is a future revision");

@@ -84,6 +84,9 @@ internal static class JsonMessages
             Normalize(inner, field.MessageType);
             return;
         }
+        // The parser takes a number through a double, which rounds the ids of leases and members. From text it reads all digits.
+        if (field.FieldType is FieldType.Int64 or FieldType.UInt64 && value?.GetValueKind() == JsonValueKind.Number)
+            replace(JsonValue.Create(value.ToJsonString()));
         if (value is not JsonValue single || single.GetValueKind() != JsonValueKind.String)
             return;
         string text = single.GetValue<string>();

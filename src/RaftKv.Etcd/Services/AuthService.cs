@@ -93,15 +93,8 @@ internal sealed class AuthService(AuthBook book, SignIn signIn, Headers headers,
 
     public override Task<AuthRoleGetResponse> RoleGet(AuthRoleGetRequest request, ServerCallContext context)
     {
-        Role? role = AuthBook.FindRole(book.Current, request.Role);
-        // The role root is there without having been added.
-        if (role is null && request.Role != AuthBook.Root)
-            throw EtcdStatus.RoleNotFound.Error();
-        return Task.FromResult(new AuthRoleGetResponse
-        {
-            Header = headers.Now(),
-            Perm = { role?.KeyPermission ?? [new Permission { PermType = Permission.Types.Type.Readwrite, RangeEnd = ByteString.CopyFrom(0) }] },
-        });
+        Role role = AuthBook.FindRole(book.Current, request.Role) ?? throw EtcdStatus.RoleNotFound.Error();
+        return Task.FromResult(new AuthRoleGetResponse { Header = headers.Now(), Perm = { role.KeyPermission } });
     }
 
     public override Task<AuthRoleListResponse> RoleList(AuthRoleListRequest request, ServerCallContext context) =>

@@ -40,6 +40,8 @@ internal sealed class MaintenanceService(
 
     public override async Task<AlarmResponse> Alarm(AlarmRequest request, ServerCallContext context)
     {
+        if (!Enum.IsDefined(request.Action))
+            throw EtcdStatus.UnknownAlarmAction.Error();
         AlarmResponse response = new();
         bool isOne = request.Alarm != AlarmType.None && Enum.IsDefined(request.Alarm);
         switch (request.Action)
@@ -63,6 +65,10 @@ internal sealed class MaintenanceService(
     /// <summary>Space is given back while the store runs; there is nothing that would have to wait for this call.</summary>
     public override Task<DefragmentResponse> Defragment(DefragmentRequest request, ServerCallContext context) =>
         Task.FromResult(new DefragmentResponse());
+
+    /// <summary>No etcd can join this cluster, so no version is a target. The way to one is <c>raftkv export</c>.</summary>
+    public override Task<DowngradeResponse> Downgrade(DowngradeRequest request, ServerCallContext context) =>
+        throw (request.Action == DowngradeRequest.Types.DowngradeAction.Cancel ? EtcdStatus.NoDowngrade : EtcdStatus.DowngradeTargetInvalid).Error();
 
     public override async Task<HashResponse> Hash(HashRequest request, ServerCallContext context) => new()
     {

@@ -33,7 +33,7 @@ internal static class AuthChanges
         AuthData before = data.Clone();
         change(data);
         if (!data.Equals(before))
-            data.Revision++;
+            data.Revision = before.Revision + 1;
     }
 
     /// <param name="data">What is changed.</param>
@@ -97,6 +97,8 @@ internal static class AuthChanges
         Permission[] kept = [.. role.KeyPermission.Where(other => other.Key != granted.Key || other.RangeEnd != granted.RangeEnd)];
         role.KeyPermission.Clear();
         role.KeyPermission.AddRange(kept.Append(granted).OrderBy(permission => permission.Key, Permissions.Bytewise));
+        // etcd counts this as a change even if the role had the permission.
+        data.Revision++;
     }
 
     public static void RevokePermission(AuthData data, string name, ByteString key, ByteString rangeEnd)
