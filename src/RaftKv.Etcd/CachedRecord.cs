@@ -3,18 +3,15 @@ using RaftKv.Records;
 namespace RaftKv.Etcd;
 
 /// <summary>
-/// A record in the form in which it is used, read from this member's own state. Every request asks for some, so a value is used for a tenth of
-/// a second before it is looked for again; a change made through this member counts at once.
+/// A record in the form in which it is used, read from this member's own state. Every request asks for some, so it is read again only
+/// when records have changed.
 /// </summary>
 /// <param name="records">The store's records.</param>
 /// <param name="name">The record's name.</param>
 /// <param name="read">Makes a value of its bytes; of none when there is no such record.</param>
-/// <param name="time">Where time comes from.</param>
-internal sealed class CachedRecord<T>(StoreRecords records, string name, Func<ReadOnlyMemory<byte>, T> read, TimeProvider time)
+internal sealed class CachedRecord<T>(StoreRecords records, string name, Func<ReadOnlyMemory<byte>, T> read)
     where T : class
 {
-    private static readonly TimeSpan UseTime = TimeSpan.FromMilliseconds(100);
-
     private Entry? _current;
 
     /// <summary>The value.</summary>
@@ -37,19 +34,16 @@ internal sealed class CachedRecord<T>(StoreRecords records, string name, Func<Re
                 return;
             RecordChange written = new() { Name = name, Value = changed, Version = record?.Version ?? 0 };
             if (await records.ChangeAsync([written], cancellationToken).ConfigureAwait(false) is not null)
-            {
-                Volatile.Write(ref _current, null);
                 return;
-            }
         }
     }
 
     private Entry Get()
     {
         Entry? current = Volatile.Read(ref _current);
-        if (current is not null && time.GetElapsedTime(current.ReadAt) < UseTime)
+        long generation = records.Generation;
+        if (current?.Generation == generation)
             return current;
-        long now = time.GetTimestamp();
         StoreRecord? record;
         try
         {
@@ -60,13 +54,13 @@ internal sealed class CachedRecord<T>(StoreRecords records, string name, Func<Re
             or RaftKvException { Error: RaftKvError.Stopped or RaftKvError.Faulted or RaftKvError.Removed or RaftKvError.NotOpen })
         {
             // The store has ended or is yet to be opened, and whoever wants something of it is told so; until then what was known counts.
-            return current ?? new Entry(read(default), 0, now);
+            return current ?? new Entry(read(default), 0, generation);
         }
         long version = record?.Version ?? 0;
-        current = new Entry(current?.Version == version ? current.Value : read(record?.Value ?? default), version, now);
+        current = new Entry(current?.Version == version ? current.Value : read(record?.Value ?? default), version, generation);
         Volatile.Write(ref _current, current);
         return current;
     }
 
-    private sealed record Entry(T Value, long Version, long ReadAt);
+    private sealed record Entry(T Value, long Version, long Generation);
 }

@@ -227,6 +227,17 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         string key, string value, PutOptions? options = null, CancellationToken cancellationToken = default) =>
         PutAsync(KeyRange.Bytes(key), KeyRange.Bytes(value), options, cancellationToken);
 
+    /// <summary>Waits until this member has every write that was acknowledged before the call. Serializable reads after it see them all.</summary>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <returns>The revision that this member has reached.</returns>
+    /// <exception cref="RaftKvException">No leader confirmed it in time, or the member has stopped.</exception>
+    [AsyncMethodBuilder(typeof(ReplyBuilder<>))]
+    public async ValueTask<long> ReadBarrierAsync(CancellationToken cancellationToken = default)
+    {
+        await FreshenAsync(ReadOptions.Default, cancellationToken).InPlace();
+        return _machine.Signal.Revision;
+    }
+
     /// <summary>Reads one key; null when it is not there.</summary>
     [AsyncMethodBuilder(typeof(ReplyBuilder<>))]
     public async ValueTask<KeyValue?> GetAsync(

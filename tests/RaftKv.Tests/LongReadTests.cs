@@ -18,6 +18,7 @@ public sealed class LongReadTests
     [InlineData("transaction")]
     [InlineData("range of one key")]
     [InlineData("get")]
+    [InlineData("after a barrier")]
     public async Task A_leader_writes_and_reads_on_while_more_reads_hang_than_it_has_processors(string kind)
     {
         using ManualResetEventSlim hangs = new(), goOn = new();
@@ -68,6 +69,7 @@ public sealed class LongReadTests
         "range" => (await store.RangeAsync(KeyRange.All)).Items[0],
         "transaction" => ((RangeResult)(await store.TransactAsync(Transaction.When().Then(Operation.Get("large")))).Results[0]).Items[0],
         "range of one key" => (await store.RangeAsync(KeyRange.Single("large"))).Items[0],
+        "after a barrier" => (await store.GetAsync("large", new ReadOptions { Revision = await store.ReadBarrierAsync(), Serializable = true }))!,
         _ => (await store.GetAsync("large"))!,
     };
 }

@@ -81,7 +81,9 @@ public sealed class StoreFormatTests
             offset += read;
         }
         copy.Verify();
+        long generation = receiver.RecordGeneration;
         copy.Install();
+        Assert.True(receiver.RecordGeneration > generation, "Copies of records would outlive the state that they were read from.");
     }
 
     // All that members compare: the slices of the state, and the hash of the history.

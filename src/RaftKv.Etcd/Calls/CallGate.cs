@@ -33,8 +33,15 @@ internal sealed class CallGate(
         {
             RequireLeader(context);
             measure.Received(request);
-            await rules.CheckAsync(context, request).ConfigureAwait(false);
             long start = time.GetTimestamp();
+            if (Freshness.IsNeeded(request, rules.AreOn))
+            {
+                await store.ReadBarrierAsync(context.CancellationToken).ConfigureAwait(false);
+                // The member's own state is new enough now, so a range need not ask the leader a second time.
+                if (request is Wire.RangeRequest range)
+                    range.Serializable = true;
+            }
+            await rules.CheckAsync(context, request).ConfigureAwait(false);
             TResponse answer = await call(request, context).ConfigureAwait(false);
             TellSlow(context.Method, time.GetElapsedTime(start));
             measure.Sent(answer);

@@ -23,10 +23,10 @@ internal sealed class MemberBook
     private readonly NodeId _self;
     private Identity? _own;
 
-    public MemberBook(KeyValueStore store, IOptions<EtcdApiOptions> options, TimeProvider time)
+    public MemberBook(KeyValueStore store, IOptions<EtcdApiOptions> options)
     {
         (_store, _options, _self) = (store, options.Value, store.Status.NodeId);
-        _record = new CachedRecord<MemberList>(store.Records, RecordName, static bytes => MemberList.Parser.ParseFrom(bytes.Span), time);
+        _record = new CachedRecord<MemberList>(store.Records, RecordName, static bytes => MemberList.Parser.ParseFrom(bytes.Span));
         _founding = new MemberList { ClusterID = _options.ClusterId };
         _founding.Members.AddRange(_options.Members.Select(Founding));
         if (_founding.Members.All(member => EtcdIds.Node(member.ID) != _self))

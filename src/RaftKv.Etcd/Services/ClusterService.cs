@@ -16,15 +16,10 @@ internal sealed class ClusterService(
 {
     private const int LooksMax = 50;
 
-    private static readonly KeyRange Any = KeyRange.Single(new byte[1]);
     private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(20);
 
-    public override async Task<MemberListResponse> MemberList(MemberListRequest request, ServerCallContext context)
-    {
-        if (request.Linearizable)
-            await store.CountAsync(Any, null, context.CancellationToken).ConfigureAwait(false);
-        return new MemberListResponse { Header = headers.At(0), Members = { members.List() } };
-    }
+    public override Task<MemberListResponse> MemberList(MemberListRequest request, ServerCallContext context) =>
+        Task.FromResult(new MemberListResponse { Header = headers.At(0), Members = { members.List() } });
 
     /// <summary>
     /// Adds a member. One that is to vote begins without a vote and gets it once it has caught up, so that nothing is lost while it is not

@@ -1,4 +1,5 @@
 using Grpc.Core;
+using RaftKv.Etcd.Calls;
 using RaftKv.Etcd.Errors;
 using RaftKv.Etcd.Members;
 using RaftKv.Etcd.Wire;
@@ -40,7 +41,7 @@ internal sealed class KvService(KeyValueStore store, Headers headers) : KV.KVBas
     public override async Task<TxnResponse> Txn(TxnRequest request, ServerCallContext context)
     {
         Transaction transaction = TransactionReader.Read(request);
-        TransactionResult done = TransactionReader.IsSerializable(request)
+        TransactionResult done = Freshness.IsSerializable(request)
             ? await store.ReadAsync(transaction, serializable: true, context.CancellationToken).ConfigureAwait(false)
             : await store.TransactAsync(transaction, context.CancellationToken).ConfigureAwait(false);
         return TransactionWriter.Write(request, done, headers.At(done.Revision));

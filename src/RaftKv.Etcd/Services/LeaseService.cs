@@ -1,4 +1,5 @@
 using Grpc.Core;
+using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 using RaftKv.Etcd.Calls;
 using RaftKv.Etcd.Errors;
@@ -12,7 +13,7 @@ namespace RaftKv.Etcd.Services;
 
 /// <summary>Grants leases and keeps them alive, on any member.</summary>
 internal sealed class LeaseService(
-    KeyValueStore store, Headers headers, LeaderGuard leader, AccessRules rules, IOptions<EtcdApiOptions> options)
+    KeyValueStore store, Headers headers, LeaderGuard leader, AccessRules rules, IOptions<EtcdApiOptions> options, IHostApplicationLifetime host)
     : Wire.Lease.LeaseBase
 {
     private const long NotFound = -1;
@@ -38,12 +39,17 @@ internal sealed class LeaseService(
         IAsyncStreamReader<LeaseKeepAliveRequest> requestStream, IServerStreamWriter<LeaseKeepAliveResponse> responseStream,
         ServerCallContext context)
     {
-        using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(context.CancellationToken);
+        using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(context.CancellationToken, host.ApplicationStopping);
         Task answering = AnswerAsync(requestStream, responseStream, context, ended.Token);
         Task losing = CallGate.NeedsLeader(context) ? leader.LoseAsync(ended.Token) : answering;
         try
         {
             await (await Task.WhenAny(answering, losing).ConfigureAwait(false)).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (host.ApplicationStopping.IsCancellationRequested)
+        {
+            // The client goes on with another member, and this one need not wait for it.
+            throw EtcdStatus.Stopped.Error();
         }
         finally
         {
@@ -71,7 +77,10 @@ internal sealed class LeaseService(
     {
         LeaseLeasesResponse response = new() { Header = headers.Now() };
         foreach (long id in await store.Leases.ListAsync(context.CancellationToken).ConfigureAwait(false))
+        {
+            await rules.CheckLeaseAsync(context, id, Permission.Types.Type.Read).ConfigureAwait(false);
             response.Leases.Add(new Wire.LeaseStatus { ID = id });
+        }
         return response;
     }
 

@@ -13,10 +13,6 @@ internal static class TransactionReader
     public static Transaction Read(TxnRequest request) =>
         Transaction.When([.. request.Compare.Select(Read)]).Then([.. request.Success.Select(Read)]).Else([.. request.Failure.Select(Read)]);
 
-    /// <summary>Whether it has nothing but reads that may be stale. Conditions alone are judged on the newest state, unlike in etcd.</summary>
-    public static bool IsSerializable(TxnRequest request) => request.Success.Count + request.Failure.Count > 0
-        && request.Success.Concat(request.Failure).All(static operation => operation.RequestRange is { Serializable: true });
-
     public static PutOptions Options(PutRequest put)
     {
         if (put.Key.IsEmpty)

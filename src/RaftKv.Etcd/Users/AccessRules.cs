@@ -10,6 +10,9 @@ namespace RaftKv.Etcd.Users;
 /// <summary>Which rights each request needs.</summary>
 internal sealed class AccessRules(Access access, KeyValueStore store)
 {
+    /// <summary>Whether authentication is on.</summary>
+    public bool AreOn => access.IsOn;
+
     /// <summary>Refuses a request whose user lacks a right for it.</summary>
     public async ValueTask CheckAsync(ServerCallContext context, object request)
     {
@@ -19,7 +22,6 @@ internal sealed class AccessRules(Access access, KeyValueStore store)
         {
             case RangeRequest or PutRequest or DeleteRangeRequest or TxnRequest:
                 CheckKeys(context, request);
-                await CheckLeaseAsync(context, (request as PutRequest)?.Lease ?? 0, Kind.Write).ConfigureAwait(false);
                 break;
             case LeaseRevokeRequest revoke:
                 await CheckLeaseAsync(context, revoke.ID, Kind.Write).ConfigureAwait(false);
@@ -45,6 +47,8 @@ internal sealed class AccessRules(Access access, KeyValueStore store)
                 access.RequireRoot(context);
                 break;
         }
+        foreach (long lease in KeyRights.LeasesOf(request))
+            await CheckLeaseAsync(context, lease, Kind.Write).ConfigureAwait(false);
     }
 
     /// <summary>Refuses a request about a lease whose keys its user has no right to.</summary>
@@ -81,7 +85,8 @@ internal sealed class AccessRules(Access access, KeyValueStore store)
         ByteString start = Conversions.Bytes(range.Start);
         if (writes)
             access.Require(context, Kind.Write, start, end);
-        if (isName)
+        // All others compare the key first.
+        if (request is not UnlockRequest)
             access.Require(context, Kind.Read, start, end);
     }
 }

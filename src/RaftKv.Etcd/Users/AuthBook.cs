@@ -6,7 +6,7 @@ using RaftKv.Etcd.Wire.Stored;
 namespace RaftKv.Etcd.Users;
 
 /// <summary>Users, roles, and whether they count. All stand in one record, so that each request is judged by one state of them.</summary>
-internal sealed class AuthBook(KeyValueStore store, TimeProvider time)
+internal sealed class AuthBook(KeyValueStore store)
 {
     /// <summary>The user, and the role, that may do everything.</summary>
     public const string Root = "root";
@@ -16,7 +16,7 @@ internal sealed class AuthBook(KeyValueStore store, TimeProvider time)
 
     private const int SecretBytes = 32;
 
-    private readonly CachedRecord<AuthData> _record = new(store.Records, RecordName, Read, time);
+    private readonly CachedRecord<AuthData> _record = new(store.Records, RecordName, Read);
 
     /// <summary>The state that this member knows.</summary>
     public AuthData Current => _record.Value;

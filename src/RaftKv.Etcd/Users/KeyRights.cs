@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using RaftKv.Etcd.Wire;
+using RaftKv.Etcd.Wire.Concurrency;
 using Kind = RaftKv.Etcd.Wire.Permission.Types.Type;
 
 namespace RaftKv.Etcd.Users;
@@ -25,6 +26,17 @@ internal static class KeyRights
                 return [];
         }
     }
+
+    /// <summary>The leases to which a request may attach keys, both branches included; 0 stands for none.</summary>
+    public static IEnumerable<long> LeasesOf(object request) => request switch
+    {
+        PutRequest put => [put.Lease],
+        TxnRequest transaction => transaction.Success.Concat(transaction.Failure).SelectMany(operation => LeasesOf(Inner(operation))).Distinct(),
+        LockRequest taken => [taken.Lease],
+        CampaignRequest campaign => [campaign.Lease],
+        ProclaimRequest { Leader: { } leader } => [leader.Lease],
+        _ => [],
+    };
 
     private static IEnumerable<(Kind Right, ByteString Key, ByteString RangeEnd)> Written(ByteString key, ByteString rangeEnd, bool isRead) =>
         isRead ? [(Kind.Write, key, rangeEnd), (Kind.Read, key, rangeEnd)] : [(Kind.Write, key, rangeEnd)];

@@ -13,6 +13,8 @@ namespace RaftKv.Calls;
 /// </summary>
 internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
 {
+    public long RecordGeneration => machine.RecordGeneration;
+
     /// <summary>Waits until the store has every acknowledged write, and ends on a thread where a read may take long.</summary>
     public ValueTask BarrierAsync(CancellationToken cancellationToken) =>
         ReadThread.AfterAsync(node.ReadBarrierAsync(cancellationToken), node, cancellationToken);

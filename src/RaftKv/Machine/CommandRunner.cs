@@ -32,6 +32,9 @@ internal sealed class CommandRunner
 
     public AlarmBook Alarms { get; }
 
+    /// <summary>Whether a command of the batch may have changed a record.</summary>
+    public bool TouchesRecords { get; private set; }
+
     /// <summary>Runs a command. Bytes that are none in the format that is active there change nothing.</summary>
     /// <param name="entry">The command as it stands in the log.</param>
     /// <param name="isAwaited">Whether anybody here waits for the answer.</param>
@@ -42,6 +45,7 @@ internal sealed class CommandRunner
             return put;
         if (CommandCodec.TryRead(entry.Payload, entry.Format, out StoreCommand? command, out SessionStamp stamp) != OperationStatus.Done)
             return _operations.Refuse(StoreStatus.Malformed, 0);
+        TouchesRecords |= command is ChangeRecordsCommand or PlaceBlobsCommand;
         return stamp.Session == 0 ? Run(command!, entry, isAwaited, isStamped: false) : RunOnce(command!, stamp, entry, isAwaited);
     }
 

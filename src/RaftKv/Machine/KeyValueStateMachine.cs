@@ -36,6 +36,7 @@ public sealed class KeyValueStateMachine : ISnapshotMachine, IAttestedMachine, I
     private MvccStore? _sessionsOf;
     private volatile IReadOnlyList<StoreAlarm> _alarms = [];
     private readonly AnswerMemory _answers = new();
+    private long _recordGeneration;
 
     /// <summary>Opens the machine in a directory, with an empty store if there is none.</summary>
     /// <param name="directory">Where the store is; the machine closes it when it is disposed of.</param>
@@ -100,6 +101,9 @@ public sealed class KeyValueStateMachine : ISnapshotMachine, IAttestedMachine, I
     /// <summary>Hears what each batch did to leases, once that can be read and before anybody is told that it happened.</summary>
     internal Action<IReadOnlyList<LeaseChange>>? LeasesChanged { get; set; }
 
+    /// <summary>Rises once a change of records can be read, and before anybody is told that it happened.</summary>
+    internal long RecordGeneration => Volatile.Read(ref _recordGeneration);
+
     /// <summary>The alarms that are on.</summary>
     internal IReadOnlyList<StoreAlarm> Alarms => _alarms;
 
@@ -156,6 +160,8 @@ public sealed class KeyValueStateMachine : ISnapshotMachine, IAttestedMachine, I
             sessions.Store(transaction);
             LogPosition last = commands[^1].Position;
             transaction.Commit(new StorePosition(last.Term.Value, last.Index.Value));
+            if (runner.TouchesRecords)
+                Interlocked.Increment(ref _recordGeneration);
             leases = runner.Leases.Changes;
             _alarms = runner.Alarms.Current;
             (_sessions, _sessionsOf) = (sessions, Store);
@@ -243,6 +249,7 @@ public sealed class KeyValueStateMachine : ISnapshotMachine, IAttestedMachine, I
                 Store.Dispose();
                 copy.Complete();
                 _store = OpenStore();
+                Interlocked.Increment(ref _recordGeneration);
             }
         }
         finally

@@ -22,6 +22,10 @@ public sealed class StoreRecords
 
     internal StoreRecords(StoreReader reader, StoreProposer proposer) => (_reader, _proposer) = (reader, proposer);
 
+    /// <summary>Rises whenever a record may have changed on this member. It starts anew when the store is opened.</summary>
+    /// <remarks>To keep a copy of a record, note this number before reading it. The copy is current for as long as the number stays.</remarks>
+    public long Generation => _reader.RecordGeneration;
+
     /// <summary>Reads a record; null when there is none.</summary>
     /// <param name="name">Its name.</param>
     /// <param name="serializable">Whether this member answers from what it has, possibly stale; default false. See <see cref="ReadOptions"/>.</param>

@@ -29,6 +29,19 @@ public sealed class RecordTests
     }
 
     [Fact]
+    public async Task The_generation_rises_with_records_and_not_with_keys()
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        StoreRecords records = member.Store.Records;
+        long before = records.Generation;
+
+        await member.PutAsync(["key"]);
+        Assert.Equal(before, records.Generation);
+        await records.ChangeAsync([Put("a", "1")], Cancel);
+        Assert.True(records.Generation > before);
+    }
+
+    [Fact]
     public async Task Records_are_there_after_a_restart()
     {
         OneMember member = await OneMember.OpenAsync();
