@@ -28,6 +28,7 @@ internal sealed class LivenessPhase(
         // While the membership changes nobody can tell what a quorum is.
         if (!atlas.IsChanging && Core() is { } core)
         {
+            atlas.Spared = [.. core.Select(node => node.Id)];
             foreach (SimulatedNode node in run.Cluster.Nodes)
             {
                 if (core.Contains(node))
@@ -37,6 +38,7 @@ internal sealed class LivenessPhase(
             }
             run.Cluster.TraceLine?.Invoke($"{run.Cluster.NowMicros,10} healed {string.Join(' ', core.Select(node => node.Id))}");
             RequireProgress(core, () => core, () => core.Select(workload.Fingerprint).Distinct().Count() == 1, "a healthy quorum");
+            atlas.Spared = [];
         }
         foreach (SimulatedNode node in run.Cluster.Nodes)
             faults.Mend(node);

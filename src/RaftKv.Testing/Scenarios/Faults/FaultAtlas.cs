@@ -106,6 +106,9 @@ internal sealed class FaultAtlas
     /// <summary>Whether others than the founders may belong to the cluster, or not all of them.</summary>
     public bool HasChanged { get; private set; }
 
+    /// <summary>The quorum that has to serve while all others stand still. None of it may be given a distorted state meanwhile.</summary>
+    public IReadOnlyList<NodeId> Spared { get; set; } = [];
+
     /// <summary>What was damaged, in words.</summary>
     public string Words => string.Join(' ', _damaged.Select(member => $"{member.Key}{(member.Value ? " (new disk)" : "")}")
         .Concat(_distorted.Select(member => $"{member.Key} (distorted at {member.Value})")));
@@ -143,7 +146,7 @@ internal sealed class FaultAtlas
     public bool TryDistort(NodeId member, LogIndex index)
     {
         bool isFoundOut = _comparesStates && _cluster.Nodes.Any(node => Builds.Compares(Builds.Number(node.Formats)));
-        if (!isFoundOut || !IsBorne(member))
+        if (!isFoundOut || Spared.Contains(member) || !IsBorne(member))
             return false;
         if (_distorted.TryAdd(member, index))
             Changed(member);
