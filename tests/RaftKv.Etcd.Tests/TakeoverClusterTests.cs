@@ -22,6 +22,9 @@ public sealed class TakeoverClusterTests
         // The directories say where the members reach each other.
         IPEndPoint[] used = IPGlobalProperties.GetIPGlobalProperties().GetActiveTcpListeners();
         Assert.SkipWhen(used.Any(place => Members.Any(member => member.Port == place.Port)), "A port that the sample names is in use.");
+        using ReservedPorts ports = new();
+        foreach ((string _, int port) in Members)
+            await ports.AddAsync(port);
         using EtcdSample sample = new(name);
         TestServer[] servers = await Task.WhenAll(Members.Select(member => TestServer.StartAsync(
             $"--name={member.Name}", $"--data-dir={Path.Combine(sample.Root, member.Name)}", $"--initial-cluster={Cluster}",
@@ -31,6 +34,9 @@ public sealed class TakeoverClusterTests
             foreach (TestServer server in servers)
                 await ExpectedState.RequireAsync(server, sample);
             Assert.Equal("OK\n", await Etcdctl.RunAsync(servers[0], "put after 1"));
+            // A hash is of the member's own state, so each has to have applied the put.
+            foreach (TestServer server in servers)
+                Assert.Equal("after\n1\n", await Etcdctl.RunAsync(server, "get after"));
             string[] hashes = await Task.WhenAll(servers.Select(async server =>
                 (await Etcdctl.RunAsync(server, "endpoint hashkv")).Split(", ")[1]));
             Assert.Single(hashes.Distinct());
