@@ -14,9 +14,6 @@ internal sealed class JsonGateway(CallGate gate, IOptions<EtcdApiOptions> option
 {
     private const int MessageSlack = 512 * 1024;
 
-    // Timers take no more; a longer one is as good as none.
-    private static readonly TimeSpan TimeoutMax = TimeSpan.FromDays(49);
-
     private readonly Dictionary<string, Func<HttpContext, Task>> _calls = [];
 
     /// <summary>Adds a call with one request and one answer.</summary>
@@ -92,7 +89,7 @@ internal sealed class JsonGateway(CallGate gate, IOptions<EtcdApiOptions> option
     {
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
         DateTime deadline = DateTime.MaxValue;
-        if (GatewayContext.Timeout(http.Request.Headers) is { } timeout && timeout < TimeoutMax)
+        if (GatewayContext.Timeout(http.Request.Headers) is { } timeout)
         {
             deadline = (time.GetUtcNow() + timeout).UtcDateTime;
             ended.CancelAfter(timeout);

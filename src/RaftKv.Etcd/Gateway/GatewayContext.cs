@@ -12,6 +12,9 @@ internal sealed class GatewayContext(HttpContext http, string method, DateTime d
 
     private const string MetadataPrefix = "Grpc-Metadata-";
 
+    // Timers take no more; a longer one is as good as none.
+    private static readonly TimeSpan TimeoutMax = TimeSpan.FromDays(49);
+
     protected override string MethodCore => method;
 
     protected override string HostCore => http.Request.Host.Value ?? "";
@@ -38,16 +41,17 @@ internal sealed class GatewayContext(HttpContext http, string method, DateTime d
         string text = headers["Grpc-Timeout"].ToString();
         if (text.Length < 2 || !long.TryParse(text[..^1], NumberStyles.None, CultureInfo.InvariantCulture, out long count) || count > int.MaxValue)
             return null;
-        return text[^1] switch
+        TimeSpan? timeout = text[^1] switch
         {
-            'H' => TimeSpan.FromHours(Math.Min(count, 10_000)),
-            'M' => TimeSpan.FromMinutes(Math.Min(count, 600_000)),
+            'H' => TimeSpan.FromHours(Math.Min(count, TimeoutMax.TotalHours)),
+            'M' => TimeSpan.FromMinutes(count),
             'S' => TimeSpan.FromSeconds(count),
             'm' => TimeSpan.FromMilliseconds(count),
             'u' => TimeSpan.FromMicroseconds(count),
             'n' => TimeSpan.FromTicks(count / 100),
             _ => null,
         };
+        return timeout < TimeoutMax ? timeout : null;
     }
 
     protected override Task WriteResponseHeadersAsyncCore(Metadata responseHeaders) => Task.CompletedTask;
