@@ -57,7 +57,7 @@ public sealed class RaftKvClientOptions
     /// <value>Bytes of keys and values for each watch; default 4 MiB. One answer of the server may go beyond it.</value>
     public int WatchBufferBytes { get; set; } = 4 * 1024 * 1024;
 
-    /// <summary>Where the client tells which endpoints do not answer. docs/metrics.md lists the events.</summary>
+    /// <summary>Where the client tells which endpoints do not answer. docs/operating/metrics.md lists the events.</summary>
     /// <value>Default null: nowhere. <see cref="ClientExtensions.AddRaftKvClient"/> sets the application's.</value>
     public ILoggerFactory? LoggerFactory { get; set; }
 

@@ -1,6 +1,6 @@
 namespace RaftKv.Hosting;
 
-/// <summary>Under which names stores are observed. docs/metrics.md lists what there is.</summary>
+/// <summary>Under which names stores are observed. docs/operating/metrics.md lists what there is.</summary>
 /// <remarks>
 /// With OpenTelemetry: <c>builder.Services.AddOpenTelemetry().WithMetrics(metrics => metrics.AddMeter(RaftKvTelemetry.Meters)).WithTracing(traces =>
 /// traces.AddSource(RaftKvTelemetry.ActivitySource))</c>.

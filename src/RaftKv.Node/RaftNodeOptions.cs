@@ -89,7 +89,7 @@ public sealed class RaftNodeOptions
     /// </value>
     /// <remarks>
     /// Without <see cref="Listen"/> the node listens at the first of these ports that is free: on loopback if all entries are, else on all
-    /// addresses of the machine. docs/members.md says when a cluster is founded.
+    /// addresses of the machine. docs/internals/members.md says when a cluster is founded.
     /// </remarks>
     [ConfigurationKeyName(ConfiguredOptions.NoKey)]
     public string? Peers { get; init; }
@@ -264,7 +264,7 @@ public sealed class RaftNodeOptions
     /// Each part of it has its share. Where that is in use, a request is answered <see cref="RaftKvError.Busy"/> at once, messages
     /// to a peer are dropped, which the protocol repeats later, connections are not read from, and entries wait in the log until there is
     /// room to apply them. A group, or a peer, that is stuck leaves room for the others; only a page with each machine, of one entry at
-    /// least, is there in any case. Too small: refusals under load, and much is read back from the log. docs/limits.md says how to
+    /// least, is there in any case. Too small: refusals under load, and much is read back from the log. docs/operating/limits.md says how to
     /// choose it, and what else takes memory.
     /// </remarks>
     public long MemoryBytesMax { get; init; } = 256L * 1024 * 1024;

@@ -4,7 +4,7 @@ using System.Text.RegularExpressions;
 
 namespace RaftKv.Cluster.Tests;
 
-/// <summary>Source: docs/operations.md, followed word by word on a fresh cluster of real processes.</summary>
+/// <summary>Source: docs/operating/operations.md, followed word by word on a fresh cluster of real processes.</summary>
 public sealed partial class OperationsTests
 {
     // Ports that the document uses: 7001 to 7009 and 8001 to 8009.
@@ -18,7 +18,7 @@ public sealed partial class OperationsTests
     public async Task Every_command_of_the_operations_page_does_what_the_page_says()
     {
         Assert.SkipWhen(OperatingSystem.IsWindows(), "The page is for a shell.");
-        IReadOnlyList<Runbook.Step> steps = Runbook.Read(await File.ReadAllTextAsync(PageOf("docs/operations.md"), Cancel));
+        IReadOnlyList<Runbook.Step> steps = Runbook.Read(await File.ReadAllTextAsync(PageOf("docs/operating/operations.md"), Cancel));
         Assert.True(steps.Count > 40, "The page shows few commands.");
         using TemporaryFolder folder = new();
         await using Shell shell = Shell.Start(folder.Path);

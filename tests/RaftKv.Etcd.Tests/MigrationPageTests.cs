@@ -4,7 +4,7 @@ using RaftKv.Etcd.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;
 
-/// <summary>Source: docs/migrating-from-etcd.md, followed word by word with a real etcd.</summary>
+/// <summary>Source: docs/operating/migrating-from-etcd.md, followed word by word with a real etcd.</summary>
 public sealed class MigrationPageTests
 {
     private const string Mark = "--- step ";

@@ -8,7 +8,7 @@ using RaftKv.Tests.Support;
 
 namespace RaftKv.Hosting.Tests;
 
-/// <summary>Source: docs/getting-started.md, followed word by word in an empty folder, with packages as users get them.</summary>
+/// <summary>Source: docs/using/getting-started.md, followed word by word in an empty folder, with packages as users get them.</summary>
 public sealed partial class GettingStartedTests
 {
     private const string Mark = "--- end of step ";
@@ -21,7 +21,7 @@ public sealed partial class GettingStartedTests
         Programs.Require("curl");
         using TemporaryFolder folder = new();
         await PackageFeed.FillAsync(folder.Path);
-        List<Runbook.Step> steps = Read(UseFreePorts(await File.ReadAllTextAsync(Path.Combine(PackageFeed.Root, "docs/getting-started.md"))));
+        List<Runbook.Step> steps = Read(UseFreePorts(await File.ReadAllTextAsync(Path.Combine(PackageFeed.Root, "docs/using/getting-started.md"))));
         Assert.True(steps.Count(step => step.Printed.Length > 0) > 5, "The page shows few answers.");
 
         // Jobs as at a terminal; all of them end with the shell.

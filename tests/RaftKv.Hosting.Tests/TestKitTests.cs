@@ -9,7 +9,7 @@ using RaftKv.Tests.Support;
 
 namespace RaftKv.Hosting.Tests;
 
-/// <summary>Source: docs/testing-your-application.md.</summary>
+/// <summary>Source: docs/using/testing-your-application.md.</summary>
 public sealed class TestKitTests
 {
     private static readonly TimeSpan TenSeconds = TimeSpan.FromSeconds(10);

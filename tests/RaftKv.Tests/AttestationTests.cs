@@ -3,7 +3,7 @@ using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests;
 
-/// <summary>Source: docs/repair.md, states that differ: three stores over real sockets, one of which holds what nobody wrote.</summary>
+/// <summary>Source: docs/internals/repair.md, states that differ: three stores over real sockets, one of which holds what nobody wrote.</summary>
 public sealed class AttestationTests
 {
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;

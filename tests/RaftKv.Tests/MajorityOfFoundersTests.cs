@@ -8,7 +8,7 @@ using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests;
 
-/// <summary>Source: docs/members.md, mixed versions: a new cluster has everything with a majority of its founders.</summary>
+/// <summary>Source: docs/internals/members.md, mixed versions: a new cluster has everything with a majority of its founders.</summary>
 public sealed class MajorityOfFoundersTests
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;

@@ -7,7 +7,7 @@ using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests;
 
-/// <summary>Source: docs/members.md, one cluster, one identity: members that come back with empty directories, over real sockets.</summary>
+/// <summary>Source: docs/internals/members.md, one cluster, one identity: members that come back with empty directories, over real sockets.</summary>
 public sealed class TwoClustersTests : IAsyncDisposable
 {
     private readonly TemporaryFolder _folder = new();

@@ -2,7 +2,7 @@ using System.Xml.Linq;
 
 namespace RaftKv.Tidy;
 
-/// <summary>Who may know whom (docs/architecture.md).</summary>
+/// <summary>Who may know whom (docs/internals/architecture.md).</summary>
 public sealed class ArrowTests
 {
     private static readonly Dictionary<string, string[]> Allowed = new()
@@ -31,7 +31,7 @@ public sealed class ArrowTests
         foreach (string project in Repository.Files("src/", ".csproj"))
         {
             string name = Path.GetFileNameWithoutExtension(project);
-            Assert.True(Allowed.ContainsKey(name), $"{project} is not drawn in the house; add it to docs/architecture.md and here.");
+            Assert.True(Allowed.ContainsKey(name), $"{project} is not drawn in the house; add it to docs/internals/architecture.md and here.");
             foreach (string reference in Items(project, "ProjectReference").Select(Path.GetFileNameWithoutExtension).OfType<string>())
             {
                 if (!Allowed[name].Contains(reference))

@@ -61,7 +61,7 @@ public sealed partial class DocumentTests
     [Fact]
     public void The_architecture_draws_every_project()
     {
-        string drawing = Repository.Read("docs/architecture.md");
+        string drawing = Repository.Read("docs/internals/architecture.md");
         Offenders.None(Repository.Files("src/", ".csproj").Select(file => Path.GetFileNameWithoutExtension(file))
             .Where(name => !Regex.IsMatch(drawing, $@"src/{Regex.Escape(name)}\b")));
     }

@@ -2,10 +2,10 @@ using System.Text.RegularExpressions;
 
 namespace RaftKv.Tidy;
 
-/// <summary>docs/metrics.md and the source agree on what can be observed.</summary>
+/// <summary>docs/operating/metrics.md and the source agree on what can be observed.</summary>
 public sealed partial class MetricsTests
 {
-    private const string Page = "docs/metrics.md";
+    private const string Page = "docs/operating/metrics.md";
 
     [Fact]
     public void Every_metric_activity_and_tag_is_on_the_page_and_every_one_on_the_page_exists()

@@ -3,7 +3,7 @@ using System.Diagnostics.Metrics;
 
 namespace RaftKv.Client.Observing;
 
-/// <summary>The figures of one client, under the meter <c>RaftKv.Client</c>. docs/metrics.md describes each.</summary>
+/// <summary>The figures of one client, under the meter <c>RaftKv.Client</c>. docs/operating/metrics.md describes each.</summary>
 internal sealed class ClientMetrics : IDisposable
 {
     public const string Name = "RaftKv.Client";

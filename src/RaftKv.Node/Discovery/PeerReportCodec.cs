@@ -4,7 +4,7 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Discovery;
 
-/// <summary>The bytes of a <see cref="PeerReport"/>, on the wire and in the file <c>binding</c>: docs/wire.md.</summary>
+/// <summary>The bytes of a <see cref="PeerReport"/>, on the wire and in the file <c>binding</c>: docs/internals/wire.md.</summary>
 internal static class PeerReportCodec
 {
     /// <summary>Holds <see cref="Contacts.CountMax"/> addresses of the greatest length.</summary>

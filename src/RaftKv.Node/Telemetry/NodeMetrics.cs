@@ -5,7 +5,7 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Telemetry;
 
 /// <summary>
-/// The figures of one host and its groups, under the meter <c>RaftKv.Node</c>. docs/metrics.md describes each. While nobody listens a
+/// The figures of one host and its groups, under the meter <c>RaftKv.Node</c>. docs/operating/metrics.md describes each. While nobody listens a
 /// request costs a look at the clock.
 /// </summary>
 /// <remarks>

@@ -10,7 +10,7 @@ namespace RaftKv.Node.Transport;
 
 /// <summary>
 /// Members connected by TCP: for messages one connection per pair and direction, each carrying them one way; for each state that is fetched
-/// one more. Bytes: docs/wire.md.
+/// one more. Bytes: docs/internals/wire.md.
 /// </summary>
 public sealed class TcpTransport : ITransport, IAsyncDisposable
 {

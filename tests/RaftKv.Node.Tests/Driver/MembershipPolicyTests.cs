@@ -3,7 +3,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Tests.Driver;
 
-/// <summary>Source: docs/members.md, who votes.</summary>
+/// <summary>Source: docs/internals/members.md, who votes.</summary>
 public sealed class MembershipPolicyTests
 {
     private const long Steady = 10;

@@ -4,7 +4,7 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Tests.Runtime;
 
-/// <summary>Source: docs/members.md, one cluster, one identity: one cluster is one truth, whatever its directories are called.</summary>
+/// <summary>Source: docs/internals/members.md, one cluster, one identity: one cluster is one truth, whatever its directories are called.</summary>
 public sealed class ClusterIdentityTests
 {
     private const int PeerLost = 21;

@@ -5,7 +5,7 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Tests.Runtime;
 
-/// <summary>Source: <see cref="MemberRegister"/>, docs/wire.md, statement.</summary>
+/// <summary>Source: <see cref="MemberRegister"/>, docs/internals/wire.md, statement.</summary>
 public sealed class MemberRegisterTests
 {
     private static readonly NodeId Peer = new(2);

@@ -3,7 +3,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Tests.Runtime;
 
-/// <summary>Source: docs/operations.md: settings are copied, and two processes use one number.</summary>
+/// <summary>Source: docs/operating/operations.md: settings are copied, and two processes use one number.</summary>
 public sealed class SameNodeIdTests
 {
     private const int SameNodeId = 26;

@@ -3,7 +3,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Tests.Runtime;
 
-/// <summary>Source: docs/members.md, mixed versions: members with real sockets, restarted with other builds.</summary>
+/// <summary>Source: docs/internals/members.md, mixed versions: members with real sockets, restarted with other builds.</summary>
 public sealed class UpgradeTests
 {
     // What this build's library writes, with a machine that speaks its first and its second format.

@@ -9,7 +9,7 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Node.Tests.Transport;
 
-/// <summary>Source: <see cref="SecretTls"/>; docs/wire.md, Shared secret: encryption without certificates, and a change of the secret.</summary>
+/// <summary>Source: <see cref="SecretTls"/>; docs/internals/wire.md, Shared secret.</summary>
 public sealed class SecretTlsTests : IAsyncDisposable
 {
     private const string Old = "correct horse battery staple";

@@ -8,7 +8,7 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Node.Tests.Transport;
 
-/// <summary>Source: <see cref="SecretHandshake"/>; docs/wire.md, Shared secret.</summary>
+/// <summary>Source: <see cref="SecretHandshake"/>; docs/internals/wire.md, Shared secret.</summary>
 public sealed class SharedSecretTests : IAsyncDisposable
 {
     private const int RefusedEvent = 23;

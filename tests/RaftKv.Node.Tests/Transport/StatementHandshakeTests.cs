@@ -5,7 +5,7 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Tests.Transport;
 
-/// <summary>Source: docs/wire.md, what hello, welcome and later frames say of a member's process and directory.</summary>
+/// <summary>Source: docs/internals/wire.md, what hello, welcome and later frames say of a member's process and directory.</summary>
 public sealed class StatementHandshakeTests
 {
     private const string Identified = "voters=(1 2) incarnations=(1:1 2:2) format=3.1 identity=";

@@ -5,7 +5,7 @@ using RaftKv.Testing.World;
 
 namespace RaftKv.Node.Tests.World;
 
-/// <summary>Source: docs/repair.md, states that differ: whole members in virtual time, one of which holds what it should not.</summary>
+/// <summary>Source: docs/internals/repair.md, states that differ: whole members in virtual time, one of which holds what it should not.</summary>
 public sealed class AttestationTests
 {
     [Fact]

@@ -8,7 +8,7 @@ using static RaftKv.Node.Tests.Support.SimulatedList;
 namespace RaftKv.Node.Tests.World;
 
 /// <summary>
-/// Source: docs/members.md, who votes, and health. The tests add learners as discovery does; the simulator checks every decision of the leader.
+/// Source: docs/internals/members.md, who votes, and health. The tests add learners as discovery does; the simulator checks each decision.
 /// </summary>
 public sealed class AutopilotTests
 {

@@ -4,7 +4,7 @@ using static RaftKv.Node.Tests.Support.SimulatedList;
 
 namespace RaftKv.Node.Tests.World;
 
-/// <summary>Source: docs/members.md, ready.</summary>
+/// <summary>Source: docs/internals/members.md, ready.</summary>
 public sealed class ReadinessTests
 {
     [Fact]

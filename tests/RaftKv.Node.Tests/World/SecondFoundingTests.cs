@@ -5,7 +5,7 @@ using static RaftKv.Node.Tests.Support.SimulatedList;
 
 namespace RaftKv.Node.Tests.World;
 
-/// <summary>Source: docs/members.md, one cluster, one identity. The simulator itself fails a run in which a second cluster is founded.</summary>
+/// <summary>Source: docs/internals/members.md, one cluster, one identity. The simulator fails a run that founds a second cluster.</summary>
 public sealed class SecondFoundingTests
 {
     [Theory]

@@ -8,10 +8,10 @@ using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests.Coordination;
 
-/// <summary>Source: docs/coordination.md. Each of its examples runs to its end and prints what the page says.</summary>
+/// <summary>Source: docs/using/coordination.md. Each of its examples runs to its end and prints what the page says.</summary>
 public sealed partial class GuideTests
 {
-    private const string Page = "docs/coordination.md";
+    private const string Page = "docs/using/coordination.md";
     private const string Directory = "\"data\"";
 
     // What the SDK adds to each program, and a console that can be read; a type of the program itself hides the platform's.

@@ -5,7 +5,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Tests.Peers;
 
-/// <summary>Source: docs/members.md, who votes, and health: over real sockets.</summary>
+/// <summary>Source: docs/internals/members.md, who votes, and health: over real sockets.</summary>
 public sealed class RolesTests
 {
     [Fact]

@@ -4,7 +4,7 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Node.Driver;
 
 /// <summary>
-/// Compares the members' states continuously, slice by slice, so that one that differs is found (docs/repair.md, "States that differ").
+/// Compares the members' states continuously, slice by slice, so that one that differs is found (docs/internals/repair.md, "States that differ").
 /// </summary>
 internal sealed class Attestation
 {

@@ -10,7 +10,7 @@ namespace RaftKv.Node.Driver;
 /// <param name="IsReleased">Whether the member stops and need not wait any longer.</param>
 /// <param name="IsSpare">Whether it could take a vote, and none is vacant.</param>
 /// <param name="Health">How the cluster is; null while the leader has not heard who is there.</param>
-/// <remarks>The bytes are in docs/wire.md. What follows them is passed over.</remarks>
+/// <remarks>The bytes are in docs/internals/wire.md. What follows them is passed over.</remarks>
 internal sealed record LeaderReport(Term Term, long Session, bool IsReleased, bool IsSpare, ClusterHealth? Health)
 {
     private const byte Kind = 2;

@@ -5,7 +5,7 @@ namespace RaftKv.Node.Transport;
 
 /// <summary>
 /// Both sides of a connection prove that they know the cluster's secret, without saying it, before anything else is read. Does nothing when the
-/// transport has none. Bytes: docs/wire.md.
+/// transport has none. Bytes: docs/internals/wire.md.
 /// </summary>
 /// <remarks>
 /// The side that connected proves it first, so a stranger that connects learns nothing to try secrets against. Each proof is over the random

@@ -5,7 +5,7 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>TLS between members that share a secret and have no certificates. Bytes: docs/wire.md.</summary>
+/// <summary>TLS between members that share a secret and have no certificates. Bytes: docs/internals/wire.md.</summary>
 /// <remarks>
 /// The side that accepts shows a certificate that its process made, and any is taken. What authenticates is <see cref="SecretHandshake"/>, whose
 /// proofs cover that certificate (RFC 5929, tls-server-end-point). Somebody in the middle has to show his own, so the proofs that he passes on do

@@ -127,7 +127,7 @@ internal sealed class DamageActions(SimulatedCluster cluster, FaultAtlas atlas)
     }
 
     // Puts the copy back, if the leader of then leads now and knows that the member has acknowledged more: only then is it noticed
-    // (docs/divergence.md). The member hears nobody else until it has noticed; then it gets an empty disk.
+    // (docs/internals/divergence.md). The member hears nobody else until it has noticed; then it gets an empty disk.
     private void Restore(SimulatedNode node)
     {
         bool isKnown = _copies.TryGetValue(node.Id, out OldCopy? copy) && copy.Incarnation == node.Incarnation;

@@ -182,7 +182,7 @@ internal sealed class FaultAtlas
 
     /// <summary>
     /// Whether a member's disk may be lost: as for damage, and every voter must have its identity on record, since who has not cannot see
-    /// that it is another one (docs/divergence.md). A machine whose state cannot travel comes back only while the log still begins at its
+    /// that it is another one (docs/internals/divergence.md). A machine whose state cannot travel comes back only while the log still begins at its
     /// first entry.
     /// </summary>
     public bool TryWipe(SimulatedNode node)
