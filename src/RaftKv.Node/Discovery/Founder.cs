@@ -21,9 +21,9 @@ internal sealed class Founder(PeerFinderOptions options, IPeerPort port, Contact
     public bool HasBootstrapped => _hasBootstrapped;
 
     /// <summary>Another node has begun the log of a founding: if this one is a founder too, it does the same, bound to it or not.</summary>
-    public void Follow(PeerReport own, PeerReport other)
+    public void Follow(PeerReport own, Configuration founding)
     {
-        if (other is { HasCluster: true, Founding: { } founding } && own.VotesIn(founding))
+        if (own.VotesIn(founding))
             Bootstrap(founding);
     }
 

@@ -1,4 +1,5 @@
 using RaftKv.Raft;
+using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Discovery;
 
@@ -174,6 +175,9 @@ internal sealed class PeerFinder
     {
         bool hasCluster = HasCluster(status);
         long cluster = hasCluster ? ClusterOf(status) : 0;
+
+        // The founders who have not begun may never hear of it otherwise, and this node keeps them from any other founding.
+        Configuration? begun = hasCluster ? null : _met?.Founding;
         return new PeerReport
         {
             Node = _options.Self,
@@ -189,7 +193,8 @@ internal sealed class PeerFinder
             Joins = _isStopping ? NodeId.None : _joins,
             MayFound = _options.MayFound,
             Objection = hasCluster ? "" : Objection(),
-            Founding = !hasCluster || _founder.Bound?.Identity == cluster ? _founder.Bound : null,
+            Founding = begun ?? (!hasCluster || _founder.Bound?.Identity == cluster ? _founder.Bound : null),
+            HasSeenBegun = begun is not null,
             Known = hasCluster ? [] : _contacts.Known(_now),
         };
     }
@@ -211,12 +216,12 @@ internal sealed class PeerFinder
         _contacts.Know(other.Address, _now);
         foreach (string address in isEmpty ? other.Known : [])
             _contacts.Name(address, _now);
-        if (isEmpty && other.HasCluster)
+        if (isEmpty && other.HasCluster && _met is not { Cluster: not 0 })
+            _met = other;
+        if (isEmpty && (other.HasCluster || other.HasSeenBegun) && other.Founding is { } begun
+            && (ClusterOf(status) == 0 || ClusterOf(status) == begun.Identity))
         {
-            if (_met is not { Cluster: not 0 })
-                _met = other;
-            if (!IsForeign(other, status))
-                _founder.Follow(Report(status), other);
+            _founder.Follow(Report(status), begun);
         }
 
         if (IsForeign(other, status))

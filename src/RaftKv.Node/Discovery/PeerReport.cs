@@ -44,6 +44,9 @@ internal sealed record PeerReport
     /// <summary>The founding to which it is bound durably, as the first entry of the log to be; null for none.</summary>
     public Configuration? Founding { get; init; }
 
+    /// <summary>Of an empty node: whether <see cref="Founding"/> is instead one whose log it has seen begun, by a founder that may be gone.</summary>
+    public bool HasSeenBegun { get; init; }
+
     /// <summary>Of an empty node, the addresses that it knows at first hand.</summary>
     public IReadOnlyList<string> Known { get; init; } = [];
 

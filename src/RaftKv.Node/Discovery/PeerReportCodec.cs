@@ -12,6 +12,7 @@ internal static class PeerReportCodec
 
     private const byte HasCluster = 1;
     private const byte MayFound = 2;
+    private const byte HasSeenBegun = 4;
 
     public static byte[] Encode(PeerReport report)
     {
@@ -30,7 +31,7 @@ internal static class PeerReportCodec
             writer.Write((ushort)format.Machine);
         }
 
-        writer.Write((byte)((report.HasCluster ? HasCluster : 0) | (report.MayFound ? MayFound : 0)));
+        writer.Write((byte)((report.HasCluster ? HasCluster : 0) | (report.MayFound ? MayFound : 0) | (report.HasSeenBegun ? HasSeenBegun : 0)));
         Write(writer, report.Founding is null ? [] : ConfigurationCodec.Encode(report.Founding));
         Write(writer, Encoding.UTF8.GetBytes(report.Address));
         Write(writer, Encoding.UTF8.GetBytes(report.LeaderAddress));
@@ -79,6 +80,7 @@ internal static class PeerReportCodec
             Formats = formats,
             HasCluster = (flags & HasCluster) != 0,
             MayFound = (flags & MayFound) != 0,
+            HasSeenBegun = (flags & HasSeenBegun) != 0,
             Founding = founding,
             Address = ReadText(reader),
             LeaderAddress = ReadText(reader),

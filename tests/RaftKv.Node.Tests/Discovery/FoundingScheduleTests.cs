@@ -40,6 +40,7 @@ public sealed class FoundingScheduleTests
             Address = "[fd00::1]:7001",
             Objection = "größer",
             Founding = founding,
+            HasSeenBegun = true,
             Known = ["10.0.0.1:7001", "orders-1:7001"],
         };
         byte[] bytes = PeerReportCodec.Encode(report);

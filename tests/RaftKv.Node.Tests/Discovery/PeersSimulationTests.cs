@@ -16,6 +16,9 @@ public sealed class PeersSimulationTests
     [Fact]
     public void Replicas_that_come_go_and_move_stay_one_cluster_and_lose_no_acknowledged_write() => Run(1, Seeds.Rounds(15), Steps, threads: 1);
 
+    [Fact]
+    public void A_founding_ends_although_the_only_founder_that_began_is_lost_and_just_a_bystander_saw_it() => Run(9224, 9224, Steps, threads: 1);
+
     /// <summary>RAFTKV_SEEDS=FROM..TO names others.</summary>
     [Fact(Explicit = true)]
     public void So_it_is_for_ten_thousand_seeds()
