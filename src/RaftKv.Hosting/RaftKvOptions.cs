@@ -193,7 +193,7 @@ public sealed class RaftKvOptions
     public Func<TransportSetup, ITransport>? OpenTransport { get; set; }
 
     /// <inheritdoc cref="KeyValueStoreOptions.TimeProvider"/>
-    public TimeProvider TimeProvider { get; set; } = TimeProvider.System;
+    public TimeProvider TimeProvider { get; set; } = Defaults.TimeProvider;
 
     /// <summary>The clock by which leases, locks and entries of the cache end; only by code.</summary>
     /// <value>Default null: <see cref="TimeProvider"/> if that is set, else the one among the application's services, if there is one.</value>

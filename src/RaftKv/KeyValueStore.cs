@@ -62,7 +62,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         (machine.Signal.Restarted, machine.Signal.Closed) = (Watches.Restart, Watches.End);
         _leaderEvents = new LeaderEvents(this);
         Completion = FollowNodeAsync();
-        // Nobody has to look.
+        // Observed here, so that a failure that nobody awaits raises no UnobservedTaskException.
         _ = Completion.ContinueWith(
             static ended => ended.Exception, default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
     }

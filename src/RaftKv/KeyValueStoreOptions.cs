@@ -20,7 +20,6 @@ namespace RaftKv;
 /// </remarks>
 public sealed class KeyValueStoreOptions
 {
-    private const long NodeBytesDefault = 256L * 1024 * 1024;
     private const long CacheBytesDefault = 64L * 1024 * 1024;
     private const long WatchCacheBytesDefault = 8L * 1024 * 1024;
     private const long BudgetBytesMin = 64L * 1024 * 1024;
@@ -28,15 +27,12 @@ public sealed class KeyValueStoreOptions
     private static readonly RaftNodeOptions NodeDefaults = new();
 
     private readonly ConfiguredOptions _configured = new();
-    private readonly IReadOnlyDictionary<NodeId, EndPoint> _members = new Dictionary<NodeId, EndPoint>();
+    private readonly IReadOnlyDictionary<NodeId, EndPoint> _members = NodeDefaults.Members;
 
-    /// <summary>The directory with this member's identity, log and store; created when absent. Or set <see cref="Storage"/>.</summary>
+    /// <inheritdoc cref="RaftNodeOptions.DataDirectory"/>
     public string? DataDirectory { get; init; }
 
-    /// <summary>
-    /// The directory as an object, in place of <see cref="DataDirectory"/>, for disks that are simulated or wrapped. The caller
-    /// keeps it and disposes of it after the store was closed.
-    /// </summary>
+    /// <inheritdoc cref="RaftNodeOptions.Storage"/>
     public IStorageDirectory? Storage { get; init; }
 
     /// <inheritdoc cref="RaftNodeOptions.LogDirectory"/>
@@ -45,19 +41,16 @@ public sealed class KeyValueStoreOptions
     /// <inheritdoc cref="RaftNodeOptions.OpenLog"/>
     public Func<string, ILogStore>? OpenLog { get; init; }
 
-    /// <summary>The cluster's name. A member refuses directories and connections of any other cluster.</summary>
-    /// <value>1 to 64 printable ASCII characters without spaces; default <c>raftkv</c>.</value>
-    public string ClusterId { get; init; } = "raftkv";
+    /// <inheritdoc cref="RaftNodeOptions.ClusterId"/>
+    public string ClusterId { get; init; } = NodeDefaults.ClusterId;
 
-    /// <summary>This member's number within the cluster.</summary>
-    /// <value>1 or more, never reused for another member of the cluster; default 1. Not set with <see cref="Peers"/>.</value>
-    public NodeId NodeId { get; init; } = new(1);
+    /// <inheritdoc cref="RaftNodeOptions.NodeId"/>
+    public NodeId NodeId { get; init; } = NodeDefaults.NodeId;
 
-    /// <summary>Where the other members reach this one. Port 0 takes any free port.</summary>
-    /// <value>Default null: no socket is opened, which only a sole member can do.</value>
+    /// <inheritdoc cref="RaftNodeOptions.Listen"/>
     public IPEndPoint? Listen { get; init; }
 
-    /// <summary>A bound socket to listen on, in place of <see cref="Listen"/>; the store owns and closes it.</summary>
+    /// <inheritdoc cref="RaftNodeOptions.ListenSocket"/>
     public Socket? ListenSocket { get; init; }
 
     /// <inheritdoc cref="RaftNodeOptions.Peers"/>
@@ -90,7 +83,7 @@ public sealed class KeyValueStoreOptions
 
     /// <summary>The unit of the protocol's time; elections start after ten of these without a word from the leader.</summary>
     /// <value>Default 100 ms; 1 ms to 10 s. Too small: elections during pauses. Too large: slow fail-over.</value>
-    public TimeSpan TickInterval { get; init; } = TimeSpan.FromMilliseconds(100);
+    public TimeSpan TickInterval { get; init; } = NodeDefaults.TickInterval;
 
     /// <summary>
     /// Units of <see cref="TickInterval"/> that this member waits beyond the others before it campaigns, so that others lead if any can.
@@ -100,7 +93,7 @@ public sealed class KeyValueStoreOptions
 
     /// <summary>How long one request may take before it fails. What fails in passing, busy or without a leader, is tried again until then.</summary>
     /// <value>Default 5 s. Too small: writes end as <see cref="WriteOutcome.Unknown"/> during a fail-over.</value>
-    public TimeSpan RequestTimeout { get; init; } = TimeSpan.FromSeconds(5);
+    public TimeSpan RequestTimeout { get; init; } = NodeDefaults.RequestTimeout;
 
     /// <summary>The longest key that may be written.</summary>
     /// <value>Bytes; default 32 KiB; 1 to 32 KiB.</value>
@@ -108,7 +101,7 @@ public sealed class KeyValueStoreOptions
 
     /// <summary>The largest request, encoded: its keys, its values and a few bytes for each operation.</summary>
     /// <value>Bytes; default 1.5 MiB; 1 KiB to 16 MiB. Larger requests hold up the smaller ones behind them.</value>
-    public int RequestBytesMax { get; init; } = 3 * 512 * 1024;
+    public int RequestBytesMax { get; init; } = NodeDefaults.PayloadBytesMax;
 
     /// <summary>Most comparisons, or operations in one branch, of a transaction together with those it is nested in.</summary>
     /// <value>Default 128, as in etcd; 1 to 10,000.</value>
@@ -129,7 +122,7 @@ public sealed class KeyValueStoreOptions
     /// Bytes; default 256 MiB; at least sixteen times <see cref="RequestBytesMax"/> and a mebibyte, and six times for each other member.
     /// Beside it come <see cref="CacheBytes"/> and the runtime's own. See <see cref="RaftNodeOptions.MemoryBytesMax"/>.
     /// </value>
-    public long MemoryBytesMax { get; init; } = NodeBytesDefault;
+    public long MemoryBytesMax { get; init; } = NodeDefaults.MemoryBytesMax;
 
     /// <summary>Memory for pages of the store.</summary>
     /// <value>Bytes; default 64 MiB; at least 1 MiB. Too small: reads go to the disk.</value>
@@ -182,9 +175,8 @@ public sealed class KeyValueStoreOptions
     /// </value>
     public long? HistoryBytesMax { get; init; }
 
-    /// <summary>How long closing the store may wait for requests under way, and a leader for another member to lead in its place.</summary>
-    /// <value>Default 5 s; 0 to one hour. Too small: writes under way end as <see cref="WriteOutcome.Unknown"/>.</value>
-    public TimeSpan StopTimeout { get; init; } = TimeSpan.FromSeconds(5);
+    /// <inheritdoc cref="RaftNodeOptions.StopTimeout"/>
+    public TimeSpan StopTimeout { get; init; } = NodeDefaults.StopTimeout;
 
     /// <summary>Whether this member founds nothing but waits until a cluster that exists adds it (<see cref="KeyValueStore.Members"/>).</summary>
     /// <value>Default false. Needs an address to listen on.</value>
@@ -197,12 +189,10 @@ public sealed class KeyValueStoreOptions
     /// <value>Default null. In the directory of a member that was added before it changes nothing, so that it can stay.</value>
     public EndPoint? JoinThrough { get; init; }
 
-    /// <summary>Where the others reach this member, as it tells them with <see cref="JoinThrough"/> or <see cref="Peers"/>.</summary>
-    /// <value>Default null: where it listens.</value>
+    /// <inheritdoc cref="RaftNodeOptions.Address"/>
     public EndPoint? Address { get; init; }
 
-    /// <summary>The certificates for connections between members, which are then secured by TLS on both sides.</summary>
-    /// <value>Default null: no TLS. All members must agree on it.</value>
+    /// <inheritdoc cref="RaftNodeOptions.Certificates"/>
     public ICertificateSource? Certificates { get; init; }
 
     /// <inheritdoc cref="RaftNodeOptions.SharedSecret"/>
@@ -212,46 +202,42 @@ public sealed class KeyValueStoreOptions
     public string? PreviousSharedSecret { get; init; }
 
     /// <inheritdoc cref="RaftNodeOptions.AlsoListen"/>
-    public IReadOnlyList<IPEndPoint> AlsoListen { get; init; } = [];
+    public IReadOnlyList<IPEndPoint> AlsoListen { get; init; } = NodeDefaults.AlsoListen;
 
     /// <inheritdoc cref="RaftNodeOptions.AlternativeAddresses"/>
     public Func<EndPoint, IEnumerable<EndPoint>>? AlternativeAddresses { get; init; }
 
     /// <summary>How much of the log is kept for members that lag; one further behind gets a copy of the store instead.</summary>
     /// <value>Bytes; default 256 MiB; 0 or more.</value>
-    public long LogBytesKeptMax { get; init; } = 256L * 1024 * 1024;
+    public long LogBytesKeptMax { get; init; } = NodeDefaults.LogBytesKeptMax;
 
     /// <inheritdoc cref="RaftNodeOptions.LogSegmentBytes"/>
-    public long LogSegmentBytes { get; init; } = 64L * 1024 * 1024;
+    public long LogSegmentBytes { get; init; } = NodeDefaults.LogSegmentBytes;
 
     /// <inheritdoc cref="RaftNodeOptions.OpenTransport"/>
     public Func<TransportSetup, ITransport>? OpenTransport { get; init; }
 
-    /// <summary>Whether this member, when it leads, activates a newer log format as soon as every member's build speaks it.</summary>
-    /// <value>
-    /// Default true. When false it waits for <see cref="ClusterMembers.ActivateFormatAsync"/>, and the build before can still be put back. Set
-    /// it alike on all members.
-    /// </value>
-    public bool ActivatesFormats { get; init; } = true;
+    /// <inheritdoc cref="RaftNodeOptions.ActivatesFormats"/>
+    public bool ActivatesFormats { get; init; } = NodeDefaults.ActivatesFormats;
 
     /// <inheritdoc cref="RaftNodeOptions.ReplaceVoterAfter"/>
-    public TimeSpan ReplaceVoterAfter { get; init; } = new RaftNodeOptions().ReplaceVoterAfter;
+    public TimeSpan ReplaceVoterAfter { get; init; } = NodeDefaults.ReplaceVoterAfter;
 
     /// <inheritdoc cref="RaftNodeOptions.RemoveMemberAfter"/>
-    public TimeSpan RemoveMemberAfter { get; init; } = new RaftNodeOptions().RemoveMemberAfter;
+    public TimeSpan RemoveMemberAfter { get; init; } = NodeDefaults.RemoveMemberAfter;
 
     /// <summary>
     /// How often the members compare a slice of their stores, of a few megabytes; one whose store differs from that of the majority is rebuilt.
     /// </summary>
     /// <value>Default 5 s; 0 for never, up to one day. Too large: it takes longer until the whole store was compared.</value>
-    public TimeSpan AttestationInterval { get; init; } = TimeSpan.FromSeconds(5);
+    public TimeSpan AttestationInterval { get; init; } = NodeDefaults.AttestationInterval;
 
     /// <summary>Where time comes from.</summary>
     /// <value>
     /// Default <see cref="TimeProvider.System"/>. A store that is alone, without an address, takes only the time of leases and the age of its history
     /// from it, and so works while it stands still.
     /// </value>
-    public TimeProvider TimeProvider { get; init; } = TimeProvider.System;
+    public TimeProvider TimeProvider { get; init; } = NodeDefaults.TimeProvider;
 
     /// <summary>
     /// The clock by which leases end, and with them locks and other holds. For tests: advancing it ends them, while elections and the deadlines of
@@ -303,7 +289,7 @@ public sealed class KeyValueStoreOptions
     {
         long budget = Math.Max(BudgetBytesMin, MemoryBudgetBytes != 0 ? MemoryBudgetBytes : GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 2);
         long nodeMin = MemoryMinimum.Bytes(RequestBytesMax, Members.Count - 1);
-        long node = Fit(MemoryBytesMax, NodeBytesDefault, Math.Max(budget / 8 * 3, nodeMin));
+        long node = Fit(MemoryBytesMax, NodeDefaults.MemoryBytesMax, Math.Max(budget / 8 * 3, nodeMin));
         long cache = Fit(CacheBytes, CacheBytesDefault, budget / 4);
         long watches = Fit(WatchCacheBytes, WatchCacheBytesDefault, budget / 32);
         // The node never fills all of its shares at once.

@@ -2,6 +2,7 @@ using System.Net;
 using System.Reflection;
 using Microsoft.Extensions.Configuration;
 using RaftKv.Hosting.Setup;
+using RaftKv.Node;
 using RaftKv.Raft;
 
 namespace RaftKv.Hosting.Tests;
@@ -24,26 +25,38 @@ public sealed class OptionsTests
         Assert.Empty(missing);
     }
 
-    [Fact]
-    public void Every_option_of_an_application_reaches_the_store()
+    [Theory]
+    [InlineData(typeof(KeyValueStoreOptions), typeof(RaftNodeOptions))]
+    [InlineData(typeof(RaftKvOptions), typeof(KeyValueStoreOptions))]
+    public void An_option_has_the_default_of_the_layer_below(Type upper, Type lower)
     {
-        Dictionary<string, string?> settings = new()
+        (object above, object below) = (Activator.CreateInstance(upper)!, Activator.CreateInstance(lower)!);
+
+        Assert.All(Shared(upper, lower).Where(option => option.PropertyType.IsValueType),
+            option => Assert.Equal(Value(option.Name, below), Value(option.Name, above)));
+    }
+
+    [Fact]
+    public void Every_option_of_a_configuration_reaches_the_store_and_the_node()
+    {
+        PropertyInfo[] options = [.. Shared(typeof(RaftKvOptions), typeof(KeyValueStoreOptions)).Where(one => OptionsReader.Names.Contains(one.Name))];
+        Assert.InRange(options.Length, 30, int.MaxValue);
+        Assert.All(options, option =>
         {
-            ["TickInterval"] = "00:00:00.05", ["ElectionDelayTicks"] = "7", ["StopTimeout"] = "00:00:09", ["KeyBytesMax"] = "99",
-            ["RequestBytesMax"] = "4096", ["TransactionOperationsMax"] = "9", ["MemoryBytesMax"] = "99000000", ["CacheBytes"] = "9000000",
-            ["WatchCacheBytes"] = "9", ["CheckpointBytes"] = "90000", ["StoreBytesMax"] = "90000000", ["HistoryRevisionsMax"] = "9",
-            ["HistoryTimeMax"] = "00:09:00", ["LogBytesKeptMax"] = "9", ["LogSegmentBytes"] = "99999", ["ActivatesFormats"] = "false",
-            ["AttestationInterval"] = "00:00:09", ["RequestTimeout"] = "00:00:08", ["SharedSecret"] = "sixteen letters.", ["ClusterId"] = "c",
-            ["LogDirectory"] = "log", ["AlarmsStay"] = "true", ["PreviousSharedSecret"] = "sixteen letters!", ["CompactionInterval"] = "00:00:09",
-        };
-        StoreSetup setup = Setup(settings);
-        Assert.Empty(setup.FindMistakes());
-        KeyValueStoreOptions store = setup.Make(null);
+            string text = Value(option.Name, new RaftKvOptions()) switch
+            {
+                bool usual => $"{!usual}",
+                TimeSpan => "00:00:07",
+                _ => option.PropertyType == typeof(string) ? "/other" : "77",
+            };
 
-        KeyValueStoreOptions defaults = new();
-        Assert.Empty(settings.Keys.Where(name => Equals(Value(name, store), Value(name, defaults))));
+            KeyValueStoreOptions store = Setup(new() { [option.Name] = text }).Make(null);
+            object node = typeof(KeyValueStoreOptions).GetMethod("ForNode", BindingFlags.NonPublic | BindingFlags.Instance)!.Invoke(store, null)!;
 
-        static object? Value(string name, KeyValueStoreOptions options) => typeof(KeyValueStoreOptions).GetProperty(name)!.GetValue(options);
+            Assert.Equal(text, $"{Value(option.Name, store)}");
+            if (Names(typeof(RaftNodeOptions)).Contains(option.Name))
+                Assert.Equal(text, $"{Value(option.Name, node)}");
+        });
     }
 
     [Fact]
@@ -95,6 +108,11 @@ public sealed class OptionsTests
         OptionsReader.Read(configuration.GetSection("RaftKv"), options, static _ => false);
         return new StoreSetup(options, "/app", hostName);
     }
+
+    private static IEnumerable<PropertyInfo> Shared(Type upper, Type lower) => Names(upper).Select(name => upper.GetProperty(name)!)
+        .Where(option => lower.GetProperty(option.Name)?.PropertyType == option.PropertyType);
+
+    private static object? Value(string name, object options) => options.GetType().GetProperty(name)!.GetValue(options);
 
     private static IEnumerable<string> Names(Type options) => options.GetProperties(BindingFlags.Public | BindingFlags.Instance)
         .Select(property => property.Name).Where(name => !name.EndsWith("Section", StringComparison.Ordinal));

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Reflection;
 using Microsoft.Extensions.Configuration;
 
 namespace RaftKv.Hosting.Setup;
@@ -6,59 +7,23 @@ namespace RaftKv.Hosting.Setup;
 /// <summary>Reads <see cref="RaftKvOptions"/> from a section of the configuration, and keeps a sentence for each value that it cannot read.</summary>
 internal static class OptionsReader
 {
-    private delegate bool Reader(RaftKvOptions options, string text);
-
     private const string Number = "a whole number";
-    private const string Time = "a time, such as 00:00:05 for five seconds";
-    private const string Answer = "true or false";
 
-    private static readonly Dictionary<string, (string Wanted, Reader Read)> All = new(StringComparer.OrdinalIgnoreCase)
+    // For each type that can be written down: what to write, and its value, or null if the text is none.
+    private static readonly Dictionary<Type, (string Wanted, Func<string, object?> Parse)> Types = new()
     {
-        [nameof(RaftKvOptions.DataDirectory)] = Text((options, value) => options.DataDirectory = value),
-        [nameof(RaftKvOptions.LogDirectory)] = Text((options, value) => options.LogDirectory = value),
-        [nameof(RaftKvOptions.ClusterId)] = Text((options, value) => options.ClusterId = value),
-        [nameof(RaftKvOptions.NodeId)] = Long((options, value) => options.NodeId = value),
-        [nameof(RaftKvOptions.Members)] = Text((options, value) => options.Members = value),
-        [nameof(RaftKvOptions.Peers)] = Text((options, value) => options.Peers = value),
-        [nameof(RaftKvOptions.Voters)] = Int((options, value) => options.Voters = value),
-        [nameof(RaftKvOptions.Zone)] = Text((options, value) => options.Zone = value),
-        [nameof(RaftKvOptions.MayFound)] = Flag((options, value) => options.MayFound = value),
-        [nameof(RaftKvOptions.Listen)] = Text((options, value) => options.Listen = value),
-        [nameof(RaftKvOptions.JoinsExisting)] = Flag((options, value) => options.JoinsExisting = value),
-        [nameof(RaftKvOptions.JoinThrough)] = Text((options, value) => options.JoinThrough = value),
-        [nameof(RaftKvOptions.Address)] = Text((options, value) => options.Address = value),
-        [nameof(RaftKvOptions.SharedSecret)] = Text((options, value) => options.SharedSecret = value),
-        [nameof(RaftKvOptions.PreviousSharedSecret)] = Text((options, value) => options.PreviousSharedSecret = value),
-        [nameof(RaftKvOptions.CertificateFile)] = Text((options, value) => options.CertificateFile = value),
-        [nameof(RaftKvOptions.CertificateKeyFile)] = Text((options, value) => options.CertificateKeyFile = value),
-        [nameof(RaftKvOptions.TrustedRootsFile)] = Text((options, value) => options.TrustedRootsFile = value),
-        [nameof(RaftKvOptions.InMemory)] = Flag((options, value) => options.InMemory = value),
-        [nameof(RaftKvOptions.KeepsTrying)] = Flag((options, value) => options.KeepsTrying = value),
-        [nameof(RaftKvOptions.TickInterval)] = Span((options, value) => options.TickInterval = value),
-        [nameof(RaftKvOptions.ElectionDelayTicks)] = Int((options, value) => options.ElectionDelayTicks = value),
-        [nameof(RaftKvOptions.RequestTimeout)] = Span((options, value) => options.RequestTimeout = value),
-        [nameof(RaftKvOptions.StopTimeout)] = Span((options, value) => options.StopTimeout = value),
-        [nameof(RaftKvOptions.ReplaceVoterAfter)] = Span((options, value) => options.ReplaceVoterAfter = value),
-        [nameof(RaftKvOptions.RemoveMemberAfter)] = Span((options, value) => options.RemoveMemberAfter = value),
-        [nameof(RaftKvOptions.KeyBytesMax)] = Int((options, value) => options.KeyBytesMax = value),
-        [nameof(RaftKvOptions.RequestBytesMax)] = Int((options, value) => options.RequestBytesMax = value),
-        [nameof(RaftKvOptions.TransactionOperationsMax)] = Int((options, value) => options.TransactionOperationsMax = value),
-        [nameof(RaftKvOptions.MemoryBudgetBytes)] = Long((options, value) => options.MemoryBudgetBytes = value),
-        [nameof(RaftKvOptions.MemoryBytesMax)] = Long((options, value) => options.MemoryBytesMax = value),
-        [nameof(RaftKvOptions.CacheBytes)] = Long((options, value) => options.CacheBytes = value),
-        [nameof(RaftKvOptions.WatchCacheBytes)] = Long((options, value) => options.WatchCacheBytes = value),
-        [nameof(RaftKvOptions.CheckpointBytes)] = Long((options, value) => options.CheckpointBytes = value),
-        [nameof(RaftKvOptions.StoreBytesMax)] = Long((options, value) => options.StoreBytesMax = value),
-        [nameof(RaftKvOptions.AlarmsStay)] = Flag((options, value) => options.AlarmsStay = value),
-        [nameof(RaftKvOptions.HistoryRevisionsMax)] = Long((options, value) => options.HistoryRevisionsMax = value),
-        [nameof(RaftKvOptions.HistoryBytesMax)] = Long((options, value) => options.HistoryBytesMax = value),
-        [nameof(RaftKvOptions.CompactionInterval)] = Span((options, value) => options.CompactionInterval = value),
-        [nameof(RaftKvOptions.HistoryTimeMax)] = Span((options, value) => options.HistoryTimeMax = value),
-        [nameof(RaftKvOptions.LogBytesKeptMax)] = Long((options, value) => options.LogBytesKeptMax = value),
-        [nameof(RaftKvOptions.LogSegmentBytes)] = Long((options, value) => options.LogSegmentBytes = value),
-        [nameof(RaftKvOptions.ActivatesFormats)] = Flag((options, value) => options.ActivatesFormats = value),
-        [nameof(RaftKvOptions.AttestationInterval)] = Span((options, value) => options.AttestationInterval = value),
+        [typeof(string)] = ("a text", static text => text),
+        [typeof(bool)] = ("true or false", static text => bool.TryParse(text, out bool value) ? value : null),
+        [typeof(int)] = (Number, static text => int.TryParse(text, CultureInfo.InvariantCulture, out int value) ? value : null),
+        [typeof(long)] = (Number, static text => long.TryParse(text, CultureInfo.InvariantCulture, out long value) ? value : null),
+        // A number alone would be read as days.
+        [typeof(TimeSpan)] = ("a time, such as 00:00:05 for five seconds", static text =>
+            TimeSpan.TryParse(text, CultureInfo.InvariantCulture, out TimeSpan value) && text.Contains(':', StringComparison.Ordinal) ? value : null),
     };
+
+    private static readonly Dictionary<string, PropertyInfo> All = typeof(RaftKvOptions).GetProperties()
+        .Where(static option => option.CanWrite && Types.ContainsKey(TypeOf(option)))
+        .ToDictionary(static option => option.Name, StringComparer.OrdinalIgnoreCase);
 
     /// <summary>The options that a configuration can set.</summary>
     public static IEnumerable<string> Names => All.Keys;
@@ -77,56 +42,23 @@ internal static class OptionsReader
                 text = string.Join(',', setting.GetChildren().Select(member => $"{member.Key}={member.Value}"));
             if (setting.Key.Equals(nameof(RaftKvOptions.Peers), StringComparison.OrdinalIgnoreCase) && setting.GetChildren().Any())
                 text = string.Join(',', setting.GetChildren().Select(peer => peer.Value ?? peer.Path));
-            if (All.TryGetValue(setting.Key, out (string Wanted, Reader Read) known))
-            {
-                if (string.IsNullOrEmpty(text) ? setting.GetChildren().Any() : !known.Read(options, text))
-                    options.Unreadable.Add($"{setting.Path} is '{text}', but must be {known.Wanted}.");
-            }
+            if (All.TryGetValue(setting.Key, out PropertyInfo? option))
+                Set(options, option, setting, text);
             else if (!isOther(setting.Key))
-            {
                 options.Unreadable.Add($"{setting.Path} is no option of RaftKv; {Nearest(setting.Key)} is the one of the nearest name.");
-            }
         }
     }
 
-    private static (string Wanted, Reader Read) Text(Action<RaftKvOptions, string> set) => ("a text", (options, text) =>
+    private static void Set(RaftKvOptions options, PropertyInfo option, IConfigurationSection setting, string? text)
     {
-        set(options, text);
-        return true;
-    });
+        (string wanted, Func<string, object?> parse) = Types[TypeOf(option)];
+        if (!string.IsNullOrEmpty(text) && parse(text) is { } value)
+            option.SetValue(options, value);
+        else if (!string.IsNullOrEmpty(text) || setting.GetChildren().Any())
+            options.Unreadable.Add($"{setting.Path} is '{text}', but must be {wanted}.");
+    }
 
-    private static (string Wanted, Reader Read) Long(Action<RaftKvOptions, long> set) => (Number, (options, text) =>
-    {
-        bool isRead = long.TryParse(text, NumberStyles.Integer, CultureInfo.InvariantCulture, out long value);
-        if (isRead)
-            set(options, value);
-        return isRead;
-    });
-
-    private static (string Wanted, Reader Read) Int(Action<RaftKvOptions, int> set) => (Number, (options, text) =>
-    {
-        bool isRead = int.TryParse(text, NumberStyles.Integer, CultureInfo.InvariantCulture, out int value);
-        if (isRead)
-            set(options, value);
-        return isRead;
-    });
-
-    // A number alone would be read as days.
-    private static (string Wanted, Reader Read) Span(Action<RaftKvOptions, TimeSpan> set) => (Time, (options, text) =>
-    {
-        bool isRead = TimeSpan.TryParse(text, CultureInfo.InvariantCulture, out TimeSpan value) && text.Contains(':', StringComparison.Ordinal);
-        if (isRead)
-            set(options, value);
-        return isRead;
-    });
-
-    private static (string Wanted, Reader Read) Flag(Action<RaftKvOptions, bool> set) => (Answer, (options, text) =>
-    {
-        bool isRead = bool.TryParse(text, out bool value);
-        if (isRead)
-            set(options, value);
-        return isRead;
-    });
+    private static Type TypeOf(PropertyInfo option) => Nullable.GetUnderlyingType(option.PropertyType) ?? option.PropertyType;
 
     // By the pairs of letters that two names share.
     private static string Nearest(string name)
