@@ -54,7 +54,7 @@ public static class EtcdApiExtensions
         services.AddSingleton(urls).AddSingleton<IStartupFilter>(urls).AddSingleton<MatcherPolicy>(urls);
         services.AddSingleton<CallGate>().AddSingleton<CallTable>().AddSingleton<MemberBook>().AddSingleton<Headers>();
         services.AddSingleton<IServiceMethodProvider<CallTable>>(static provider => provider.GetRequiredService<CallTable>());
-        services.AddSingleton<LeaderGuard>().AddSingleton<Probes>().AddSingleton<JsonGateway>();
+        services.AddSingleton<EndlessStreams>().AddSingleton<Probes>().AddSingleton<JsonGateway>();
         services.AddSingleton<KvService>().AddSingleton<WatchService>().AddSingleton<ClusterService>();
         services.AddSingleton<Contest>().AddSingleton<LeaseService>().AddSingleton<LockService>().AddSingleton<ElectionService>();
         services.AddSingleton<EtcdMetrics>();

@@ -1,4 +1,5 @@
 using Grpc.Core;
+using RaftKv.Etcd.Calls;
 using RaftKv.Etcd.Contests;
 using RaftKv.Etcd.Errors;
 using RaftKv.Etcd.Members;
@@ -9,7 +10,7 @@ using RaftKv.Watch;
 namespace RaftKv.Etcd.Services;
 
 /// <summary>Stands in elections for clients that do not contend themselves. What fails here has no code, as in etcd.</summary>
-internal sealed class ElectionService(KeyValueStore store, Contest contest, Headers headers) : Election.ElectionBase
+internal sealed class ElectionService(KeyValueStore store, Contest contest, Headers headers, EndlessStreams streams) : Election.ElectionBase
 {
     public override Task<CampaignResponse> Campaign(CampaignRequest request, ServerCallContext context) => Codeless.RunAsync(async () =>
     {
@@ -53,9 +54,8 @@ internal sealed class ElectionService(KeyValueStore store, Contest contest, Head
     });
 
     public override Task Observe(LeaderRequest request, IServerStreamWriter<LeaderResponse> responseStream, ServerCallContext context) =>
-        Codeless.RunAsync(async () =>
+        streams.RunAsync(context, token => Codeless.RunAsync(async () =>
         {
-            CancellationToken token = context.CancellationToken;
             long told = 0;
             while (true)
             {
@@ -72,7 +72,7 @@ internal sealed class ElectionService(KeyValueStore store, Contest contest, Head
                 await foreach (WatchBatch _ in store.WatchAsync(watched, next, token).ConfigureAwait(false))
                     break;
             }
-        });
+        }));
 
     public override Task<ResignResponse> Resign(ResignRequest request, ServerCallContext context) => Codeless.RunAsync(async () =>
     {

@@ -1,11 +1,9 @@
 using Grpc.Core;
-using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 using RaftKv.Etcd.Calls;
 using RaftKv.Etcd.Errors;
 using RaftKv.Etcd.Members;
 using RaftKv.Etcd.Users;
-using RaftKv.Etcd.Watching;
 using RaftKv.Etcd.Wire;
 using RaftKv.Housekeeping;
 using RaftKv.Leases;
@@ -13,8 +11,7 @@ using RaftKv.Leases;
 namespace RaftKv.Etcd.Services;
 
 /// <summary>Grants leases and keeps them alive, on any member.</summary>
-internal sealed class LeaseService(
-    KeyValueStore store, Headers headers, LeaderGuard leader, AccessRules rules, IOptions<EtcdApiOptions> options, IHostApplicationLifetime host)
+internal sealed class LeaseService(KeyValueStore store, Headers headers, EndlessStreams streams, AccessRules rules, IOptions<EtcdApiOptions> options)
     : Wire.Lease.LeaseBase
 {
     private const long NotFound = -1;
@@ -36,27 +33,9 @@ internal sealed class LeaseService(
         return new LeaseRevokeResponse { Header = headers.Now() };
     }
 
-    public override async Task LeaseKeepAlive(
+    public override Task LeaseKeepAlive(
         IAsyncStreamReader<LeaseKeepAliveRequest> requestStream, IServerStreamWriter<LeaseKeepAliveResponse> responseStream,
-        ServerCallContext context)
-    {
-        using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(context.CancellationToken, host.ApplicationStopping);
-        Task answering = AnswerAsync(requestStream, responseStream, context, ended.Token);
-        Task losing = CallGate.NeedsLeader(context) ? leader.LoseAsync(ended.Token) : answering;
-        try
-        {
-            await (await Task.WhenAny(answering, losing).ConfigureAwait(false)).ConfigureAwait(false);
-        }
-        catch (OperationCanceledException) when (host.ApplicationStopping.IsCancellationRequested)
-        {
-            // The client goes on with another member, and this one need not wait for it.
-            throw EtcdStatus.Stopped.Error();
-        }
-        finally
-        {
-            await ended.CancelAsync().ConfigureAwait(false);
-        }
-    }
+        ServerCallContext context) => streams.RunAsync(context, token => AnswerAsync(requestStream, responseStream, context, token));
 
     public override async Task<LeaseTimeToLiveResponse> LeaseTimeToLive(LeaseTimeToLiveRequest request, ServerCallContext context)
     {

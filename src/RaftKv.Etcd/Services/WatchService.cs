@@ -1,5 +1,4 @@
 using Grpc.Core;
-using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 using RaftKv.Etcd.Calls;
 using RaftKv.Etcd.Errors;
@@ -14,8 +13,8 @@ namespace RaftKv.Etcd.Services;
 
 /// <summary>Watches: any number of them on one stream.</summary>
 internal sealed class WatchService(
-    KeyValueStore store, Headers headers, LeaderGuard leader, IOptions<EtcdApiOptions> options, Access access,
-    IHostApplicationLifetime host, EtcdMetrics metrics, ResponseMemory memory) : Wire.Watch.WatchBase
+    KeyValueStore store, Headers headers, EndlessStreams streams, IOptions<EtcdApiOptions> options, Access access, EtcdMetrics metrics,
+    ResponseMemory memory) : Wire.Watch.WatchBase
 {
     // What clients accept beyond the largest request.
     private const int FragmentSlack = 512 * 1024;
@@ -23,30 +22,18 @@ internal sealed class WatchService(
     public override async Task Watch(
         IAsyncStreamReader<WatchRequest> requestStream, IServerStreamWriter<WatchResponse> responseStream, ServerCallContext context)
     {
-        using CancellationTokenSource ended =
-            CancellationTokenSource.CreateLinkedTokenSource(context.CancellationToken, host.ApplicationStopping);
-        CancellationToken token = ended.Token;
         using WatchStream stream = new(
             store, headers, responseStream, new WatchMemory(memory, context), options.Value.RequestBytesMax + FragmentSlack,
             request => Judge(request, context));
-        List<Task> parts = [stream.FollowAsync(token), ReadAsync(requestStream, stream, token), ReportAsync(stream, token)];
-        if (CallGate.NeedsLeader(context))
-            parts.Add(leader.LoseAsync(token));
         metrics.Watches.Add(stream.Look);
         try
         {
-            // None of them ends but by failing or by the client's leaving.
-            await (await Task.WhenAny(parts).ConfigureAwait(false)).ConfigureAwait(false);
-        }
-        catch (OperationCanceledException) when (host.ApplicationStopping.IsCancellationRequested)
-        {
-            throw EtcdStatus.Stopped.Error();
+            await streams.RunAsync(context, stream.FollowAsync, token => ReadAsync(requestStream, stream, token), token => ReportAsync(stream, token))
+                .ConfigureAwait(false);
         }
         finally
         {
             metrics.Watches.Remove(stream.Look);
-            await ended.CancelAsync().ConfigureAwait(false);
-            await Task.WhenAll(parts).ContinueWith(static all => all.Exception, TaskScheduler.Default).ConfigureAwait(false);
         }
     }
 
