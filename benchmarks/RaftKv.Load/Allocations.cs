@@ -52,7 +52,7 @@ internal sealed class Allocations : IMeasurement
 
     private static async Task<Figure> LeaderAsync(LoadOptions options, string directory)
     {
-        Socket[] sockets = [LoadCluster.Bind(), LoadCluster.Bind(), LoadCluster.Bind()];
+        Socket[] sockets = [Loopback.Bind(), Loopback.Bind(), Loopback.Bind()];
         IPEndPoint[] addresses = [.. sockets.Select(socket => (IPEndPoint)socket.LocalEndPoint!)];
         sockets[1].Dispose();
         sockets[2].Dispose();

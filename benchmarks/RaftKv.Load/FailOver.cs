@@ -17,7 +17,7 @@ internal sealed class FailOver : IMeasurement
 
     public async Task<IReadOnlyList<Figure>> RunAsync(LoadOptions options, string directory)
     {
-        Socket[] sockets = [LoadCluster.Bind(), LoadCluster.Bind(), LoadCluster.Bind()];
+        Socket[] sockets = [Loopback.Bind(), Loopback.Bind(), Loopback.Bind()];
         IPEndPoint[] addresses = [.. sockets.Select(socket => (IPEndPoint)socket.LocalEndPoint!)];
         sockets[2].Dispose();
         RaftNodeOptions first = MemberProcess.Setup(1, addresses, directory, sockets[0]);

@@ -9,6 +9,14 @@ namespace RaftKv.Load;
 /// <param name="Passes">Whether it is; null without a target.</param>
 internal sealed record Figure(string What, string Measured, string Target = "", bool? Passes = null)
 {
+    /// <summary>The peer's figure in the same run, with its unit; empty without one.</summary>
+    public string Peer { get; init; } = "";
+
+    /// <summary>The figure as a number, where it is compared or plotted.</summary>
+    public double? Value { get; init; }
+
+    public double? PeerValue { get; init; }
+
     public static Figure AtLeast(string what, double measured, double target, string unit) => new(
         what, Text(measured, unit), $"at least {Text(target, unit)}", measured >= target);
 
@@ -32,7 +40,7 @@ internal sealed record Figure(string What, string Measured, string Target = "", 
         null => "",
     };
 
-    public string Line() => $"{What,-66} {Measured,16}  {Target,-24} {Verdict}";
+    public string Line() => $"{What,-72} {Measured,26} {Peer,26} {(Value / PeerValue is { } ratio ? $"{ratio:0.00} x" : ""),8}  {Target} {Verdict}";
 
     public string Row() => $"| {What} | {Measured} | {Target} | {Verdict} |";
 }

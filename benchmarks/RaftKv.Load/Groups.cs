@@ -61,7 +61,7 @@ internal sealed class Groups : IMeasurement
 
     private static async Task<List<NodeHost>> OpenAsync(string directory)
     {
-        Socket[] sockets = [LoadCluster.Bind(), LoadCluster.Bind(), LoadCluster.Bind()];
+        Socket[] sockets = [Loopback.Bind(), Loopback.Bind(), Loopback.Bind()];
         Dictionary<NodeId, EndPoint> members = [];
         for (int i = 0; i < sockets.Length; i++)
             members.Add(new NodeId(i + 1), sockets[i].LocalEndPoint!);

@@ -26,7 +26,7 @@ internal sealed class LoadCluster : IAsyncDisposable
 
     public static async Task<LoadCluster> StartAsync(int count, string directory, bool leaseReads = false)
     {
-        Socket[] sockets = [.. Enumerable.Range(0, count).Select(_ => Bind())];
+        Socket[] sockets = [.. Enumerable.Range(0, count).Select(_ => Loopback.Bind())];
         Dictionary<NodeId, EndPoint> members = [];
         for (int i = 0; i < count; i++)
             members.Add(new NodeId(i + 1), sockets[i].LocalEndPoint!);
@@ -39,17 +39,10 @@ internal sealed class LoadCluster : IAsyncDisposable
         return cluster;
     }
 
-    public static Socket Bind(EndPoint? address = null)
-    {
-        Socket socket = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
-        socket.Bind(address ?? new IPEndPoint(IPAddress.Loopback, 0));
-        return socket;
-    }
-
     public ValueTask StopAsync(int node) => Nodes[node].DisposeAsync();
 
     /// <summary>Starts a member that was stopped anew, on the same port.</summary>
-    public Task RestartAsync(int node) => StartAsync(node, Bind(_members[new NodeId(node + 1)]));
+    public Task RestartAsync(int node) => StartAsync(node, Loopback.Bind(_members[new NodeId(node + 1)]));
 
     public async ValueTask DisposeAsync()
     {

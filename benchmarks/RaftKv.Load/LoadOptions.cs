@@ -14,6 +14,13 @@ internal sealed class LoadOptions
           --size N            bytes of a proposal (default 256)
           --groups N          groups of three members (default 1000)
           --replicas N        processes that find each other, 5 or more (default 20)
+          --runs N            how often a comparison is repeated (default 3)
+          --warm-up N         seconds of load on a server before it is measured (default 2)
+          --rates N,N,...     requests a second of the steady load (default 500)
+          --keys N            how many keys are stored (default: as the measurement says)
+          --raftkv PATH       the raftkv program, native or not (default: that of this build)
+          --only NAME         measure only raftkv or only etcd
+          --threads           print the servers' process ids, and time and context switches for a request by thread
           --etcd PATH         the etcd program to compare with (default: etcd, if it is installed)
           --directory PATH    where the logs are written (default: a temporary directory)
           --document PATH     the page whose section is replaced, as docs/benchmarks.md (default: none)
@@ -31,7 +38,22 @@ internal sealed class LoadOptions
 
     public int ReplicaCount { get; private set; } = 20;
 
-    public string Etcd { get; private set; } = "etcd";
+    public int Runs { get; private set; } = 3;
+
+    public int WarmUpSeconds { get; private set; } = 2;
+
+    public int[] Rates { get; private set; } = [500];
+
+    public int? Keys { get; private set; }
+
+    public bool PrintsThreads { get; private set; }
+
+    public string? Only { get; private set; }
+
+    public ServerProgram RaftKv { get; private set; } = ServerProgram.RaftKv(null);
+
+    /// <summary>Null if it is not installed.</summary>
+    public ServerProgram? Etcd { get; private set; } = ServerProgram.Etcd(null);
 
     public string? Directory { get; private set; }
 
@@ -58,6 +80,8 @@ internal sealed class LoadOptions
             string name = arguments[i];
             if (Measurements.Exists(name))
                 options.Chosen.Add(name);
+            else if (name == "--threads")
+                options.PrintsThreads = true;
             else if (i + 1 == arguments.Length || !options.Set(name, arguments[++i]))
                 return null;
         }
@@ -84,7 +108,25 @@ internal sealed class LoadOptions
                 ReplicaCount = Number(value);
                 return ReplicaCount >= 5;
             case "--etcd":
-                Etcd = value;
+                Etcd = ServerProgram.Etcd(value);
+                return true;
+            case "--raftkv":
+                RaftKv = ServerProgram.RaftKv(value);
+                return true;
+            case "--only":
+                Only = value;
+                return value is ServerProgram.RaftKvName or ServerProgram.EtcdName;
+            case "--runs":
+                Runs = Number(value);
+                return Runs > 0;
+            case "--warm-up":
+                WarmUpSeconds = Number(value);
+                return true;
+            case "--rates":
+                Rates = [.. value.Split(',').Select(Number)];
+                return true;
+            case "--keys":
+                Keys = Number(value);
                 return true;
             case "--directory":
                 Directory = value;

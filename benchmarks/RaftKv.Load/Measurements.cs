@@ -1,12 +1,12 @@
 namespace RaftKv.Load;
 
-/// <summary>All there is to measure, in the order of the table.</summary>
+/// <summary>All there is to measure: every class of this program that is an <see cref="IMeasurement"/>.</summary>
 internal static class Measurements
 {
     private static readonly IMeasurement[] All =
     [
-        new Disk(), new Proposals(), new Allocations(), new EtcdPuts(), new Reads(), new Transfers(), new FailOver(), new CatchUp(),
-        new StateStream(), new Groups(), new AttestedPuts(), new Updates(), new LockTimes(), new LeaseTimes(), new Replicas(),
+        .. typeof(IMeasurement).Assembly.GetTypes().Where(type => !type.IsAbstract && type.IsAssignableTo(typeof(IMeasurement)))
+            .Select(type => (IMeasurement)Activator.CreateInstance(type)!).OrderBy(measurement => measurement.Name, StringComparer.Ordinal),
     ];
 
     public static string Names => string.Join(", ", All.Select(measurement => measurement.Name));

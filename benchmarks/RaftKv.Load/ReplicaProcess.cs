@@ -22,7 +22,7 @@ internal sealed class ReplicaProcess(Process process) : IDisposable
     /// <summary>Runs until the process that started it is gone or kills it.</summary>
     public static async Task<int> RunAsync(LoadOptions options)
     {
-        Socket socket = LoadCluster.Bind();
+        Socket socket = Loopback.Bind();
         Folder peers = new(Directory.CreateDirectory(Path.Combine(options.Directory!, "peers")));
         peers.Add((IPEndPoint)socket.LocalEndPoint!);
         await using KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions

@@ -11,13 +11,13 @@ internal sealed class Sample(List<long> sortedTicks, double seconds)
 
     public int Count => sortedTicks.Count;
 
-    public required long Failed { get; init; }
+    public long Failed { get; init; }
 
     /// <summary>Bytes allocated by the whole process for each request.</summary>
-    public required double BytesEach { get; init; }
+    public double BytesEach { get; init; }
 
     /// <summary>Processor time over time.</summary>
-    public required double Cores { get; init; }
+    public double Cores { get; init; }
 
     public double Millis(double part) =>
         sortedTicks.Count == 0 ? 0 : sortedTicks[(int)(part * (sortedTicks.Count - 1))] * 1e3 / Stopwatch.Frequency;

@@ -18,7 +18,7 @@ internal sealed class StoreCluster : IAsyncDisposable
 
     public static async Task<StoreCluster> StartAsync(string directory, TimeSpan? attestationInterval = null, int members = 3)
     {
-        Socket[] sockets = [.. Enumerable.Range(0, members).Select(_ => LoadCluster.Bind())];
+        Socket[] sockets = [.. Enumerable.Range(0, members).Select(_ => Loopback.Bind())];
         Dictionary<NodeId, EndPoint> addresses =
             sockets.Index().ToDictionary(socket => new NodeId(socket.Index + 1), socket => socket.Item.LocalEndPoint!);
         StoreCluster cluster = new();

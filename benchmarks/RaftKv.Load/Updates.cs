@@ -2,24 +2,22 @@ using System.Buffers.Binary;
 
 namespace RaftKv.Load;
 
-/// <summary>Puts over existing keys in any order, beside puts of new keys in order, and beside etcd.</summary>
+/// <summary>Puts over existing keys in any order, beside puts of new keys in order.</summary>
 internal sealed class Updates : IMeasurement
 {
     private const int Keys = 100_000;
     private const double ShareOfNewMin = 0.8;
 
-    // Clients, and how many times as many as etcd's are wanted.
-    private static readonly (int Clients, double OfEtcdMin)[] Loads = [(100, 4), (1000, 8)];
+    private static readonly int[] Loads = [100, 1000];
 
     public string Name => "updates";
 
     public async Task<IReadOnlyList<Figure>> RunAsync(LoadOptions options, string directory)
     {
         List<Figure> figures = [];
-        Dictionary<int, double> three = [];
         foreach (int members in (int[])[1, 3])
         {
-            foreach ((int clients, _) in Loads)
+            foreach (int clients in Loads)
             {
                 // A store of its own, or it would have grown by the new keys of the turns before.
                 await using StoreCluster cluster = await StoreCluster.StartAsync(Path.Combine(directory, $"{members}-{clients}"), members: members);
@@ -30,26 +28,7 @@ internal sealed class Updates : IMeasurement
                 string who = members == 1 ? "one member" : "three members";
                 string what = $"puts over {Keys:N0} keys, {who}, {clients:N0} clients; new keys in order";
                 figures.Add(Figure.Against(what, updated, added, "/s", $"at least {ShareOfNewMin} x", updated >= ShareOfNewMin * added));
-                three[clients] = updated;
             }
-        }
-        figures.AddRange(await BesideEtcdAsync(options, directory, three));
-        return figures;
-    }
-
-    private static async Task<List<Figure>> BesideEtcdAsync(LoadOptions options, string directory, Dictionary<int, double> three)
-    {
-        await using EtcdCluster? cluster = await EtcdCluster.StartAsync(options.Etcd, Path.Combine(directory, "etcd"));
-        if (cluster is null)
-            return [new Figure("the same with etcd", "not installed")];
-        using HttpClient client = EtcdCalls.Connect(cluster.Leader);
-        List<Figure> figures = [];
-        foreach ((int clients, double min) in Loads)
-        {
-            Sample sample = await ClosedLoop.RunAsync(clients, options.Seconds, async _ => await EtcdCalls.CallAsync(
-                client, "/etcdserverpb.KV/Put", new GrpcFrame().Add(1, Key(Existing())).Add(2, new byte[options.Size])));
-            string what = $"puts over {Keys:N0} keys, three members, {clients:N0} clients; etcd's";
-            figures.Add(Figure.Against(what, three[clients], sample.PerSecond, "/s", $"at least {min} x", three[clients] >= min * sample.PerSecond));
         }
         return figures;
     }

@@ -1,0 +1,24 @@
+namespace RaftKv.Load.Clusters;
+
+/// <summary>A program that serves the etcd API and takes etcd's flags.</summary>
+/// <param name="Name">What the figures call it.</param>
+/// <param name="Command">What starts it, before its flags.</param>
+internal sealed record ServerProgram(string Name, string[] Command)
+{
+    public const string RaftKvName = "raftkv";
+    public const string EtcdName = "etcd";
+
+    /// <summary>raftkv at a path, or that of this build.</summary>
+    public static ServerProgram RaftKv(string? path)
+    {
+        path = Path.GetFullPath(path ?? Path.Combine(AppContext.BaseDirectory, "RaftKv.Cli.dll"));
+        return new ServerProgram(RaftKvName, path.EndsWith(".dll", StringComparison.Ordinal) ? ["dotnet", path, "serve"] : [path, "serve"]);
+    }
+
+    /// <summary>etcd at a path, or the one on the PATH; null if none is there.</summary>
+    public static ServerProgram? Etcd(string? path) => (path ?? Find(EtcdName)) is { } found ? new ServerProgram(EtcdName, [found]) : null;
+
+    /// <summary>Where a program is on the PATH, or null.</summary>
+    public static string? Find(string name) => (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator)
+        .Select(folder => Path.Combine(folder, name)).FirstOrDefault(File.Exists);
+}
