@@ -34,9 +34,7 @@ public sealed class TraceTests
     [Fact]
     public void The_documentation_leads_past_every_trace_and_nothing_else()
     {
-        string text = File.ReadAllText(Path.Combine(Folder(), "..", "..", "..", "docs", "internals", "testing.md"));
-        int start = text.IndexOf("| Topic | Traces |", StringComparison.Ordinal);
-        string tour = text[start..text.IndexOf("`nodes 3", StringComparison.Ordinal)];
+        string tour = File.ReadAllText(Path.Combine(Folder(), "README.md"));
         IEnumerable<string> named = tour.Split('`').Where((_, place) => place % 2 == 1).Order(StringComparer.Ordinal);
         Assert.Equal(Files.Select(file => file.Data), named);
     }
