@@ -15,7 +15,8 @@ public static class HealthExtensions
     /// The check <c>raftkv-live</c> is unhealthy when the member can only be helped by starting the process anew. The check <c>raftkv-ready</c> is
     /// unhealthy until the member serves, has caught up and is counted (<see cref="KeyValueStoreStatus.IsReady"/>). <c>raftkv-quorum</c> asks the
     /// leader, and is degraded while a member does not answer (<see cref="Node.ClusterHealth"/>), which a new start would not mend. With a key the
-    /// names are <c>raftkv-KEY-live</c> and so on. Live settings must have caught up too before <c>raftkv-ready</c> first passes.
+    /// names are <c>raftkv-KEY-live</c> and so on. Live settings and replicated objects must have caught up too before <c>raftkv-ready</c> first
+    /// passes. An object that has stopped fails it, and one with a warning degrades it.
     /// </remarks>
     public static IHealthChecksBuilder AddRaftKv(this IHealthChecksBuilder checks, string? key = null)
     {
@@ -29,6 +30,7 @@ public static class HealthExtensions
                 $"{prefix}-quorum", provider => new QuorumCheck(store.GetStore(provider)), HealthStatus.Degraded, ["quorum"]));
 
         ReadyCheck MakeReadyCheck(IServiceProvider provider) =>
-            new(store.GetStore(provider), provider.GetServices<SettingsProgress>().Where(settings => settings.StoreKey == key));
+            new(store.GetStore(provider), provider.GetServices<SettingsProgress>().Where(settings => settings.StoreKey == key),
+                [.. provider.GetServices<ObjectHealth>().Where(replica => replica.StoreKey == key)]);
     }
 }

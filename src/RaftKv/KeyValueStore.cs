@@ -1,4 +1,6 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
+using System.Text.Json.Serialization;
 using RaftKv.Calls;
 using RaftKv.Commands;
 using RaftKv.Housekeeping;
@@ -6,6 +8,7 @@ using RaftKv.Images;
 using RaftKv.Leases;
 using RaftKv.Machine;
 using RaftKv.Node;
+using RaftKv.Objects;
 using RaftKv.Raft;
 using RaftKv.Records;
 using RaftKv.Storage.Mvcc;
@@ -61,6 +64,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         Watches = new WatchHub(_reader, machine.Signal, Memory, node.Time, machine.Waiting);
         (machine.Signal.Restarted, machine.Signal.Closed) = (Watches.Restart, Watches.End);
         _leaderEvents = new LeaderEvents(this);
+        Objects = HostObjects(options);
         Completion = FollowNodeAsync();
         // Observed here, so that a failure that nobody awaits raises no UnobservedTaskException.
         _ = Completion.ContinueWith(
@@ -78,6 +82,8 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     internal WatchHub Watches { get; }
 
     internal HistorySize History { get; }
+
+    internal ObjectHost Objects { get; }
 
     /// <summary>The clock that the member goes by.</summary>
     internal TimeProvider Time => _node.Time;
@@ -203,6 +209,20 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
 
     private void Measure(KeyValueStoreOptions options, NodeId self) =>
         Metrics = new StoreMetrics(_machine, Watches, () => _leases.Expired, options, self);
+
+    private ObjectHost HostObjects(KeyValueStoreOptions options) => new()
+    {
+        Node = _node,
+        Reader = _reader,
+        Proposer = _proposer,
+        Signal = _machine.Signal,
+        Waiting = _machine.Waiting,
+        RequestTimeout = options.RequestTimeout,
+        Logger = StoreLog.Of(options),
+        KeepsOldValues = false,
+        UntilOpenAsync = () => (_node as OpeningNode)?.DemandAsync() ?? Task.CompletedTask,
+        DropOldValuesAsync = (keys, values) => DropOldValuesAsync(keys, values),
+    };
 
     private static void Require(KeyValueStoreOptions options)
     {
@@ -461,6 +481,31 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     public WatchSet OpenWatches() => _node is OpeningNode { IsOpen: false }
         ? throw _node.Status.StopReason!
         : new WatchSet(Watches, _rules, _machine.Signal, _node.Time, _machine.Waiting);
+
+    /// <summary>Starts this member's replica of an object whose state and commands are JSON. Calls wait until it has loaded the state.</summary>
+    /// <typeparam name="TState">The state.</typeparam>
+    /// <typeparam name="TContext">
+    /// A generated context with the state and all commands. A command is stored under its name there, which
+    /// <see cref="JsonSerializableAttribute.TypeInfoPropertyName"/> keeps when its type is renamed.
+    /// </typeparam>
+    /// <param name="name">What all replicas know the object by: up to 64 letters of ASCII, digits, '-', '_' and '.'.</param>
+    /// <exception cref="ArgumentException">The name is none, or JSON would leave out a member of the state or of a command.</exception>
+    public ReplicatedObject<TState> OpenObject<TState, [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] TContext>(
+        string name)
+        where TState : class, new()
+        where TContext : JsonSerializerContext => OpenObject(name, new JsonObjectSerializer<TState>(typeof(TContext)));
+
+    /// <summary>Starts this member's replica of an object with a serializer of its own. Calls wait until it has loaded the state.</summary>
+    /// <typeparam name="TState">The state.</typeparam>
+    /// <param name="name">What all replicas know the object by: up to 64 letters of ASCII, digits, '-', '_' and '.'.</param>
+    /// <param name="serializer">Writes and reads the state and the commands.</param>
+    /// <exception cref="ArgumentException">The name is none.</exception>
+    public ReplicatedObject<TState> OpenObject<TState>(string name, IObjectSerializer<TState> serializer)
+        where TState : class, new()
+    {
+        ArgumentNullException.ThrowIfNull(serializer);
+        return new ReplicatedObject<TState>(Objects, name, serializer);
+    }
 
     /// <summary>Gives up the history before a revision, on all members. The revision itself stays readable.</summary>
     /// <exception cref="CompactedException">That much was compacted before.</exception>

@@ -1,6 +1,8 @@
 using System.Diagnostics;
 using RaftKv.Node.Tests.Support;
+using RaftKv.Objects;
 using RaftKv.Raft;
+using RaftKv.Tests.Objects;
 using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests;
@@ -34,6 +36,23 @@ public sealed class StarvedPoolTests
             Stopwatch closing = Stopwatch.StartNew();
             leader.DisposeAsync().AsTask().Wait();
             Assert.InRange(closing.Elapsed, TimeSpan.Zero, InTime);
+        });
+    }
+
+    [Fact]
+    public async Task Commands_queries_and_snapshots_of_an_object_need_no_thread_of_the_pool()
+    {
+        await using Trio trio = await Trio.OpenAsync(tickInterval: Trio.UsualTick);
+        await trio.UntilLeaderAsync();
+        await StarvedPool.During(() =>
+        {
+            ReplicatedObject<Bank>[] banks = [.. trio.Stores.Select(ReplicatedObjectTests.Open)];
+            for (int i = 1; i <= 6; i++)
+            {
+                Assert.True(banks[i % 3].ExecuteAsync(new Transfer("reserve", "a", 1)).AsTask().Wait(OneMember.RequestTime));
+                Assert.True(banks[i % 3].SnapshotAsync().Wait(OneMember.RequestTime));
+                Assert.Equal(i, banks[(i + 1) % 3].QueryAsync(bank => bank.Accounts["a"]).AsTask().GetAwaiter().GetResult());
+            }
         });
     }
 

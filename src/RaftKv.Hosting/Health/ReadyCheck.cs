@@ -3,21 +3,22 @@ using RaftKv.Hosting.Settings;
 
 namespace RaftKv.Hosting.Health;
 
-/// <summary>Whether the member takes requests, has caught up and is counted, and the live settings are there.</summary>
-internal sealed class ReadyCheck(KeyValueStore store, IEnumerable<SettingsProgress> settings) : IHealthCheck
+/// <summary>Whether the member takes requests, has caught up and is counted, and live settings and objects are there.</summary>
+internal sealed class ReadyCheck(KeyValueStore store, IEnumerable<SettingsProgress> settings, ObjectHealth[] objects) : IHealthCheck
 {
     public async Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)
     {
         KeyValueStoreStatus status = store.Status;
-        string? obstacle = status.NotReadyReason ?? await FindSettingsObstacleAsync(cancellationToken).ConfigureAwait(false);
-        if (obstacle is null && status.HistoryWarning is { } warning)
+        string? obstacle = status.NotReadyReason ?? await FindObstacleAsync(cancellationToken).ConfigureAwait(false);
+        string? warning = objects.Select(static replica => replica.Warning).FirstOrDefault(static text => text is not null) ?? status.HistoryWarning;
+        if (obstacle is null && warning is not null)
             return HealthCheckResult.Degraded(warning);
         return obstacle is null
             ? HealthCheckResult.Healthy($"Member {status.Leader} leads.")
             : new HealthCheckResult(context.Registration.FailureStatus, obstacle);
     }
 
-    private async ValueTask<string?> FindSettingsObstacleAsync(CancellationToken cancellationToken)
+    private async ValueTask<string?> FindObstacleAsync(CancellationToken cancellationToken)
     {
         try
         {
@@ -26,6 +27,8 @@ internal sealed class ReadyCheck(KeyValueStore store, IEnumerable<SettingsProgre
                 if (!await progress.HasCaughtUpAsync(store, cancellationToken).ConfigureAwait(false))
                     return "The live settings have not caught up with the store.";
             }
+            foreach (ObjectHealth replica in objects)
+                await replica.RequireAsync(cancellationToken).ConfigureAwait(false);
             return null;
         }
         catch (RaftKvException failure)

@@ -20,6 +20,9 @@ internal sealed class RevisionSignal(bool continuesInline = false)
     /// <summary>Called once the signal is closed.</summary>
     public Action? Closed { get; set; }
 
+    /// <summary>Raised in place after each new revision, after a restart and when the signal is closed. Handlers only hand work on.</summary>
+    public event Action? Moved;
+
     /// <summary>The newest revision that was announced.</summary>
     public long Revision => Volatile.Read(ref _revision);
 
@@ -111,10 +114,11 @@ internal sealed class RevisionSignal(bool continuesInline = false)
         Closed?.Invoke();
     }
 
-    private static void Wake(LinkedList<TaskCompletionSource>? waiters)
+    private void Wake(LinkedList<TaskCompletionSource>? waiters)
     {
         foreach (TaskCompletionSource waiter in waiters ?? [])
             waiter.SetResult();
+        Moved?.Invoke();
     }
 
     private LinkedList<TaskCompletionSource>? TakeWaiters()

@@ -1,0 +1,63 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Text.Json.Serialization;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Hosting;
+using RaftKv.Hosting.Health;
+using RaftKv.Hosting.Running;
+using RaftKv.Objects;
+
+namespace RaftKv.Hosting;
+
+/// <summary>Adds replicated objects to a store.</summary>
+/// <remarks>
+/// Then <see cref="ReplicatedObject{TState}"/> can be injected: the first one of its type without a key, and each with its name as the key. The check
+/// <c>raftkv-ready</c> covers it, and its keys in the store are marked by a <see cref="ConfidentialPrefix"/>.
+/// </remarks>
+public static class ObjectExtensions
+{
+    private const string KeyPrefix = "raftkv/objects/";
+
+    /// <summary>Adds an object whose state and commands are JSON; see <see cref="KeyValueStore.OpenObject{TState, TContext}"/>.</summary>
+    /// <typeparam name="TState">The state.</typeparam>
+    /// <typeparam name="TContext">A generated context with the state and all commands.</typeparam>
+    /// <param name="builder">The store.</param>
+    /// <param name="name">What all replicas know the object by.</param>
+    public static RaftKvBuilder AddObject<TState, [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] TContext>(
+        this RaftKvBuilder builder, string name)
+        where TState : class, new()
+        where TContext : JsonSerializerContext => Add(builder, name, store => store.OpenObject<TState, TContext>(name));
+
+    /// <summary>Adds an object with a serializer of its own.</summary>
+    /// <typeparam name="TState">The state.</typeparam>
+    /// <param name="builder">The store.</param>
+    /// <param name="name">What all replicas know the object by.</param>
+    /// <param name="serializer">Writes and reads the state and the commands.</param>
+    public static RaftKvBuilder AddObject<TState>(this RaftKvBuilder builder, string name, IObjectSerializer<TState> serializer)
+        where TState : class, new()
+    {
+        ArgumentNullException.ThrowIfNull(serializer);
+        return Add(builder, name, store => store.OpenObject(name, serializer));
+    }
+
+    private static RaftKvBuilder Add<TState>(RaftKvBuilder builder, string name, Func<KeyValueStore, ReplicatedObject<TState>> open)
+        where TState : class, new()
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        ArgumentException.ThrowIfNullOrEmpty(name);
+        IServiceCollection services = builder.Services;
+        if (services.Any(service => service.ServiceType.IsGenericType && service.ServiceKey as string == name
+            && service.ServiceType.GetGenericTypeDefinition() == typeof(ReplicatedObject<>)))
+        {
+            throw new ArgumentException($"The application has an object '{name}' already: give each a name of its own.", nameof(name));
+        }
+        services.AddKeyedSingleton(name, (provider, _) => open(builder.GetStore(provider)));
+        services.TryAddSingleton(Get);
+        services.AddSingleton<ObjectHealth>(provider => new ObjectHealth<TState>(builder.Key, Get(provider)));
+        services.AddSingleton<IHostedService>(provider => new ObjectStart(() => Get(provider)));
+        services.AddSingleton(new ConfidentialPrefix(KeyPrefix, builder.Key));
+        return builder;
+
+        ReplicatedObject<TState> Get(IServiceProvider provider) => provider.GetRequiredKeyedService<ReplicatedObject<TState>>(name);
+    }
+}

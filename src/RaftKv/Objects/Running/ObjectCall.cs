@@ -1,0 +1,64 @@
+namespace RaftKv.Objects;
+
+/// <summary>A command, a query or a checkpoint that somebody waits for.</summary>
+internal abstract class ObjectCall<TState>
+{
+    private CancellationTokenRegistration _cancellation;
+
+    /// <summary>The command as it is stored; null for anything else.</summary>
+    public byte[]? Command { get; init; }
+
+    /// <summary>For a checkpoint, <see cref="ObjectEntry.Follows"/>; for a query, the revision that it must see.</summary>
+    public long Revision { get; init; }
+
+    /// <summary>When it began to wait.</summary>
+    public long Since { get; set; }
+
+    /// <summary>Whether its caller has an answer, or has gone.</summary>
+    public abstract bool IsOver { get; }
+
+    /// <summary>What it threw.</summary>
+    public Exception? Failure { get; set; }
+
+    /// <summary>Runs it and keeps the result. The state is locked meanwhile.</summary>
+    public abstract void Run(TState state);
+
+    /// <summary>Hands over the result, or <see cref="Failure"/>. No lock may be held: in a simulation the caller goes on here.</summary>
+    public void Complete() => End(Failure);
+
+    /// <summary>Hands over the result, or an exception.</summary>
+    public void End(Exception? failure)
+    {
+        _cancellation.Unregister();
+        Answer(failure);
+    }
+
+    /// <summary>Lets a token end the wait. Before anybody else knows the call.</summary>
+    public void Observe(CancellationToken token) =>
+        _cancellation = token.UnsafeRegister(static (call, token) => ((ObjectCall<TState>)call!).Cancel(token), this);
+
+    protected abstract void Answer(Exception? failure);
+
+    protected abstract void Cancel(CancellationToken token);
+}
+
+/// <summary>A call with a result.</summary>
+/// <param name="subject">The command or the query.</param>
+/// <param name="run">Runs that on the state.</param>
+/// <param name="waiting">How the caller goes on.</param>
+internal sealed class ObjectCall<TState, TResult>(object? subject, Func<object?, TState, TResult> run, TaskCreationOptions waiting)
+    : ObjectCall<TState>
+{
+    private readonly TaskCompletionSource<TResult> _answer = new(waiting);
+    private TResult? _result;
+
+    public Task<TResult> Task => _answer.Task;
+
+    public override bool IsOver => _answer.Task.IsCompleted;
+
+    public override void Run(TState state) => _result = run(subject, state);
+
+    protected override void Answer(Exception? failure) => _ = failure is null ? _answer.TrySetResult(_result!) : _answer.TrySetException(failure);
+
+    protected override void Cancel(CancellationToken token) => _answer.TrySetCanceled(token);
+}

@@ -1,0 +1,71 @@
+namespace RaftKv.Objects;
+
+/// <summary>When a replica asks for a checkpoint, and when it deletes the entries that a snapshot holds. For one thread at a time.</summary>
+/// <param name="time">The member's clock.</param>
+/// <param name="requestTimeout">How long entries outlive their snapshot: until then a caller on a slower replica may wait for their results.</param>
+internal sealed class SnapshotSchedule(TimeProvider time, TimeSpan requestTimeout)
+{
+    private const long LogBytesMin = 1024 * 1024;
+
+    // What an entry costs beside its value.
+    private const int EntryBytes = 128;
+
+    // A snapshot that is due by time alone writes no more than this in a second, on average.
+    private const double BytesPerSecondMax = 100_000;
+
+    // The first ones come soon, so that a developer hears of a mistake. An object that is seldom changed gets few.
+    private static readonly TimeSpan IntervalMin = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan IntervalMax = TimeSpan.FromHours(1);
+
+    // The others leave the work to the leader, unless it has no such object.
+    private static readonly TimeSpan FollowerDelay = TimeSpan.FromSeconds(3);
+
+    private readonly Queue<(long Revision, long SeenAt)> _snapshots = new();
+    private TimeSpan _interval = IntervalMin;
+    private long _checkpointAt = time.GetTimestamp();
+    private long _logBytes;
+    private long _stateBytes;
+    private long _lastCommand;
+
+    /// <summary>The revision of the newest snapshot that was met; 0 for none.</summary>
+    public long Snapshot { get; private set; }
+
+    /// <summary>Whether the entries since the last checkpoint outweigh a snapshot, so that writing one at most doubles what is written.</summary>
+    public bool IsLogLong => _logBytes >= Math.Max(LogBytesMin, _stateBytes);
+
+    /// <summary>The replica begins anew.</summary>
+    public void Reset()
+    {
+        _snapshots.Clear();
+        (Snapshot, _logBytes, _stateBytes, _lastCommand) = (0, 0, 0, 0);
+    }
+
+    public void NoteCommands(KeyValue entry) => (_lastCommand, _logBytes) = (entry.ModRevision, _logBytes + entry.Value.Length + EntryBytes);
+
+    public void NoteCheckpoint() => (_logBytes, _checkpointAt) = (0, time.GetTimestamp());
+
+    public void NoteSnapshot(SnapshotHeader header)
+    {
+        (Snapshot, _stateBytes) = (header.Revision, header.Length);
+        _interval = _interval * 2 < IntervalMax ? _interval * 2 : IntervalMax;
+        _snapshots.Enqueue((header.Revision, time.GetTimestamp()));
+    }
+
+    /// <summary>Whether commands have waited for a snapshot for long enough.</summary>
+    public bool IsSnapshotOld(bool leads)
+    {
+        TimeSpan waited = Waited(_checkpointAt, leads);
+        return _lastCommand > Snapshot && waited >= _interval && waited.TotalSeconds >= _stateBytes / BytesPerSecondMax;
+    }
+
+    /// <summary>The revision up to which entries may go now; 0 if that has been told before.</summary>
+    public long TakeTruncation(bool leads)
+    {
+        long revision = 0;
+        while (_snapshots.TryPeek(out (long Revision, long SeenAt) oldest) && Waited(oldest.SeenAt, leads) >= requestTimeout)
+            revision = _snapshots.Dequeue().Revision;
+        return revision;
+    }
+
+    private TimeSpan Waited(long since, bool leads) => time.GetElapsedTime(since) - (leads ? TimeSpan.Zero : FollowerDelay);
+}

@@ -1,0 +1,20 @@
+namespace RaftKv.Objects;
+
+/// <summary>What brings a replica up to a revision of the store.</summary>
+internal sealed class ObjectChanges
+{
+    /// <summary>The revision that the replica has reached afterwards.</summary>
+    public required long Revision { get; init; }
+
+    /// <summary>The entries to apply, in their order.</summary>
+    public required IReadOnlyList<KeyValue> Entries { get; init; }
+
+    /// <summary>The newest snapshot that was met; null for none.</summary>
+    public SnapshotHeader? Header { get; init; }
+
+    /// <summary>Whether the replica begins anew, with <see cref="State"/>.</summary>
+    public bool IsWhole { get; init; }
+
+    /// <summary>The state of the snapshot to begin with; null for a new one.</summary>
+    public byte[]? State { get; init; }
+}

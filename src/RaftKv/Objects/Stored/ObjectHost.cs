@@ -1,0 +1,37 @@
+using Microsoft.Extensions.Logging;
+using RaftKv.Calls;
+using RaftKv.Machine;
+using RaftKv.Node;
+
+namespace RaftKv.Objects;
+
+/// <summary>What a replicated object uses of its store.</summary>
+internal sealed class ObjectHost
+{
+    public required IRaftNode Node { get; init; }
+
+    public required StoreReader Reader { get; init; }
+
+    public required StoreProposer Proposer { get; init; }
+
+    public required RevisionSignal Signal { get; init; }
+
+    /// <inheritdoc cref="KeyValueStateMachine.Waiting"/>
+    public required TaskCreationOptions Waiting { get; init; }
+
+    public required TimeSpan RequestTimeout { get; init; }
+
+    public required ILogger Logger { get; init; }
+
+    /// <summary>Whether commands and snapshots stay in the history when they are deleted.</summary>
+    public required bool KeepsOldValues { get; init; }
+
+    /// <summary>Completes when the store is open; fails if it was closed before.</summary>
+    public required Func<Task> UntilOpenAsync { get; init; }
+
+    /// <summary>Declares values of no use once deleted, by the prefixes of their keys and of themselves.</summary>
+    public required Func<ReadOnlyMemory<byte>, ReadOnlyMemory<byte>, ValueTask> DropOldValuesAsync { get; init; }
+
+    /// <summary>The most that one command or chunk may have: a request, less the key and what frames them.</summary>
+    public int PayloadBytesMax => Proposer.RequestBytesMax - 256;
+}

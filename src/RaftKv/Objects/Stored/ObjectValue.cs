@@ -1,0 +1,45 @@
+using System.Buffers.Binary;
+using System.Runtime.InteropServices;
+using System.Text;
+using RaftKv.Commands;
+
+namespace RaftKv.Objects;
+
+/// <summary>What frames every value of an object: its format, whether it leaves the history when deleted, and a checksum with its key.</summary>
+internal static class ObjectValue
+{
+    private const byte Format = 1;
+    private const int FrameBytes = 6;
+
+    /// <summary>What values begin with that are not kept in the history.</summary>
+    public static ReadOnlyMemory<byte> Transient { get; } = new byte[] { Format, 1 };
+
+    public static ReadOnlyMemory<byte> Write(ReadOnlySpan<byte> key, bool isTransient, Action<WireWriter> body)
+    {
+        ReadOnlyMemory<byte> value = WireWriter.Write(writer =>
+        {
+            writer.Byte(Format);
+            writer.Flag(isTransient);
+            for (int i = 0; i < sizeof(uint); i++)
+                writer.Byte(0);
+            body(writer);
+        });
+        BinaryPrimitives.WriteUInt32LittleEndian(MemoryMarshal.AsMemory(value).Span[2..], Checksum(key, value.Span));
+        return value;
+    }
+
+    /// <summary>Begins to read the body.</summary>
+    /// <exception cref="InvalidDataException">It is no value that this build writes.</exception>
+    public static WireReader Open(KeyValue pair)
+    {
+        ReadOnlySpan<byte> value = pair.Value.Span;
+        return value is [Format, _, _, _, _, _, ..] && BinaryPrimitives.ReadUInt32LittleEndian(value[2..]) == Checksum(pair.Key.Span, value)
+            ? new WireReader(pair.Value[FrameBytes..])
+            : throw Foreign(pair.Key);
+    }
+
+    public static InvalidDataException Foreign(ReadOnlyMemory<byte> key) =>
+        new($"The key '{Encoding.UTF8.GetString(key.Span)}' was written by a newer RaftKv, or by something else. Upgrade, or delete that key.");
+
+    private static uint Checksum(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value) => Crc32C.Compute(Crc32C.Compute(key), value[FrameBytes..]);
+}

@@ -1,0 +1,31 @@
+using RaftKv.Commands;
+
+namespace RaftKv.Objects;
+
+/// <summary>Says which snapshot of an object counts.</summary>
+internal sealed class SnapshotHeader
+{
+    /// <summary>The revision of the checkpoint whose state it is.</summary>
+    public required long Revision { get; init; }
+
+    /// <summary>The length of the state.</summary>
+    public required int Length { get; init; }
+
+    /// <summary>SHA-256 of the state.</summary>
+    public required ReadOnlyMemory<byte> Hash { get; init; }
+
+    /// <exception cref="InvalidDataException">It is none.</exception>
+    public static SnapshotHeader Read(KeyValue pair)
+    {
+        WireReader reader = ObjectValue.Open(pair);
+        SnapshotHeader header = new() { Revision = reader.Fixed(), Length = (int)reader.Varint(Array.MaxLength), Hash = reader.Bytes() };
+        return reader.Complete ? header : throw ObjectValue.Foreign(pair.Key);
+    }
+
+    public ReadOnlyMemory<byte> Write(ReadOnlySpan<byte> key) => ObjectValue.Write(key, isTransient: false, writer =>
+    {
+        writer.Fixed(Revision);
+        writer.Varint(Length);
+        writer.Bytes(Hash.Span);
+    });
+}

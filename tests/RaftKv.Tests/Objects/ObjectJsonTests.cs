@@ -1,0 +1,193 @@
+using System.Collections.Concurrent;
+using System.Diagnostics.CodeAnalysis;
+using System.Text.Json.Serialization;
+using RaftKv.Objects;
+using RaftKv.Tests.Support;
+
+namespace RaftKv.Tests.Objects;
+
+/// <summary>Nothing of a state or a command is silently left out on its way through JSON.</summary>
+[SuppressMessage("Design", "CA1051", Justification = "The mistakes that are to be found.")]
+public sealed partial class ObjectJsonTests
+{
+    [Fact]
+    public async Task Members_that_json_would_lose_are_named_when_the_object_is_opened()
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+
+        ArgumentException refused = Assert.Throws<ArgumentException>(() => member.Store.OpenObject<Leaky, Types>("leaky"));
+
+        Assert.StartsWith(
+            "JSON would not bring back Leaky.hidden, Leaky.Field, Leaky.GetOnly, Leaky.PrivateSet, Touch.amount, Inner.Count. ", refused.Message,
+            StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_context_without_the_state_or_without_commands_is_refused()
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+
+        Assert.Contains("typeof(Bank)", Assert.Throws<ArgumentException>(() => member.Store.OpenObject<Bank, Types>("a")).Message);
+        Assert.Contains("has no command", Assert.Throws<ArgumentException>(() => member.Store.OpenObject<Inner, Types>("a")).Message);
+    }
+
+    [Fact]
+    public async Task Usual_ways_to_write_a_state_come_back_whole()
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        using ReplicatedObject<Sound> sound = member.Store.OpenObject<Sound, Types>("sound");
+        for (int i = 0; i < 100; i++)
+            await sound.ExecuteAsync(new Fill { Text = $"t{i}" });
+
+        await sound.SnapshotAsync();
+
+        Assert.Null(sound.Warning);
+        Assert.Equal(
+            (100, 100, 100, new Point(1, 2)),
+            await member.Store.OpenObject<Sound, Types>("sound").QueryAsync(s => (s.Filled.Count, s.Hashed.Count, s.Count, s.Place)));
+    }
+
+    [Theory]
+    [InlineData(true, "A Circle would come back as a Shape")]
+    [InlineData(false, "It is another one after it was written and read")]
+    public async Task A_state_that_would_come_back_changed_gets_no_snapshot(bool isDerived, string reason)
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        using ReplicatedObject<Sound> sound = member.Store.OpenObject<Sound, Types>("sound");
+        await sound.ExecuteAsync(new Spoil(isDerived));
+
+        InvalidOperationException refused = await Assert.ThrowsAsync<InvalidOperationException>(() => sound.SnapshotAsync());
+
+        Assert.Contains(reason, refused.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Builds_work_together_when_the_state_gains_a_member_but_the_older_reads_nothing_that_it_would_lose()
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        using ReplicatedObject<Older> older = member.Store.OpenObject<Older, Types>("counter");
+        using ReplicatedObject<Newer> newer = member.Store.OpenObject<Newer, NewerTypes>("counter");
+        await newer.ExecuteAsync(new NewerAdd(1, null));
+        await older.SnapshotAsync();
+        await older.ExecuteAsync(new Add(1));
+        await newer.SnapshotAsync();
+
+        Assert.Equal((2, 2), (await older.QueryAsync(state => state.Count), await newer.QueryAsync(state => state.Count)));
+        Assert.Equal((null, null), (older.Warning, newer.Warning));
+        RaftKvException state =
+            await Assert.ThrowsAsync<RaftKvException>(async () => await member.Store.OpenObject<Older, Types>("counter").QueryAsync(_ => 0));
+        Assert.Contains("cannot read its state", state.Message, StringComparison.Ordinal);
+        await newer.ExecuteAsync(new NewerAdd(1, "why"));
+        RaftKvException command = await Assert.ThrowsAsync<RaftKvException>(async () => await older.QueryAsync(_ => 0));
+        Assert.Contains("'Reason'", command.Message, StringComparison.Ordinal);
+    }
+
+    internal sealed class Leaky
+    {
+        private int _hidden;
+
+        public int Field = 1;
+
+        public List<int> GetOnly { get; } = [];
+
+        public int PrivateSet { get; private set; }
+
+        public Dictionary<string, Inner[]> Nested { get; set; } = [];
+
+        public void Add(int amount) => PrivateSet = _hidden += amount;
+    }
+
+    internal sealed class Inner
+    {
+        public int Count = 1;
+    }
+
+    internal sealed class Touch(int amount) : ICommand<Leaky>
+    {
+        public Touch()
+            : this(0)
+        {
+        }
+
+        public void Apply(Leaky state) => state.Add(amount);
+    }
+
+    internal sealed class Sound
+    {
+        private int _count;
+
+        [JsonIgnore]
+        private string? _cache;
+
+        public int Count { get => _count; set => (_count, _cache) = (value, null); }
+
+        public string Text => _cache ??= $"{_count}";
+
+        [JsonObjectCreationHandling(JsonObjectCreationHandling.Populate)]
+        public List<string> Filled { get; } = [];
+
+        [JsonPropertyName("h")]
+        public ConcurrentDictionary<string, DateTimeOffset> Hashed { get; set; } = [];
+
+        [JsonIgnore]
+        public object Scratch { get; } = new();
+
+        public Point? Place { get; set; }
+
+        public Shape? Shape { get; set; }
+
+        public Stack<int> Stack { get; set; } = [];
+    }
+
+    internal readonly record struct Point(int X, int Y);
+
+    internal record Shape;
+
+    internal sealed record Circle(int Radius) : Shape;
+
+    internal sealed class Fill : ICommand<Sound>
+    {
+        public required string Text { get; init; }
+
+        public void Apply(Sound state)
+        {
+            state.Filled.Add(Text);
+            (state.Hashed[Text], state.Place, state.Count) = (DateTimeOffset.UnixEpoch, new Point(1, 2), state.Count + 1);
+        }
+    }
+
+    internal sealed record Spoil(bool IsDerived) : ICommand<Sound>
+    {
+        public void Apply(Sound state) => (state.Shape, state.Stack) = IsDerived ? (new Circle(1), []) : ((Shape?)null, new Stack<int>([1, 2]));
+    }
+
+    internal sealed class Older
+    {
+        public int Count { get; set; }
+    }
+
+    internal sealed class Newer
+    {
+        public int Count { get; set; }
+
+        public List<string> Reasons { get; set; } = [];
+    }
+
+    internal sealed record Add(int Amount) : ICommand<Older>
+    {
+        public void Apply(Older state) => state.Count += Amount;
+    }
+
+    internal sealed record NewerAdd(int Amount, [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] string? Reason)
+        : ICommand<Newer>
+    {
+        public void Apply(Newer state) => state.Count += Amount;
+    }
+
+    [JsonSerializable(typeof(Leaky)), JsonSerializable(typeof(Touch)), JsonSerializable(typeof(Sound)), JsonSerializable(typeof(Fill))]
+    [JsonSerializable(typeof(Spoil)), JsonSerializable(typeof(Older)), JsonSerializable(typeof(Add))]
+    internal sealed partial class Types : JsonSerializerContext;
+
+    [JsonSerializable(typeof(Newer)), JsonSerializable(typeof(NewerAdd), TypeInfoPropertyName = "Add")]
+    internal sealed partial class NewerTypes : JsonSerializerContext;
+}

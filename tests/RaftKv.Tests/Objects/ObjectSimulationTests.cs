@@ -1,0 +1,130 @@
+using RaftKv.Objects;
+using RaftKv.Raft;
+using RaftKv.Testing.Scenarios;
+using RaftKv.Testing.Stores;
+using RaftKv.Testing.World;
+using RaftKv.Tests.Support;
+using static RaftKv.Tests.Objects.ReplicatedObjectTests;
+
+namespace RaftKv.Tests.Objects;
+
+/// <summary>The bank of the other tests, unchanged, on simulated members.</summary>
+public sealed class ObjectSimulationTests
+{
+    [Fact]
+    public void Under_all_faults_the_sum_stays_commands_apply_once_and_queries_see_what_was_acknowledged() =>
+        new Simulation(() => new BankWorkload()).Check(1, 30);
+
+    [Fact(Explicit = true)]
+    public void The_same_holds_for_many_seeds()
+    {
+        Simulation simulation = new(() => new BankWorkload());
+        Assert.Empty(Enumerable.Range(31, 400).Select(seed => simulation.Run((ulong)seed).Failure is { } failure ? $"{seed}: {failure}" : null)
+            .OfType<string>().Select(x => { Console.WriteLine(x); return x; }).ToList());
+    }
+
+    [Fact]
+    public void A_seed_runs_the_same_way_twice()
+    {
+        Simulation simulation = new(() => new BankWorkload());
+        Assert.All<ulong>([1, 2, 3], seed => Assert.Equal(simulation.Run(seed).TraceHash, simulation.Run(seed).TraceHash));
+    }
+
+    [Fact]
+    public void An_apply_that_reads_the_clock_fails_a_run() =>
+        Assert.Contains("is not deterministic", new Simulation(() => new BankWorkload(readsClock: true)).Run(1).Failure, StringComparison.Ordinal);
+
+    [Fact]
+    public void An_object_that_is_left_alone_ends_as_one_snapshot_and_then_writes_nothing()
+    {
+        StoreWorld world = new(seed: 1);
+        ReplicatedObject<Bank>[] banks = [.. world.Cluster.Nodes.Select(node => Open(world.Store(node)))];
+        KeyValueStore store = world.Store(world.Cluster.Nodes[0]);
+        for (int i = 0; i < 9; i++)
+            world.Run(banks[i % 3].ExecuteAsync(new Transfer("reserve", "a", 1)));
+
+        world.Cluster.Run(20_000_000);
+        long revision = store.Status.Revision;
+        world.Cluster.Run(60_000_000);
+
+        Assert.Equal((2, revision), (world.Run(store.CountAsync(KeyRange.All)), store.Status.Revision));
+        Assert.Equal(9, world.Run(Open(store).QueryAsync(state => state.Accounts["a"])));
+    }
+
+    [Fact]
+    public void Without_a_majority_a_sent_command_is_unknown_the_next_ones_are_not_applied_and_local_queries_go_on()
+    {
+        StoreWorld world = new(seed: 2);
+        SimulatedNode leader = world.Cluster.Leader!;
+        ReplicatedObject<Bank> bank = Open(world.Store(leader));
+        world.Run(bank.ExecuteAsync(new Transfer("reserve", "a", 1)));
+        foreach (SimulatedNode other in world.Cluster.Nodes.Where(node => node != leader))
+            other.Pause();
+
+        Task<long>[] calls = [.. Enumerable.Range(0, 65_537).Select(_ => bank.ExecuteAsync(new Transfer("reserve", "a", 1)).AsTask())];
+
+        Assert.Equal(RaftKvError.Busy, Failure(calls[^1]).Error);
+        world.Cluster.Run(11_000_000);
+        Assert.Equal(WriteOutcome.Unknown, Failure(calls[0]).Outcome);
+        Assert.All(calls[1..], call => Assert.Equal(WriteOutcome.NotApplied, Failure(call).Outcome));
+        Assert.Equal(1, world.Run(bank.QueryAsync(state => state.Accounts["a"], serializable: true)));
+    }
+
+    private static RaftKvException Failure(Task call) => Assert.IsType<RaftKvException>(call.Exception?.InnerException);
+
+    private sealed class BankWorkload(bool readsClock = false) : ObjectWorkload<Bank>
+    {
+        private readonly List<string> _acknowledged = [];
+        private readonly HashSet<string> _refused = [];
+        private int _notes;
+
+        protected override ReplicatedObject<Bank> Open(KeyValueStore store) => ReplicatedObjectTests.Open(store);
+
+        protected override async Task ActAsync(ReplicatedObject<Bank> replica, SplittableRandom random)
+        {
+            string account = $"a{random.Next(4)}";
+            switch (random.Next(6))
+            {
+                case 0:
+                    await replica.ExecuteAsync(readsClock ? new ReadClock() : new Close(account));
+                    break;
+                case 1:
+                    await replica.ExecuteAsync(new Transfer("reserve", account, 1 + random.Next(9)));
+                    break;
+                case 2:
+                    Exception? thrown = await Record.ExceptionAsync(async () => await replica.ExecuteAsync(new Transfer("reserve", null, 5)));
+                    Assert.True(thrown is ArgumentNullException or RaftKvException);
+                    break;
+                case 3:
+                    string[] before = [.. _acknowledged];
+                    Assert.Empty(await replica.QueryAsync(state => before.Except(state.Notes).ToList()));
+                    break;
+                default:
+                    await NoteAsync(replica, $"{++_notes}");
+                    break;
+            }
+        }
+
+        protected override void Check(Bank state)
+        {
+            Assert.Equal(Bank.Total, state.Sum());
+            Assert.Equal(state.Notes.Count, state.Notes.Distinct().Count());
+            Assert.False(_refused.Overlaps(state.Notes));
+        }
+
+        protected override string Fingerprint(Bank state) => $"{string.Join(' ', state.Accounts)} {string.Join(' ', state.Notes)}";
+
+        private async Task NoteAsync(ReplicatedObject<Bank> replica, string text)
+        {
+            try
+            {
+                await replica.ExecuteAsync(new Note(text));
+                _acknowledged.Add(text);
+            }
+            catch (RaftKvException failure) when (failure.Outcome == WriteOutcome.NotApplied)
+            {
+                _refused.Add(text);
+            }
+        }
+    }
+}

@@ -1,0 +1,183 @@
+using RaftKv.Node.Tests.Support;
+using RaftKv.Objects;
+using RaftKv.Tests.Support;
+using static RaftKv.Tests.Objects.ReplicatedObjectTests;
+
+namespace RaftKv.Tests.Objects;
+
+/// <summary>Snapshots of objects, replicas that are behind them, and what they find out.</summary>
+public sealed class ObjectSnapshotTests
+{
+    private static readonly ObjectKeys Keys = new("bank");
+
+    [Fact]
+    public async Task A_state_larger_than_a_request_is_snapshotted_unasked_and_a_new_replica_needs_no_older_command()
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        using ReplicatedObject<Bank> bank = Open(member.Store);
+        for (int i = 0; i < 4; i++)
+            await bank.ExecuteAsync(new Note(new string('x', 600_000)));
+
+        await Until.True(async () => await member.Store.CountAsync(Keys.Header) == 1, "a snapshot is stored");
+        await SnapshotAndTruncateAsync(member.Store, bank);
+
+        Assert.Equal(0, await member.Store.CountAsync(Keys.Entries));
+        Assert.Equal(2_400_000, await Open(member.Store).QueryAsync(state => state.Notes.Sum(note => note.Length)));
+    }
+
+    [Theory]
+    [InlineData(true, false)]
+    [InlineData(false, true)]
+    [InlineData(true, true)]
+    public async Task A_replica_that_stood_still_catches_up_after_truncation_and_compaction(bool truncates, bool compacts)
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        using ReplicatedObject<Bank> bank = Open(member.Store), slow = Open(member.Store);
+        await bank.SnapshotAsync();
+        using ManualResetEventSlim held = new(), free = new();
+        Task<bool> holding = slow.QueryAsync(_ => Hold(held, free)).AsTask();
+        held.Wait();
+
+        for (int i = 0; i < 5; i++)
+            await bank.ExecuteAsync(new Transfer("reserve", "a", 1));
+        if (truncates)
+            await SnapshotAndTruncateAsync(member.Store, bank);
+        await bank.ExecuteAsync(new Transfer("reserve", "a", 1));
+        if (compacts)
+            await member.Store.CompactAsync(member.Store.Status.Revision);
+        free.Set();
+
+        Assert.True(await holding);
+        Assert.Equal(7, await slow.ExecuteAsync(new Transfer("reserve", "a", 1)));
+        Assert.Null(slow.Warning);
+    }
+
+    [Fact]
+    public async Task An_entry_of_a_writer_that_is_far_behind_is_not_deleted_with_older_ones_around_it()
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        using ReplicatedObject<Bank> bank = Open(member.Store);
+        for (int i = 0; i < 4; i++)
+            await bank.ExecuteAsync(new Note("early"));
+        await bank.SnapshotAsync();
+        long snapshot = SnapshotHeader.Read((await member.Store.GetAsync(Keys.Header.Start))!).Revision;
+        byte[] key = Keys.Entry(seen: 3, id: 1);
+        await member.Store.PutAsync(key, new ObjectEntry { Commands = ["""Note {"Text":"late"}"""u8.ToArray()] }.Write(key, isTransient: true));
+
+        await new SnapshotWriter(member.Store.Objects, Keys).TruncateAsync(snapshot);
+
+        Assert.Equal(1, await member.Store.CountAsync(Keys.Entries));
+        Assert.Equal((5, "late"), await Open(member.Store).QueryAsync(state => (state.Notes.Count, state.Notes[^1])));
+    }
+
+    [Fact]
+    public async Task Deleted_commands_and_snapshots_leave_the_store_and_its_history()
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        using ReplicatedObject<Bank> bank = Open(member.Store);
+        string name = new('x', 100_000);
+        for (int i = 0; i < 60; i++)
+        {
+            await bank.ExecuteAsync(new Transfer("reserve", name, 1));
+            await SnapshotAndTruncateAsync(member.Store, bank);
+        }
+
+        Assert.Equal(2, await member.Store.CountAsync(KeyRange.All));
+        Assert.InRange(member.Store.Status.StoreBytesUsed, 100_000, 1_500_000);
+    }
+
+    [Fact]
+    public async Task An_apply_that_reads_the_clock_is_found_out_by_a_single_replica_and_the_others_take_its_state()
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        using ReplicatedObject<Bank> bank = Open(member.Store), other = Open(member.Store);
+        await other.QueryAsync(_ => 0);
+        await bank.ExecuteAsync(new ReadClock());
+        Assert.NotEqual(await bank.QueryAsync(state => state.Notes[0]), await other.QueryAsync(state => state.Notes[0]));
+
+        await bank.SnapshotAsync();
+
+        Assert.Equal(await bank.QueryAsync(state => state.Notes[0]), await other.QueryAsync(state => state.Notes[0]));
+        Assert.Contains("is not deterministic: the same commands gave another state", bank.Warning, StringComparison.Ordinal);
+        Assert.Contains("is not deterministic: another replica had another state", other.Warning, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_replica_that_starts_from_a_snapshot_has_dictionaries_in_the_order_of_one_that_ran_all_the_time()
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        using ReplicatedObject<Bank> bank = Open(member.Store);
+        await bank.ExecuteAsync(new Transfer("reserve", "a", 1));
+        await bank.ExecuteAsync(new Transfer("reserve", "b", 1));
+        await bank.ExecuteAsync(new Close("a"));
+        await bank.SnapshotAsync();
+        await bank.ExecuteAsync(new Transfer("reserve", "c", 1));
+
+        Assert.Equal("reserve b c", await bank.QueryAsync(state => string.Join(' ', state.Accounts.Keys)));
+        Assert.Equal("reserve b c", await Open(member.Store).QueryAsync(state => string.Join(' ', state.Accounts.Keys)));
+    }
+
+    [Fact]
+    public async Task A_state_that_cannot_be_serialized_is_told_and_loses_nothing()
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        using ReplicatedObject<Bank> bank = Open(member.Store);
+        await bank.ExecuteAsync(new Divide(1, 0));
+
+        await Assert.ThrowsAsync<InvalidOperationException>(() => bank.SnapshotAsync());
+
+        Assert.Contains("cannot be serialized", bank.Warning, StringComparison.Ordinal);
+        Assert.Equal(double.PositiveInfinity, await Open(member.Store).QueryAsync(state => state.Rate));
+        await bank.ExecuteAsync(new Divide(1, 2));
+        await bank.SnapshotAsync();
+        Assert.Null(bank.Warning);
+    }
+
+    [Fact]
+    public async Task A_snapshot_that_lacks_a_chunk_stops_the_replica_that_needs_it()
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        using ReplicatedObject<Bank> bank = Open(member.Store);
+        await bank.SnapshotAsync();
+        await member.Store.DeleteAsync(KeyRange.Prefix("raftkv/objects/bank/s"));
+
+        RaftKvException stopped = await Assert.ThrowsAsync<RaftKvException>(async () => await Open(member.Store).QueryAsync(_ => 0));
+
+        Assert.Contains("Keys of its snapshot were deleted", stopped.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_restored_backup_has_the_object()
+    {
+        using TemporaryFolder folder = new();
+        using MemoryStream backup = new();
+        await using (OneMember member = await OneMember.OpenAsync())
+        {
+            using ReplicatedObject<Bank> bank = Open(member.Store);
+            await bank.ExecuteAsync(new Transfer("reserve", "a", 1));
+            await SnapshotAndTruncateAsync(member.Store, bank);
+            await bank.ExecuteAsync(new Transfer("reserve", "a", 2));
+            await member.Store.BackupAsync(backup);
+        }
+        backup.Position = 0;
+        KeyValueStoreOptions options = new() { DataDirectory = folder.Path, RequestTimeout = OneMember.RequestTime };
+
+        StoreRecovery.Restore(options, backup);
+
+        await using KeyValueStore restored = await KeyValueStore.OpenAsync(options);
+        Assert.Equal(7, await Open(restored).ExecuteAsync(new Transfer("reserve", "a", 4)));
+    }
+
+    private static bool Hold(ManualResetEventSlim held, ManualResetEventSlim free)
+    {
+        held.Set();
+        return free.Wait(Until.Patience);
+    }
+
+    // Replicas do it themselves, but only after the time of a request.
+    private static async Task SnapshotAndTruncateAsync(KeyValueStore store, ReplicatedObject<Bank> bank)
+    {
+        await bank.SnapshotAsync();
+        await new SnapshotWriter(store.Objects, Keys).TruncateAsync(SnapshotHeader.Read((await store.GetAsync(Keys.Header.Start))!).Revision);
+    }
+}

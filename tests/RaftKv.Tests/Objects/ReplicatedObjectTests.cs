@@ -1,0 +1,237 @@
+using System.Text;
+using RaftKv.Node.Tests.Support;
+using RaftKv.Objects;
+using RaftKv.Testing;
+using RaftKv.Testing.Disk;
+using RaftKv.Tests.Support;
+
+namespace RaftKv.Tests.Objects;
+
+/// <summary>Source: docs/using/own-state.md. An object that is opened twice on one store is two replicas.</summary>
+public sealed class ReplicatedObjectTests
+{
+    [Fact]
+    public async Task Every_member_of_a_cluster_gives_typed_results_and_sees_the_commands_of_the_others()
+    {
+        await using MemoryCluster cluster = await MemoryCluster.StartAsync();
+        ReplicatedObject<Bank>[] banks = [.. cluster.Members.Select(Open)];
+
+        for (int i = 1; i <= 6; i++)
+        {
+            Assert.Equal(i, await banks[i % 3].ExecuteAsync(new Transfer("reserve", "a", 1)));
+            Assert.Equal(i, await banks[(i + 1) % 3].QueryAsync(bank => bank.Accounts["a"]));
+        }
+    }
+
+    [Fact]
+    public async Task Commands_of_many_callers_share_writes_and_keep_the_order_of_their_calls()
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        using ReplicatedObject<Bank> bank = Open(member.Store);
+
+        long[] balances = await Task.WhenAll(Enumerable.Range(0, 5000).Select(_ => bank.ExecuteAsync(new Transfer("reserve", "a", 1)).AsTask()));
+
+        Assert.Equal(Enumerable.Range(1, 5000).Select(number => (long)number), balances);
+        Assert.InRange(member.Store.Status.Revision, 2, 2500);
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(300)]
+    public async Task A_command_that_throws_half_way_fails_its_caller_alone_and_changes_no_replica(int before)
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        using ReplicatedObject<Bank> bank = Open(member.Store), other = Open(member.Store);
+        Task<long>[] earlier = [.. Enumerable.Range(0, before).Select(_ => bank.ExecuteAsync(new Transfer("reserve", "a", 1)).AsTask())];
+        Task<long>[] bad = [.. Enumerable.Range(0, 2).Select(_ => bank.ExecuteAsync(new Transfer("reserve", null, 7)).AsTask())];
+
+        Assert.Equal(before + 1, await bank.ExecuteAsync(new Transfer("reserve", "a", 1)));
+
+        Assert.Equal(before, await earlier[^1]);
+        foreach (Task<long> one in bad)
+            await Assert.ThrowsAsync<ArgumentNullException>(() => one);
+        foreach (ReplicatedObject<Bank> replica in (ReplicatedObject<Bank>[])[bank, other, Open(member.Store)])
+        {
+            Assert.Equal((Bank.Total, before + 1), await replica.QueryAsync(state => (state.Sum(), state.Accounts["a"])));
+            Assert.Equal((null, null), (replica.Fault, replica.Warning));
+        }
+    }
+
+    [Fact]
+    public async Task A_query_that_throws_fails_its_caller_alone()
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        using ReplicatedObject<Bank> bank = Open(member.Store);
+
+        await Assert.ThrowsAsync<KeyNotFoundException>(async () => await bank.QueryAsync(state => state.Accounts["nobody"]));
+
+        Assert.Equal(Bank.Total, await bank.QueryAsync(state => state.Sum(), serializable: true));
+    }
+
+    [Fact]
+    public async Task A_command_that_is_unknown_unserializable_too_large_or_cancelled_is_not_sent()
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        using ReplicatedObject<Bank> bank = Open(member.Store), older = member.Store.OpenObject<Bank, OlderBankJson>("bank");
+
+        ArgumentException unknown = await Assert.ThrowsAsync<ArgumentException>(async () => await older.ExecuteAsync(new Note("")));
+        await Assert.ThrowsAsync<ArgumentException>(async () => await bank.ExecuteAsync(new Divide(double.NaN, 1)));
+        InvalidRequestException large =
+            await Assert.ThrowsAsync<InvalidRequestException>(async () => await bank.ExecuteAsync(new Note(new string('x', 2 << 20))));
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(async () => await bank.ExecuteAsync(new Note(""), new CancellationToken(true)));
+
+        Assert.Contains("add [JsonSerializable(typeof(Note))]", unknown.Message, StringComparison.Ordinal);
+        Assert.Equal(RequestError.RequestTooLarge, large.Error);
+        Assert.Equal(1, await member.Store.ReadBarrierAsync());
+    }
+
+    [Fact]
+    public async Task The_largest_command_and_a_larger_state_fit_the_smallest_requests()
+    {
+        KeyValueStoreOptions options = new() { Storage = new MemoryDirectory(), RequestBytesMax = 1024, KeyBytesMax = 128 };
+        await using KeyValueStore store = await KeyValueStore.OpenAsync(options);
+        string name = new('n', 64);
+        using ReplicatedObject<Bank> bank = store.OpenObject<Bank, BankJson>(name);
+        Note largest = new(new string('x', 1024 - 256 - """Note {"Text":""}""".Length));
+
+        await Task.WhenAll(Enumerable.Range(0, 5).Select(_ => bank.ExecuteAsync(largest).AsTask()));
+        await bank.SnapshotAsync();
+        await new SnapshotWriter(store.Objects, new ObjectKeys(name)).TruncateAsync(store.Status.Revision);
+
+        await Assert.ThrowsAsync<InvalidRequestException>(async () => await bank.ExecuteAsync(new Note(largest.Text + "x")));
+        Assert.Equal(5, await store.OpenObject<Bank, BankJson>(name).QueryAsync(state => state.Notes.Count));
+    }
+
+    [Fact]
+    public async Task An_older_build_stops_the_object_at_a_new_command_and_the_store_goes_on()
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        using ReplicatedObject<Bank> newer = Open(member.Store), older = member.Store.OpenObject<Bank, OlderBankJson>("bank");
+        await newer.ExecuteAsync(new Transfer("reserve", "a", 1));
+        Assert.Equal(2, await older.ExecuteAsync(new Transfer("reserve", "a", 1)));
+
+        await newer.ExecuteAsync(new Close("a"));
+
+        RaftKvException stopped = await Assert.ThrowsAsync<RaftKvException>(async () => await older.QueryAsync(state => state.Sum()));
+        Assert.Equal(
+            "The object 'bank' has stopped on this replica; the store goes on. This build cannot read one of its commands. Start one that can. "
+            + "OlderBankJson has no command 'Close'.",
+            stopped.Message);
+        Assert.Equal(stopped.Message, older.Fault?.Message);
+        RaftKvException refused = await Assert.ThrowsAsync<RaftKvException>(async () => await older.ExecuteAsync(new Transfer("reserve", "a", 1)));
+        Assert.Equal((RaftKvError.Faulted, WriteOutcome.NotApplied), (refused.Error, refused.Outcome));
+        await Assert.ThrowsAsync<RaftKvException>(async () => await older.QueryAsync(state => state.Sum(), serializable: true));
+        await member.PutAsync("key");
+        Assert.Equal(1, await newer.ExecuteAsync(new Transfer("reserve", "a", 1)));
+    }
+
+    [Fact]
+    public async Task What_was_acknowledged_is_there_after_a_restart_and_calls_fail_while_the_store_is_closed()
+    {
+        SimulatedDisk disk = new(new Raft.SplittableRandom(1));
+        ReplicatedObject<Bank> bank;
+        await using (OneMember first = await OneMember.OpenAsync(disk))
+        {
+            bank = Open(first.Store);
+            await bank.ExecuteAsync(new Transfer("reserve", "a", 1));
+            await bank.SnapshotAsync();
+            await bank.ExecuteAsync(new Transfer("reserve", "a", 2));
+        }
+        RaftKvException command = await Assert.ThrowsAsync<RaftKvException>(async () => await bank.ExecuteAsync(new Note("")));
+        RaftKvException query = await Assert.ThrowsAsync<RaftKvException>(async () => await bank.QueryAsync(_ => 0, serializable: true));
+        await using OneMember second = await OneMember.OpenAsync(disk);
+
+        Assert.Equal((RaftKvError.Stopped, WriteOutcome.NotApplied, RaftKvError.Stopped), (command.Error, command.Outcome, query.Error));
+        Assert.Equal(3, await Open(second.Store).QueryAsync(state => state.Accounts["a"], serializable: true));
+    }
+
+    [Fact]
+    public async Task Calls_to_a_store_that_is_not_opened_fail_with_that_reason_and_succeed_once_it_is()
+    {
+        await using KeyValueStore store = KeyValueStore.Prepare(new() { Storage = new MemoryDirectory(), RequestTimeout = TimeSpan.FromSeconds(1) });
+        using ReplicatedObject<Bank> bank = Open(store);
+
+        RaftKvException early = await Assert.ThrowsAsync<RaftKvException>(async () => await bank.ExecuteAsync(new Note("early")));
+        await store.StartAsync();
+
+        Assert.Equal((RaftKvError.NotOpen, WriteOutcome.NotApplied), (early.Error, early.Outcome));
+        Assert.Equal(0, await Patient.AskAsync(() => bank.QueryAsync(state => state.Notes.Count)));
+    }
+
+    [Fact]
+    public async Task A_follower_hears_of_the_state_now_of_changes_by_others_and_of_the_end()
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        using ReplicatedObject<Bank> bank = Open(member.Store), other = Open(member.Store);
+        await using IAsyncEnumerator<int> notes = bank.FollowAsync(state => state.Notes.Count).GetAsyncEnumerator();
+        Assert.True(await notes.MoveNextAsync());
+        Assert.Equal(0, notes.Current);
+
+        await other.ExecuteAsync(new Note("one"));
+        await Until.True(async () => await notes.MoveNextAsync() && notes.Current == 1, "the change is told");
+        bank.Dispose();
+
+        await Assert.ThrowsAsync<RaftKvException>(async () => await notes.MoveNextAsync());
+    }
+
+    [Fact]
+    public async Task Objects_whose_names_begin_alike_are_apart_and_a_name_cannot_reach_into_another()
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        await member.Store.OpenObject<Bank, BankJson>("bank2").ExecuteAsync(new Note("other"));
+
+        Assert.Equal(0, await Open(member.Store).QueryAsync(state => state.Notes.Count));
+        Assert.Throws<ArgumentException>(() => member.Store.OpenObject<Bank, BankJson>("bank/e"));
+        Assert.Throws<ArgumentException>(() => member.Store.OpenObject<Bank, BankJson>(""));
+    }
+
+    [Fact]
+    public async Task A_foreign_key_stops_the_object_by_name_and_deleting_all_keys_begins_it_anew_everywhere()
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        using ReplicatedObject<Bank> bank = Open(member.Store);
+        await bank.ExecuteAsync(new Note("one"));
+
+        await member.Store.DeleteAsync(KeyRange.Prefix("raftkv/objects/bank/"));
+        Assert.Equal(0, await bank.QueryAsync(state => state.Notes.Count));
+        await member.PutAsync("raftkv/objects/bank/extra");
+
+        RaftKvException stopped = await Assert.ThrowsAsync<RaftKvException>(async () => await bank.QueryAsync(_ => 0));
+        Assert.Contains("'raftkv/objects/bank/extra' was written by a newer RaftKv, or by something else", stopped.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Another_serializer_serves_and_the_stored_bytes_stay_as_they_are()
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        using ReplicatedObject<Bank> bank = member.Store.OpenObject("bank", new NoteSerializer());
+        await bank.ExecuteAsync(new Note("a"));
+        await bank.SnapshotAsync();
+        await bank.ExecuteAsync(new Note("b"));
+
+        Assert.Equal("a b", await member.Store.OpenObject("bank", new NoteSerializer()).QueryAsync(state => string.Join(' ', state.Notes)));
+        ObjectKeys keys = new("bank");
+        Assert.Equal("raftkv/objects/bank/e00000000001a00000000000000ff", Encoding.UTF8.GetString(keys.Entry(26, 255)));
+        Assert.Equal("raftkv/objects/bank/s00000000001a00000002", Encoding.UTF8.GetString(keys.Chunk(26, 2)));
+        Assert.Equal(
+            "0101F8B4366501026162", Convert.ToHexString(new ObjectEntry { Commands = ["ab"u8.ToArray()] }.Write("k"u8, isTransient: true).Span));
+        Assert.Equal(
+            "01006A71B8B6000500000000000000", Convert.ToHexString(new ObjectEntry { Commands = [], Follows = 5 }.Write("k"u8, isTransient: false).Span));
+        Assert.Equal(
+            "0100D8B270100500000000000000AC020107",
+            Convert.ToHexString(new SnapshotHeader { Revision = 5, Length = 300, Hash = new byte[] { 7 } }.Write("k"u8).Span));
+    }
+
+    internal static ReplicatedObject<Bank> Open(KeyValueStore store) => store.OpenObject<Bank, BankJson>("bank");
+
+    private sealed class NoteSerializer : IObjectSerializer<Bank>
+    {
+        public byte[] WriteState(Bank state) => Encoding.UTF8.GetBytes(string.Join('\n', state.Notes));
+
+        public Bank ReadState(ReadOnlySpan<byte> bytes) => new() { Notes = [.. Encoding.UTF8.GetString(bytes).Split('\n')] };
+
+        public byte[] WriteCommand(ICommand<Bank> command) => Encoding.UTF8.GetBytes(((Note)command).Text);
+
+        public ICommand<Bank> ReadCommand(ReadOnlySpan<byte> bytes) => new Note(Encoding.UTF8.GetString(bytes));
+    }
+}
