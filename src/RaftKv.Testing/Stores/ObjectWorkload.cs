@@ -77,7 +77,7 @@ public abstract class ObjectWorkload<TState> : Workload
         {
             "snapshot" => replica.Object.SnapshotAsync(),
             "compact" => replica.Store.CompactAsync(replica.Store.Status.Revision).AsTask(),
-            _ => ActAsync(replica.Object, random),
+            _ => Trust(node).IsGiven ? ActAsync(replica.Object, random) : Task.CompletedTask,
         });
     }
 
@@ -86,7 +86,7 @@ public abstract class ObjectWorkload<TState> : Workload
 
     /// <inheritdoc/>
     public sealed override async Task<bool> ProbeAsync(SimulatedNode node) =>
-        await TryAsync(node, static replica => replica.Store.PutAsync("probe", "").AsTask()).ConfigureAwait(false)
+        await TryAsync(node, static replica => replica.Object.SnapshotAsync()).ConfigureAwait(false)
         && await TryAsync(node, replica => replica.Object.QueryAsync(Checked).AsTask()).ConfigureAwait(false);
 
     /// <inheritdoc/>

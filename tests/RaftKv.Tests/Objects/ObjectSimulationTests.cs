@@ -32,7 +32,7 @@ public sealed class ObjectSimulationTests
 
     [Fact]
     public void An_apply_that_reads_the_clock_fails_a_run() =>
-        Assert.Contains("is not deterministic", new Simulation(() => new BankWorkload(readsClock: true)).Run(1).Failure, StringComparison.Ordinal);
+        Assert.Contains("is not deterministic", new Simulation(() => new BankWorkload(readsClock: true)).Run(2).Failure, StringComparison.Ordinal);
 
     [Fact]
     public void An_object_that_is_left_alone_ends_as_one_snapshot_and_then_writes_nothing()
@@ -47,12 +47,12 @@ public sealed class ObjectSimulationTests
         long revision = store.Status.Revision;
         world.Cluster.Run(60_000_000);
 
-        Assert.Equal((2, revision), (world.Run(store.CountAsync(KeyRange.All)), store.Status.Revision));
+        Assert.Equal((3, revision), (world.Run(store.CountAsync(KeyRange.All)), store.Status.Revision));
         Assert.Equal(9, world.Run(Open(store).QueryAsync(state => state.Accounts["a"])));
     }
 
     [Fact]
-    public void Without_a_majority_a_sent_command_is_unknown_the_next_ones_are_not_applied_and_local_queries_go_on()
+    public void Without_a_majority_a_sent_command_is_unknown_one_that_waited_is_not_applied_and_local_queries_go_on()
     {
         StoreWorld world = new(seed: 2);
         SimulatedNode leader = world.Cluster.Leader!;
@@ -65,14 +65,14 @@ public sealed class ObjectSimulationTests
 
         Assert.Equal(RaftKvError.Busy, Failure(calls[^1]).Error);
         world.Cluster.Run(11_000_000);
-        Assert.Equal(WriteOutcome.Unknown, Failure(calls[0]).Outcome);
-        Assert.All(calls[1..], call => Assert.Equal(WriteOutcome.NotApplied, Failure(call).Outcome));
+        Assert.Equal((WriteOutcome.Unknown, WriteOutcome.NotApplied), (Failure(calls[0]).Outcome, Failure(calls[^2]).Outcome));
+        Assert.True(calls.All(call => call.Exception?.InnerException is RaftKvException));
         Assert.Equal(1, world.Run(bank.QueryAsync(state => state.Accounts["a"], serializable: true)));
     }
 
     private static RaftKvException Failure(Task call) => Assert.IsType<RaftKvException>(call.Exception?.InnerException);
 
-    private sealed class BankWorkload(bool readsClock = false) : ObjectWorkload<Bank>
+    internal sealed class BankWorkload(bool readsClock = false) : ObjectWorkload<Bank>
     {
         private readonly List<string> _acknowledged = [];
         private readonly HashSet<string> _refused = [];

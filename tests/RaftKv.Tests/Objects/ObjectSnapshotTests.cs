@@ -1,6 +1,7 @@
 using RaftKv.Node.Tests.Support;
 using RaftKv.Objects;
 using RaftKv.Tests.Support;
+using RaftKv.Transactions;
 using static RaftKv.Tests.Objects.ReplicatedObjectTests;
 
 namespace RaftKv.Tests.Objects;
@@ -62,7 +63,8 @@ public sealed class ObjectSnapshotTests
         await bank.SnapshotAsync();
         long snapshot = SnapshotHeader.Read((await member.Store.GetAsync(Keys.Header.Start))!).Revision;
         byte[] key = Keys.Entry(seen: 3, id: 1);
-        await member.Store.PutAsync(key, new ObjectEntry { Commands = ["""Note {"Text":"late"}"""u8.ToArray()] }.Write(key, isTransient: true));
+        ReadOnlyMemory<byte> late = new ObjectEntry { Commands = ["""Note {"Text":"late"}"""u8.ToArray()] }.Write(key, isTransient: true);
+        await member.Store.TransactAsync(Transaction.Always(Operation.Put(key, late), Operation.Put(Keys.Counter.Start, default)));
 
         await new SnapshotWriter(member.Store.Objects, Keys).TruncateAsync(snapshot);
 
@@ -82,7 +84,7 @@ public sealed class ObjectSnapshotTests
             await SnapshotAndTruncateAsync(member.Store, bank);
         }
 
-        Assert.Equal(2, await member.Store.CountAsync(KeyRange.All));
+        Assert.Equal(3, await member.Store.CountAsync(KeyRange.All));
         Assert.InRange(member.Store.Status.StoreBytesUsed, 100_000, 1_500_000);
     }
 
@@ -100,6 +102,19 @@ public sealed class ObjectSnapshotTests
         Assert.Equal(await bank.QueryAsync(state => state.Notes[0]), await other.QueryAsync(state => state.Notes[0]));
         Assert.Contains("is not deterministic: the same commands gave another state", bank.Warning, StringComparison.Ordinal);
         Assert.Contains("is not deterministic: another replica had another state", other.Warning, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task What_a_query_changed_is_found_out_and_gets_into_no_snapshot()
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        using ReplicatedObject<Bank> bank = Open(member.Store);
+        await bank.QueryAsync(state => state.Accounts.Remove("reserve"));
+
+        await bank.SnapshotAsync();
+
+        Assert.Contains("a query must not change the state", bank.Warning, StringComparison.Ordinal);
+        Assert.Equal(Bank.Total, await Open(member.Store).QueryAsync(state => state.Sum()));
     }
 
     [Fact]
@@ -133,17 +148,22 @@ public sealed class ObjectSnapshotTests
         Assert.Null(bank.Warning);
     }
 
-    [Fact]
-    public async Task A_snapshot_that_lacks_a_chunk_stops_the_replica_that_needs_it()
+    [Theory]
+    [InlineData("s", "Keys of its snapshot were deleted")]
+    [InlineData("e", "Some of its keys are missing")]
+    public async Task Keys_that_somebody_deleted_stop_a_new_replica_and_the_snapshot_of_a_running_one_mends_that(string kind, string reason)
     {
         await using OneMember member = await OneMember.OpenAsync();
         using ReplicatedObject<Bank> bank = Open(member.Store);
         await bank.SnapshotAsync();
-        await member.Store.DeleteAsync(KeyRange.Prefix("raftkv/objects/bank/s"));
+        await bank.ExecuteAsync(new Note("one"));
+        await member.Store.DeleteAsync(KeyRange.Prefix("raftkv/objects/bank/" + kind));
 
         RaftKvException stopped = await Assert.ThrowsAsync<RaftKvException>(async () => await Open(member.Store).QueryAsync(_ => 0));
+        await bank.SnapshotAsync();
 
-        Assert.Contains("Keys of its snapshot were deleted", stopped.Message, StringComparison.Ordinal);
+        Assert.Contains(reason, stopped.Message, StringComparison.Ordinal);
+        Assert.Equal(1, await Open(member.Store).QueryAsync(state => state.Notes.Count));
     }
 
     [Fact]

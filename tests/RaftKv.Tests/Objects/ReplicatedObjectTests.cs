@@ -92,7 +92,7 @@ public sealed class ReplicatedObjectTests
         await using KeyValueStore store = await KeyValueStore.OpenAsync(options);
         string name = new('n', 64);
         using ReplicatedObject<Bank> bank = store.OpenObject<Bank, BankJson>(name);
-        Note largest = new(new string('x', 1024 - 256 - """Note {"Text":""}""".Length));
+        Note largest = new(new string('x', 1024 - 384 - """Note {"Text":""}""".Length));
 
         await Task.WhenAll(Enumerable.Range(0, 5).Select(_ => bank.ExecuteAsync(largest).AsTask()));
         await bank.SnapshotAsync();
@@ -218,8 +218,8 @@ public sealed class ReplicatedObjectTests
         Assert.Equal(
             "01006A71B8B6000500000000000000", Convert.ToHexString(new ObjectEntry { Commands = [], Follows = 5 }.Write("k"u8, isTransient: false).Span));
         Assert.Equal(
-            "0100D8B270100500000000000000AC020107",
-            Convert.ToHexString(new SnapshotHeader { Revision = 5, Length = 300, Hash = new byte[] { 7 } }.Write("k"u8).Span));
+            "0100E556256005000000000000000300000000000000AC020107",
+            Convert.ToHexString(new SnapshotHeader { Revision = 5, Count = 3, Length = 300, Hash = new byte[] { 7 } }.Write("k"u8).Span));
     }
 
     internal static ReplicatedObject<Bank> Open(KeyValueStore store) => store.OpenObject<Bank, BankJson>("bank");

@@ -1,4 +1,4 @@
-using RaftKv.Commands;
+using RaftKv.Transactions;
 
 namespace RaftKv.Objects;
 
@@ -128,9 +128,16 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys)
                 ObjectEntry entry = sent.Calls[0].Command is null
                     ? new ObjectEntry { Commands = [], Follows = sent.Calls[0].Revision }
                     : new ObjectEntry { Commands = sent.Calls.ConvertAll(static call => (ReadOnlyMemory<byte>)call.Command) };
-                await host.Proposer.RunAsync(PutCommand.Of(key, entry.Write(key, !host.KeepsOldValues), null), default).InPlace();
+                Transaction append = Transaction.Always(
+                    Operation.Put(key, entry.Write(key, !host.KeepsOldValues)), Operation.Put(keys.Counter.Start, default));
+                await host.Proposer.RunAsync<TransactionResult>(Operation.Nested(append), default).InPlace();
                 lock (_lock)
                     sent.WrittenAt = host.Node.Time.GetTimestamp();
+            }
+            catch (RaftKvException odd) when (odd.Error is RaftKvError.Unspecified or RaftKvError.LeaseNotFound or RaftKvError.KeyNotFound)
+            {
+                // No sound member refuses such a write so. The others may have applied it.
+                Fail(sent.Id, Copy(odd, WriteOutcome.Unknown));
             }
             catch (Exception failure)
             {

@@ -26,6 +26,7 @@ internal sealed class ObjectReplica<TState>
     // The store's count of restarts when the state was loaded from it; none while there is no state to be shown.
     private long? _loadedAt;
     private (long Revision, byte[]? State) _checkpoint;
+    private long _count;
     private bool _hasSent;
     private Task _snapshotting = Task.CompletedTask;
     private Task _truncating = Task.CompletedTask;
@@ -56,7 +57,7 @@ internal sealed class ObjectReplica<TState>
     public bool Advance()
     {
         long restarts = _host.Signal.Restarts;
-        ObjectChanges changes = IsLoaded ? _reader.ReadAfter(Applied, _schedule.Snapshot) : _reader.ReadAll();
+        ObjectChanges changes = IsLoaded ? _reader.ReadAfter(Applied, _count) : _reader.ReadAll();
         bool hasChanged = Apply(changes, restarts);
         if (changes is not { IsWhole: false, Header: { } header } || !Differs(header))
             return hasChanged;
@@ -130,10 +131,10 @@ internal sealed class ObjectReplica<TState>
                 {
                     _state.Load(changes.State);
                     _schedule.Reset();
-                    _checkpoint = (changes.Header?.Revision ?? 0, null);
+                    (_checkpoint, _count) = ((changes.Header?.Revision ?? 0, null), changes.Header?.Count ?? 0);
                 }
-                foreach (KeyValue pair in changes.Entries)
-                    hasChanged |= Apply(pair);
+                foreach (ObjectEntry entry in changes.Entries)
+                    hasChanged |= Apply(entry);
                 if (changes.Header is { } header)
                     _schedule.NoteSnapshot(header);
                 (Applied, _loadedAt) = (changes.Revision, restarts);
@@ -149,10 +150,11 @@ internal sealed class ObjectReplica<TState>
         return hasChanged;
     }
 
-    private bool Apply(KeyValue pair)
+    private bool Apply(ObjectEntry entry)
     {
-        ObjectEntry entry = ObjectEntry.Read(pair);
-        List<ObjectCall<TState>>? calls = _sender.Take(_keys.EntryOf(pair.Key.Span).Id);
+        KeyValue pair = entry.Source!;
+        _count++;
+        List<ObjectCall<TState>>? calls = _sender.Take(_keys.IdOf(pair.Key.Span));
         int done = 0;
         try
         {
@@ -195,7 +197,8 @@ internal sealed class ObjectReplica<TState>
             }
             else if (call is not null)
             {
-                _deferred.Add(() => _ = StoreAsync(pair, state, call));
+                long count = _count;
+                _deferred.Add(() => _ = StoreAsync(pair, count, state, call));
                 return;
             }
         }
@@ -203,11 +206,11 @@ internal sealed class ObjectReplica<TState>
             _answered.Add(call);
     }
 
-    private async Task StoreAsync(KeyValue checkpoint, ReadOnlyMemory<byte> state, ObjectCall<TState> call)
+    private async Task StoreAsync(KeyValue checkpoint, long count, ReadOnlyMemory<byte> state, ObjectCall<TState> call)
     {
         try
         {
-            await _writer.WriteAsync(checkpoint, state).InPlace();
+            await _writer.WriteAsync(checkpoint, count, state).InPlace();
         }
         catch (Exception failure)
         {

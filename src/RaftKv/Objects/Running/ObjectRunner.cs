@@ -46,7 +46,7 @@ internal sealed class ObjectRunner<TState> : IDisposable
     public ObjectReplica<TState> Replica { get; }
 
     /// <inheritdoc cref="ReplicatedObject{TState}.Fault"/>
-    public RaftKvException? Fault => _fault;
+    public RaftKvException? Fault => Volatile.Read(ref _faultedAt) == _host.Signal.Restarts ? _fault : null;
 
     /// <summary>Rises after the state may have changed.</summary>
     public long Changes => Volatile.Read(ref _changes);
@@ -126,7 +126,7 @@ internal sealed class ObjectRunner<TState> : IDisposable
         bool isBehind = false;
         try
         {
-            if (_fault is { } fault && _faultedAt == _host.Signal.Restarts)
+            if (Fault is { } fault)
                 FailQueries(fault, static _ => true);
             else if (_closedBy is null)
                 isBehind = Advance();
@@ -151,12 +151,11 @@ internal sealed class ObjectRunner<TState> : IDisposable
 
     private bool Advance()
     {
-        _faultedAt = _host.Signal.Restarts;
+        (_fault, _faultedAt) = (null, _host.Signal.Restarts);
         bool wasLoaded = Replica.IsLoaded;
         bool hasChanged = Replica.Advance();
         if (!wasLoaded)
         {
-            _fault = null;
             Sender.Start();
             if (_closedBy is { } reason)
                 Sender.Stop(reason);

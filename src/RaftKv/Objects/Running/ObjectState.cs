@@ -63,11 +63,16 @@ internal sealed class ObjectState<TState>(IObjectSerializer<TState> serializer, 
         try
         {
             byte[] bytes = serializer.WriteState(Value);
+            if (replays && _since.Count <= ReplayCheckCommandsMax && serializer.WriteState(Replay()) is var replayed
+                && !serializer.AreEqual(bytes, replayed))
+            {
+                // If a query has changed the state, this one is right.
+                bytes = replayed;
+                diverged();
+            }
             TState copy = serializer.ReadState(bytes);
             if (!serializer.AreEqual(bytes, serializer.WriteState(copy)))
                 throw new InvalidDataException("It is another one after it was written and read.");
-            if (replays && _since.Count <= ReplayCheckCommandsMax && !serializer.AreEqual(bytes, serializer.WriteState(Replay())))
-                diverged();
             _since.Clear();
             (Value, _base, failure) = (copy, bytes, null);
             return bytes;

@@ -26,9 +26,7 @@ internal sealed class SnapshotSchedule(TimeProvider time, TimeSpan requestTimeou
     private long _logBytes;
     private long _stateBytes;
     private long _lastCommand;
-
-    /// <summary>The revision of the newest snapshot that was met; 0 for none.</summary>
-    public long Snapshot { get; private set; }
+    private long _snapshot;
 
     /// <summary>Whether the entries since the last checkpoint outweigh a snapshot, so that writing one at most doubles what is written.</summary>
     public bool IsLogLong => _logBytes >= Math.Max(LogBytesMin, _stateBytes);
@@ -37,7 +35,7 @@ internal sealed class SnapshotSchedule(TimeProvider time, TimeSpan requestTimeou
     public void Reset()
     {
         _snapshots.Clear();
-        (Snapshot, _logBytes, _stateBytes, _lastCommand) = (0, 0, 0, 0);
+        (_snapshot, _logBytes, _stateBytes, _lastCommand) = (0, 0, 0, 0);
     }
 
     public void NoteCommands(KeyValue entry) => (_lastCommand, _logBytes) = (entry.ModRevision, _logBytes + entry.Value.Length + EntryBytes);
@@ -46,7 +44,9 @@ internal sealed class SnapshotSchedule(TimeProvider time, TimeSpan requestTimeou
 
     public void NoteSnapshot(SnapshotHeader header)
     {
-        (Snapshot, _stateBytes) = (header.Revision, header.Length);
+        if (header.Revision == _snapshot)
+            return;
+        (_snapshot, _stateBytes) = (header.Revision, header.Length);
         _interval = _interval * 2 < IntervalMax ? _interval * 2 : IntervalMax;
         _snapshots.Enqueue((header.Revision, time.GetTimestamp()));
     }
@@ -55,7 +55,7 @@ internal sealed class SnapshotSchedule(TimeProvider time, TimeSpan requestTimeou
     public bool IsSnapshotOld(bool leads)
     {
         TimeSpan waited = Waited(_checkpointAt, leads);
-        return _lastCommand > Snapshot && waited >= _interval && waited.TotalSeconds >= _stateBytes / BytesPerSecondMax;
+        return _lastCommand > _snapshot && waited >= _interval && waited.TotalSeconds >= _stateBytes / BytesPerSecondMax;
     }
 
     /// <summary>The revision up to which entries may go now; 0 if that has been told before.</summary>

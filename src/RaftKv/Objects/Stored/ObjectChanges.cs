@@ -7,7 +7,7 @@ internal sealed class ObjectChanges
     public required long Revision { get; init; }
 
     /// <summary>The entries to apply, in their order.</summary>
-    public required IReadOnlyList<KeyValue> Entries { get; init; }
+    public required IReadOnlyList<ObjectEntry> Entries { get; init; }
 
     /// <summary>The newest snapshot that was met; null for none.</summary>
     public SnapshotHeader? Header { get; init; }

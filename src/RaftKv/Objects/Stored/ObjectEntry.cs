@@ -14,6 +14,9 @@ internal sealed class ObjectEntry
     /// <summary>The revision of the checkpoint before this one, or 0. Of several that replicas ask for at once, the first counts.</summary>
     public long Follows { get; init; }
 
+    /// <summary>The key and value that it was read from.</summary>
+    public KeyValue? Source { get; private init; }
+
     /// <exception cref="InvalidDataException">It is none.</exception>
     public static ObjectEntry Read(KeyValue pair)
     {
@@ -22,7 +25,7 @@ internal sealed class ObjectEntry
         for (int i = 0; i < commands.Length; i++)
             commands[i] = reader.Bytes();
         long follows = commands.Length == 0 ? reader.Fixed() : 0;
-        return reader.Complete ? new ObjectEntry { Commands = commands, Follows = follows } : throw ObjectValue.Foreign(pair.Key);
+        return reader.Complete ? new ObjectEntry { Commands = commands, Follows = follows, Source = pair } : throw ObjectValue.Foreign(pair.Key);
     }
 
     public ReadOnlyMemory<byte> Write(ReadOnlySpan<byte> key, bool isTransient) => ObjectValue.Write(key, isTransient, writer =>

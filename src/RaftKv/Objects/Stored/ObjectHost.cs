@@ -32,6 +32,6 @@ internal sealed class ObjectHost
     /// <summary>Declares values of no use once deleted, by the prefixes of their keys and of themselves.</summary>
     public required Func<ReadOnlyMemory<byte>, ReadOnlyMemory<byte>, ValueTask> DropOldValuesAsync { get; init; }
 
-    /// <summary>The most that one command or chunk may have: a request, less the key and what frames them.</summary>
-    public int PayloadBytesMax => Proposer.RequestBytesMax - 256;
+    /// <summary>The most that one command or chunk may have: a request, less the keys and what frames them.</summary>
+    public int PayloadBytesMax => Proposer.RequestBytesMax - 384;
 }

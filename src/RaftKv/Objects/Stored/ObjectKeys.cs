@@ -22,8 +22,9 @@ internal sealed class ObjectKeys
             throw new ArgumentException($"'{name}' cannot name an object: use 1 to {NameLengthMax} of a-z, A-Z, 0-9, '-', '_', '.'.", nameof(name));
         (Name, _entries, _chunks) = (name, $"{Root}{name}/e", $"{Root}{name}/s");
         Header = KeyRange.Single($"{Root}{name}/h");
+        Counter = KeyRange.Single($"{Root}{name}/n");
         Entries = KeyRange.Prefix(_entries);
-        Followed = KeyRange.Between(Entries.Start, Header.End!.Value);
+        Followed = KeyRange.Between(Entries.Start, Counter.End!.Value);
     }
 
     public string Name { get; }
@@ -31,10 +32,13 @@ internal sealed class ObjectKeys
     /// <summary>The key that says which snapshot counts.</summary>
     public KeyRange Header { get; }
 
+    /// <summary>The key that is put with each entry, so that its version says how many there have been.</summary>
+    public KeyRange Counter { get; }
+
     /// <summary>All entries. Their order is that of their revisions, which is only about that of their keys.</summary>
     public KeyRange Entries { get; }
 
-    /// <summary>The entries and the header.</summary>
+    /// <summary>The entries, the header and the counter.</summary>
     public KeyRange Followed { get; }
 
     /// <summary>The key of a new entry.</summary>
@@ -42,12 +46,9 @@ internal sealed class ObjectKeys
     /// <param name="id">A number that no other entry has.</param>
     public byte[] Entry(long seen, long id) => KeyRange.Bytes($"{_entries}{seen:x12}{id:x16}");
 
-    /// <summary>The numbers in an entry's key; zeros for a key that somebody else made up.</summary>
-    public (long Seen, long Id) EntryOf(ReadOnlySpan<byte> key) => key.Length > _entries.Length + RevisionDigits
-        && long.TryParse(key.Slice(_entries.Length, RevisionDigits), NumberStyles.AllowHexSpecifier, null, out long seen)
-        && long.TryParse(key[(_entries.Length + RevisionDigits)..], NumberStyles.AllowHexSpecifier, null, out long id)
-            ? (seen, id)
-            : default;
+    /// <summary>The id in the key of an entry.</summary>
+    public long IdOf(ReadOnlySpan<byte> key) =>
+        long.Parse(key[(_entries.Length + RevisionDigits)..], NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture);
 
     /// <summary>Where all entries up to a revision are, among a few later ones.</summary>
     public KeyRange EntriesUpTo(long revision) => KeyRange.Between(_entries, $"{_entries}{revision:x12}");

@@ -17,14 +17,14 @@ internal sealed class ObjectReader(StoreReader reader, ObjectKeys keys)
 
     /// <summary>Some of what came after a revision; all that there is, if the entries since then are not all there.</summary>
     /// <param name="applied">The revision.</param>
-    /// <param name="snapshot">The revision of the newest snapshot that the replica has met; 0 for none.</param>
-    public ObjectChanges ReadAfter(long applied, long snapshot) => reader.Read(view =>
+    /// <param name="count">How many entries there were up to it.</param>
+    public ObjectChanges ReadAfter(long applied, long count) => reader.Read(view =>
     {
         if (view.Revision == applied)
             return new ObjectChanges { Revision = applied, Entries = [] };
         if (view.Revision < applied)
             return ReadAll(view);
-        return (applied + 1 < view.CompactedRevision ? ReadKeys(view, applied, snapshot) : ReadHistory(view, applied, snapshot)) ?? ReadAll(view);
+        return (applied + 1 < view.CompactedRevision ? ReadKeys(view, applied, count) : ReadHistory(view, applied, count)) ?? ReadAll(view);
     });
 
     /// <summary>The state of a snapshot; null if another has taken its place.</summary>
@@ -34,65 +34,66 @@ internal sealed class ObjectReader(StoreReader reader, ObjectKeys keys)
     private ObjectChanges ReadAll(MvccReadTransaction view)
     {
         SnapshotHeader? header = Header(view);
+        ObjectEntry[] entries = EntriesAfter(view, header?.Revision ?? 0);
+        if ((header?.Count ?? 0) + entries.Length != (Counter(view)?.Version ?? 0))
+            throw new InvalidDataException($"Some of its keys are missing below '{ObjectKeys.Root}{keys.Name}/'. Restore a backup.");
         return new ObjectChanges
         {
-            Revision = view.Revision,
-            Entries = EntriesAfter(view, header?.Revision ?? 0),
-            Header = header,
-            IsWhole = true,
-            State = header is null ? null : State(view, header),
+            Revision = view.Revision, Entries = entries, Header = header, IsWhole = true, State = header is null ? null : State(view, header),
         };
     }
 
-    private ObjectChanges? ReadHistory(MvccReadTransaction view, long applied, long snapshot)
+    // Null if an entry is missing, or the object was deleted.
+    private ObjectChanges? ReadHistory(MvccReadTransaction view, long applied, long count)
     {
         ChangeBatch read = view.ReadChanges(new ChangeQuery
         {
             FromRevision = applied + 1, Key = keys.Followed.Start, RangeEnd = keys.Followed.End!.Value, BytesMax = ChangeBytesMax,
         });
-        if (read.Status == RevisionStatus.Compacted)
-            return ReadKeys(view, applied, snapshot);
-        List<KeyValue> entries = [];
+        List<ObjectEntry> entries = [];
         SnapshotHeader? header = null;
+        long counted = count;
         foreach (StoreChange change in read.Changes)
         {
-            KeyValue pair = Queries.Pair(change.Current);
-            bool isHeader = keys.Header.Contains(pair.Key.Span);
-            if (change.Kind == ChangeKind.Delete)
+            ReadOnlySpan<byte> key = change.Current.Key.Span;
+            if (keys.Counter.Contains(key))
             {
-                // Replicas delete only what a snapshot holds. After anybody else, what is left in the store counts, as for one that starts now.
-                if (isHeader || keys.EntryOf(pair.Key.Span).Seen >= (header?.Revision ?? snapshot))
+                if (change.Kind == ChangeKind.Delete)
                     return null;
+                counted = change.Current.Version;
             }
-            else if (isHeader)
+            // The value of an entry that has been deleted since may have left the history.
+            else if (change.Kind == ChangeKind.Put && !change.Current.Value.IsEmpty)
             {
-                header = SnapshotHeader.Read(pair);
-            }
-            else if (pair.Value.IsEmpty)
-            {
-                // It has been deleted since, and its value has left the history.
-                return null;
-            }
-            else if (keys.Entries.Contains(pair.Key.Span))
-            {
-                entries.Add(pair);
+                if (keys.Header.Contains(key))
+                    header = SnapshotHeader.Read(Queries.Pair(change.Current));
+                else if (keys.Entries.Contains(key))
+                    entries.Add(ObjectEntry.Read(Queries.Pair(change.Current)));
             }
         }
-        return new ObjectChanges { Revision = read.NextRevision - 1, Entries = entries, Header = header };
-    }
-
-    // The history was compacted. The entries are still there as keys, unless a snapshot holds some of them.
-    private ObjectChanges? ReadKeys(MvccReadTransaction view, long applied, long snapshot)
-    {
-        SnapshotHeader? header = Header(view);
-        long held = header?.Revision ?? 0;
-        return held < snapshot || held > applied
+        return read.Status == RevisionStatus.Compacted || count + entries.Count != counted
             ? null
-            : new ObjectChanges { Revision = view.Revision, Entries = EntriesAfter(view, applied), Header = held > snapshot ? header : null };
+            : new ObjectChanges { Revision = read.NextRevision - 1, Entries = entries, Header = header };
     }
 
-    private KeyValue[] EntriesAfter(MvccReadTransaction view, long revision) =>
-        [.. Pairs(view, keys.Entries, new RangeOptions { ModRevisionMin = revision + 1 }).OrderBy(static entry => entry.ModRevision)];
+    // The history was compacted, but the entries may all be there as keys.
+    private ObjectChanges? ReadKeys(MvccReadTransaction view, long applied, long count)
+    {
+        ObjectEntry[] entries = EntriesAfter(view, applied);
+        KeyValue? counter = Counter(view);
+        bool wasDeleted = count > 0 && counter?.CreateRevision > applied;
+        return wasDeleted || count + entries.Length != (counter?.Version ?? 0)
+            ? null
+            : new ObjectChanges { Revision = view.Revision, Entries = entries, Header = Header(view) };
+    }
+
+    private ObjectEntry[] EntriesAfter(MvccReadTransaction view, long revision) =>
+    [
+        .. Pairs(view, keys.Entries, new RangeOptions { ModRevisionMin = revision + 1 })
+            .OrderBy(static pair => pair.ModRevision).Select(ObjectEntry.Read),
+    ];
+
+    private KeyValue? Counter(MvccReadTransaction view) => Pairs(view, keys.Counter, RangeOptions.Default).FirstOrDefault();
 
     private SnapshotHeader? Header(MvccReadTransaction view) =>
         Pairs(view, keys.Header, RangeOptions.Default) is [var pair] ? SnapshotHeader.Read(pair) : null;

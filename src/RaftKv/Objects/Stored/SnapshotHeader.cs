@@ -8,6 +8,9 @@ internal sealed class SnapshotHeader
     /// <summary>The revision of the checkpoint whose state it is.</summary>
     public required long Revision { get; init; }
 
+    /// <summary>How many entries there have been, with that checkpoint.</summary>
+    public required long Count { get; init; }
+
     /// <summary>The length of the state.</summary>
     public required int Length { get; init; }
 
@@ -18,13 +21,17 @@ internal sealed class SnapshotHeader
     public static SnapshotHeader Read(KeyValue pair)
     {
         WireReader reader = ObjectValue.Open(pair);
-        SnapshotHeader header = new() { Revision = reader.Fixed(), Length = (int)reader.Varint(Array.MaxLength), Hash = reader.Bytes() };
+        SnapshotHeader header = new()
+        {
+            Revision = reader.Fixed(), Count = reader.Fixed(), Length = (int)reader.Varint(Array.MaxLength), Hash = reader.Bytes(),
+        };
         return reader.Complete ? header : throw ObjectValue.Foreign(pair.Key);
     }
 
     public ReadOnlyMemory<byte> Write(ReadOnlySpan<byte> key) => ObjectValue.Write(key, isTransient: false, writer =>
     {
         writer.Fixed(Revision);
+        writer.Fixed(Count);
         writer.Varint(Length);
         writer.Bytes(Hash.Span);
     });

@@ -14,8 +14,9 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
 
     /// <summary>Stores the state of a checkpoint in place of the snapshot before it, unless a later one is there.</summary>
     /// <param name="checkpoint">The checkpoint's entry.</param>
+    /// <param name="count">How many entries there have been, with that one.</param>
     /// <param name="state">The state there.</param>
-    public async Task WriteAsync(KeyValue checkpoint, ReadOnlyMemory<byte> state)
+    public async Task WriteAsync(KeyValue checkpoint, long count, ReadOnlyMemory<byte> state)
     {
         long revision = checkpoint.ModRevision;
         await DeclareTransientAsync().InPlace();
@@ -30,7 +31,7 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
         }
         // What follows a write runs on the member's own threads, which must not be held up.
         await new ReadThread(host.Node, default);
-        SnapshotHeader header = new() { Revision = revision, Length = state.Length, Hash = SHA256.HashData(state.Span) };
+        SnapshotHeader header = new() { Revision = revision, Count = count, Length = state.Length, Hash = SHA256.HashData(state.Span) };
         if (!await TryCommitAsync(checkpoint, header).InPlace())
             await TransactAsync(Transaction.Always(Operation.Delete(keys.ChunksOf(revision)))).InPlace();
     }

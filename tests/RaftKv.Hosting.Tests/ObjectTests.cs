@@ -1,0 +1,120 @@
+using System.Net;
+using System.Net.Http.Json;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using RaftKv.Etcd;
+using RaftKv.Node.Tests.Support;
+using RaftKv.Objects;
+using RaftKv.Samples.Cluster.Processes;
+using RaftKv.Tests.Objects;
+using RaftKv.Tests.Support;
+
+namespace RaftKv.Hosting.Tests;
+
+/// <summary>Replicated objects among an application's services.</summary>
+public sealed class ObjectTests
+{
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task An_object_is_injected_by_its_type_or_its_name_also_over_a_store_in_memory()
+    {
+        using TemporaryFolder folder = new();
+        await using TestHost host = TestHost.Build(
+            folder,
+            new() { ["RaftKv:InMemory"] = "true", ["RaftKv:RequestTimeout"] = TestHost.RequestTime },
+            static builder => builder.AddRaftKv().AddObject<Bank, BankJson>("first").AddObject<Bank, BankJson>("second"));
+        await host.Host.StartAsync(Token);
+        ReplicatedObject<Bank> first = host.Services.GetRequiredService<ReplicatedObject<Bank>>();
+        ReplicatedObject<Bank> second = host.Services.GetRequiredKeyedService<ReplicatedObject<Bank>>("second");
+
+        Assert.Equal(1, await first.ExecuteAsync(new Transfer("reserve", "a", 1), Token));
+        Assert.Equal(2, await second.ExecuteAsync(new Transfer("reserve", "a", 2), Token));
+        Assert.Same(first, host.Services.GetRequiredKeyedService<ReplicatedObject<Bank>>("first"));
+    }
+
+    [Fact]
+    public async Task A_name_that_is_there_twice_or_is_none_fails_the_start()
+    {
+        using TemporaryFolder folder = new();
+        await using TestHost host = TestHost.Build(folder, [], static builder => builder.AddRaftKv().AddObject<Bank, BankJson>("a/b"));
+
+        await Assert.ThrowsAsync<ArgumentException>(() => host.Host.StartAsync(Token));
+        Assert.Throws<ArgumentException>(() => new ServiceCollection().AddRaftKv().AddObject<Bank, BankJson>("a").AddObject<Bank, BankJson>("a"));
+    }
+
+    [Fact]
+    public async Task A_command_of_a_newer_build_makes_the_replica_unready_and_leaves_it_alive()
+    {
+        using TemporaryFolder folder = new();
+        await using TestHost host = await TestHost.StartAsync(folder, Add<OlderBankJson>);
+        using ReplicatedObject<Bank> newer = host.Store.OpenObject<Bank, BankJson>("bank");
+        await UntilReadyCheckAsync(host, HealthStatus.Healthy);
+
+        await newer.ExecuteAsync(new Note("new"), Token);
+
+        HealthReport report = await UntilReadyCheckAsync(host, HealthStatus.Unhealthy);
+        Assert.Contains("has no command 'Note'", report.Entries["raftkv-ready"].Description, StringComparison.Ordinal);
+        Assert.Equal(HealthStatus.Healthy, report.Entries["raftkv-live"].Status);
+        await Until.True(() => host.Log.Lines.Any(line => line.Contains("has no command 'Note'", StringComparison.Ordinal)), "it is logged");
+    }
+
+    [Fact]
+    public async Task An_apply_that_reads_the_clock_degrades_the_check()
+    {
+        using TemporaryFolder folder = new();
+        await using TestHost host = await TestHost.StartAsync(folder, Add<BankJson>);
+        ReplicatedObject<Bank> bank = host.Services.GetRequiredService<ReplicatedObject<Bank>>();
+
+        await bank.ExecuteAsync(new ReadClock(), Token);
+        await bank.SnapshotAsync(Token);
+
+        HealthReport report = await UntilReadyCheckAsync(host, HealthStatus.Degraded);
+        Assert.Contains("is not deterministic", report.Entries["raftkv-ready"].Description, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task An_etcd_api_without_users_neither_shows_nor_changes_the_keys_of_objects()
+    {
+        using TemporaryFolder folder = new();
+        IPEndPoint address = FreePorts.Pick(1)[0];
+        WebApplicationBuilder builder = WebApplication.CreateBuilder(new WebApplicationOptions { ContentRootPath = folder.Path });
+        builder.Logging.ClearProviders();
+        builder.AddRaftKv(options => options.RequestTimeout = TimeSpan.FromMinutes(1)).AddObject<Bank, BankJson>("bank");
+        builder.Services.AddEtcdApi();
+        builder.WebHost.ConfigureKestrel(kestrel => kestrel.ListenEtcd(address));
+        await using WebApplication application = builder.Build();
+        application.MapEtcdApi();
+        await application.StartAsync(Token);
+        await application.Services.GetRequiredService<ReplicatedObject<Bank>>().ExecuteAsync(new Note("secret"), Token);
+        KeyValue stored = (await application.Services.GetRequiredService<KeyValueStore>().RangeAsync(KeyRange.All, null, Token)).Items[0];
+
+        using HttpClient client = new();
+        foreach (string call in (string[])["range", "put", "deleterange"])
+        {
+            using HttpResponseMessage answer =
+                await client.PostAsJsonAsync($"http://{address}/v3/kv/{call}", new { key = stored.Key.ToArray() }, Token);
+            Assert.Equal(HttpStatusCode.Forbidden, answer.StatusCode);
+        }
+        await application.StopAsync(Token);
+    }
+
+    private static void Add<TContext>(HostApplicationBuilder builder)
+        where TContext : System.Text.Json.Serialization.JsonSerializerContext
+    {
+        builder.AddRaftKv().AddObject<Bank, TContext>("bank");
+        builder.Services.AddHealthChecks().AddRaftKv();
+    }
+
+    private static async Task<HealthReport> UntilReadyCheckAsync(TestHost host, HealthStatus status)
+    {
+        HealthCheckService checks = host.Services.GetRequiredService<HealthCheckService>();
+        HealthReport? report = null;
+        await Until.True(async () => (report = await checks.CheckHealthAsync(Token)).Entries["raftkv-ready"].Status == status, $"it is {status}");
+        return report!;
+    }
+}
