@@ -214,6 +214,13 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     /// <param name="receiver">Called on the connections' tasks, several at a time, with the sender; must not wait.</param>
     public void ReceiveDatagrams(Action<NodeId, ReadOnlyMemory<byte>> receiver) => _parts.DatagramHeard = receiver;
 
+    /// <summary>How the disk has done lately.</summary>
+    public DiskStatus GetDiskStatus()
+    {
+        (int flushes, TimeSpan median) = _parts.Host.Metrics.Flushes.Summarize();
+        return new DiskStatus { Flushes = flushes, MedianFlushTime = median, IsShortOfSpace = _parts.IsShortOfRoom || _parts.Host.Disk.IsFull };
+    }
+
     void IRaftNode.ContinueRead(Action continuation) => _parts.Host.ReadThreads.Add(continuation);
 
     // A host that carries this group alone.

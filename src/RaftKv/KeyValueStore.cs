@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using RaftKv.Calls;
 using RaftKv.Commands;
+using RaftKv.Diagnostics;
 using RaftKv.Housekeeping;
 using RaftKv.Images;
 using RaftKv.Leases;
@@ -60,6 +61,8 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         _leases = new StoreLeases(node, machine, _reader, _proposer, options.RequestTimeout, GivenLeaseTime);
         Watches = new WatchHub(_reader, machine.Signal, Memory, node.Time, machine.Waiting);
         (machine.Signal.Restarted, machine.Signal.Closed) = (Watches.Restart, Watches.End);
+        Diagnostics = new StoreDiagnostics(node, options.ClusterId, new MemberInspector(node, machine, _reader, options, AddFacts));
+        node.ReceiveDatagrams(Hear);
         _leaderEvents = new LeaderEvents(this);
         Completion = FollowNodeAsync();
         // Nobody has to look.
@@ -106,6 +109,9 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
 
     /// <summary>Small named values beside the keys, for layers above the store.</summary>
     public StoreRecords Records { get; }
+
+    /// <summary>Facts about all members, for <c>raftkv doctor</c> and the console.</summary>
+    public StoreDiagnostics Diagnostics { get; }
 
     /// <summary>The leader known here, or null.</summary>
     public NodeId? Leader => _node.Leader;
@@ -597,6 +603,28 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         if (!read.Serializable)
             return _node.ReadBarrierAsync(cancellationToken);
         return _node is OpeningNode { IsOpen: false } opening ? opening.UntilOpenAsync(cancellationToken) : ValueTask.CompletedTask;
+    }
+
+    private void Hear(NodeId from, ReadOnlyMemory<byte> datagram)
+    {
+        if (FactsMessage.Is(datagram.Span))
+            Diagnostics.Exchange.Hear(from, datagram);
+        else
+            _leases.Hear(from, datagram);
+    }
+
+    private void AddFacts(MemberFacts facts)
+    {
+        KeyValueStoreStatus status = Status;
+        (facts.Revision, facts.CompactedRevision) = (status.Revision, status.CompactedRevision);
+        (facts.StoreBytes, facts.StoreBytesUsed) = (status.StoreBytes, status.StoreBytesUsed);
+        (facts.HistoryWarning, facts.Conflict) = (status.HistoryWarning, status.Conflict);
+        facts.Leases = Coordination.Coordinator.Of(this).Leases.ListHeld(MemberInspector.ItemsMax);
+        if (((_node as OpeningNode)?.Member ?? _node as RaftNode)?.GetDiskStatus() is { } disk)
+        {
+            (facts.Flushes, facts.FlushMilliseconds) = (disk.Flushes, disk.MedianFlushTime.TotalMilliseconds);
+            facts.IsShortOfSpace = disk.IsShortOfSpace;
+        }
     }
 
     private async Task FollowNodeAsync()

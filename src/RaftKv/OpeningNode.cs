@@ -41,6 +41,9 @@ internal sealed class OpeningNode(KeyValueStoreOptions options, KeyValueStateMac
 
     public string? Conflict => _node?.Conflict;
 
+    /// <summary>The member; null until it is open.</summary>
+    public RaftNode? Member => _node;
+
     public NodeId? Leader => _node?.Leader;
 
     public Task<RaftKvException?> Stopped => _node?.Stopped ?? StoppedLaterAsync();

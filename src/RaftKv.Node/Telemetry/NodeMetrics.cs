@@ -44,6 +44,7 @@ internal sealed class NodeMetrics : IDisposable
     public NodeMetrics(RaftNodeOptions options)
     {
         _time = options.TimeProvider;
+        Flushes = new RecentFlushes(_time);
         _meter = new Meter(new MeterOptions(Name)
         {
             Tags = [new("raftkv.cluster", options.ClusterId), new("raftkv.node", options.NodeId.Value)],
@@ -71,6 +72,8 @@ internal sealed class NodeMetrics : IDisposable
         _applyCommands = _meter.CreateHistogram<long>("raftkv.apply.batch", "{entry}");
         _logBytes = _meter.CreateHistogram<long>("raftkv.log.write.size", "By");
     }
+
+    public RecentFlushes Flushes { get; }
 
     /// <summary>Whether anybody wants to know how long a batch takes to be committed.</summary>
     public bool WantsCommits => _commitSeconds.Enabled;
@@ -162,6 +165,7 @@ internal sealed class NodeMetrics : IDisposable
 
     public void Written(long bytes, long start)
     {
+        Flushes.Add(start);
         _logBytes.Record(bytes);
         _logSeconds.Record(Since(start));
     }

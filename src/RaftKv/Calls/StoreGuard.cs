@@ -11,8 +11,10 @@ namespace RaftKv.Calls;
 /// <param name="bytesMax">How large the store may be; 0 for any size.</param>
 internal sealed class StoreGuard(KeyValueStateMachine machine, long bytesMax)
 {
-    // So much is left to deletions, compaction and what was under way.
-    private readonly long _reserve = bytesMax / 8;
+    private readonly long _reserve = bytesMax - QuotaOf(bytesMax);
+
+    /// <summary>The size from which on puts are refused. The rest is left to deletions, compaction and what was under way.</summary>
+    public static long QuotaOf(long bytesMax) => bytesMax - (bytesMax / 8);
 
     /// <summary>Whether the store takes no more puts.</summary>
     public bool IsFull => bytesMax > 0 && machine.Store.UsedBytes >= bytesMax - _reserve;

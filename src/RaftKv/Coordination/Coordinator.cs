@@ -10,6 +10,7 @@ internal sealed class Coordinator
     public Coordinator(IKeyValueStore store, TimeProvider time)
     {
         LeasePool leases = new(store, time, Surroundings.GivenLeaseTimeOf(store));
+        Leases = leases;
         Neighbours neighbours = new();
         Locks = new Locks(leases, time, Line);
         Semaphores = new Semaphores(time, Line);
@@ -22,6 +23,8 @@ internal sealed class Coordinator
 
         WaitingLine Line(string name) => new(store, leases, neighbours, name);
     }
+
+    public LeasePool Leases { get; }
 
     public Locks Locks { get; }
 

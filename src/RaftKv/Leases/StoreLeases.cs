@@ -2,6 +2,7 @@ using RaftKv.Calls;
 using RaftKv.Commands;
 using RaftKv.Machine;
 using RaftKv.Node;
+using RaftKv.Raft;
 using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Leases;
@@ -30,7 +31,6 @@ internal sealed class StoreLeases : ILeases, IDisposable
         _keeper = new LeaseKeeper(node, reader, proposer.TellAsync, proposer.RequestBytesMax, given);
         _route = new LeaseRoute(node, _keeper, requestTimeout, machine.Waiting);
         machine.LeasesChanged = _keeper.Changed;
-        node.ReceiveDatagrams(_route.Hear);
         _passes = node.Time.CreateTimer(static self => ((StoreLeases)self!).Pass(), this, Interval, Interval);
         _advances = given?.CreateTimer(static self => ((StoreLeases)self!).CatchUp(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         _advances?.Change(Interval, Timeout.InfiniteTimeSpan);
@@ -38,6 +38,9 @@ internal sealed class StoreLeases : ILeases, IDisposable
 
     /// <inheritdoc cref="LeaseKeeper.Expired"/>
     public long Expired => _keeper.Expired;
+
+    /// <inheritdoc cref="LeaseRoute.Hear"/>
+    public void Hear(NodeId from, ReadOnlyMemory<byte> datagram) => _route.Hear(from, datagram);
 
     public async ValueTask<LeaseGrant> GrantAsync(TimeSpan timeToLive, long id = 0, CancellationToken cancellationToken = default)
     {

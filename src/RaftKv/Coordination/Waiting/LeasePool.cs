@@ -47,6 +47,13 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
             return _held.Any(lease => lease.Id == id);
     }
 
+    /// <summary>The first of the leases that are in the hands of somebody in this process.</summary>
+    public long[] ListHeld(int countMax)
+    {
+        lock (_lock)
+            return [.. _held.Take(countMax).Select(static lease => lease.Id)];
+    }
+
     /// <summary>Looks after the key that is held by a lease from now on.</summary>
     public void Monitor(HeldLease lease, ReadOnlyMemory<byte> key, Func<KeyValue, bool> isIntact, Action lose)
     {

@@ -1,0 +1,29 @@
+namespace RaftKv.Diagnostics;
+
+/// <summary>What a member's directories take of their disks, and what is left there.</summary>
+internal sealed class DirectoryUsage(params string?[] directories)
+{
+    // A member has a few dozen. The bound is for a directory that also holds something else.
+    private const int FilesMax = 10_000;
+
+    private static readonly EnumerationOptions AllFiles = new() { RecurseSubdirectories = true, AttributesToSkip = FileAttributes.ReparsePoint };
+
+    private readonly string[] _directories = [.. directories.Where(static path => !string.IsNullOrWhiteSpace(path)).Select(static path => path!)];
+
+    /// <summary>Both in bytes; null without a directory, and where it cannot be read.</summary>
+    public (long? Used, long? Free) Measure()
+    {
+        if (_directories.Length == 0)
+            return default;
+        try
+        {
+            long used = _directories.SelectMany(static path => new DirectoryInfo(path).EnumerateFiles("*", AllFiles)).Take(FilesMax)
+                .DistinctBy(static file => file.FullName).Sum(static file => file.Exists ? file.Length : 0);
+            return (used, _directories.Min(static path => new DriveInfo(Path.GetFullPath(path)).AvailableFreeSpace));
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
+        {
+            return default;
+        }
+    }
+}

@@ -1,0 +1,47 @@
+using System.Buffers.Binary;
+using System.Text.Json;
+
+namespace RaftKv.Diagnostics;
+
+/// <summary>A question for a member's facts, or its answer, as a datagram. The bytes are in docs/internals/wire.md.</summary>
+/// <param name="Number">Drawn by who asks, and repeated in the answer.</param>
+/// <param name="HashRevision">In a question: the revision up to which the history is to be hashed; 0 for no hash.</param>
+/// <param name="Facts">Null in a question.</param>
+internal sealed record FactsMessage(long Number, long HashRevision, MemberFacts? Facts)
+{
+    // Datagrams about leases begin with 1, and releases that know only those drop all others.
+    private const byte Marker = 2;
+    private const int HeaderBytes = 17;
+
+    public static bool Is(ReadOnlySpan<byte> datagram) => datagram is [Marker, ..];
+
+    public byte[] Encode()
+    {
+        byte[] body = Facts is null ? [] : JsonSerializer.SerializeToUtf8Bytes(Facts, FactsJson.Default.MemberFacts);
+        byte[] bytes = new byte[HeaderBytes + body.Length];
+        bytes[0] = Marker;
+        BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(1), Number);
+        BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(9), HashRevision);
+        body.CopyTo(bytes, HeaderBytes);
+        return bytes;
+    }
+
+    /// <summary>Reads one back; null when it is not one.</summary>
+    public static FactsMessage? Decode(ReadOnlySpan<byte> bytes)
+    {
+        if (bytes.Length < HeaderBytes || !Is(bytes))
+            return null;
+        FactsMessage question = new(BinaryPrimitives.ReadInt64LittleEndian(bytes[1..]), BinaryPrimitives.ReadInt64LittleEndian(bytes[9..]), null);
+        if (bytes.Length == HeaderBytes)
+            return question;
+        try
+        {
+            MemberFacts? facts = JsonSerializer.Deserialize(bytes[HeaderBytes..], FactsJson.Default.MemberFacts);
+            return facts is null ? null : question with { Facts = facts };
+        }
+        catch (JsonException)
+        {
+            return null;
+        }
+    }
+}

@@ -1,0 +1,123 @@
+using System.Collections.Concurrent;
+using System.Diagnostics.CodeAnalysis;
+using System.Security.Cryptography.X509Certificates;
+using RaftKv.Calls;
+using RaftKv.Node;
+using RaftKv.Node.Transport;
+using RaftKv.Storage;
+
+namespace RaftKv.Diagnostics;
+
+/// <summary>Writes down the facts of this member.</summary>
+/// <param name="node">The member.</param>
+/// <param name="machine">Its machine.</param>
+/// <param name="reader">Reads that.</param>
+/// <param name="options">How it is set up.</param>
+/// <param name="complete">Adds what the parts above the machine know.</param>
+internal sealed class MemberInspector(
+    IRaftNode node, KeyValueStateMachine machine, StoreReader reader, KeyValueStoreOptions options, Action<MemberFacts> complete)
+{
+    /// <summary>The most items of a list, so that the facts fit a datagram.</summary>
+    public const int ItemsMax = 256;
+
+    // A hash takes memory for each version, up to a fifth of this. With less to spare the store must be small.
+    private const long AmpleBudgetBytes = 1024L * 1024 * 1024;
+
+    private readonly DirectoryUsage _usage = options.Storage is null ? new(options.DataDirectory, options.LogDirectory) : new();
+
+    /// <summary>Certificates beside those for the members' connections, by what they are for.</summary>
+    public ConcurrentDictionary<string, Func<X509Certificate2Collection>> Certificates { get; } = new();
+
+    /// <summary>What is known without a look at any file.</summary>
+    public MemberFacts Glance()
+    {
+        RaftNodeStatus status = node.Status;
+        MemberFacts facts = new()
+        {
+            Id = status.NodeId.Value,
+            Host = Environment.MachineName,
+            Process = Environment.ProcessId,
+            Time = TimeProvider.System.GetUtcNow(),
+            Term = status.Raft.Term.Value,
+            Leader = status.StopReason is null ? node.Leader?.Value : null,
+            LastTerm = status.Raft.Last.Term.Value,
+            LastIndex = status.Raft.Last.Index.Value,
+            Committed = status.Raft.Commit.Value,
+            Applied = status.Applied.Value,
+            QuotaBytes = StoreGuard.QuotaOf(options.StoreBytesMax),
+            VotersWanted = options is { Peers: null, PeerSource: null } ? 0 : options.Voters,
+            MemoryBytes = Environment.WorkingSet,
+            Fault = status.StopReason?.Message,
+            IsRebuilding = status.IsRebuilding,
+            IsRepairing = status.IsRepairing,
+            Health = status.Health is { } health
+                ? new HealthFacts(health.FailuresTolerated, [.. health.Absent.Take(ItemsMax).Select(static id => id.Value)], health.Activity)
+                : null,
+            Peers =
+            [
+                .. node.Members.List().Where(static member => member is { Match: not null, Lag: not null }).Take(ItemsMax)
+                    .Select(static member => new PeerFacts(member.NodeId.Value, member.Match!.Value.Value, member.Lag!.Value)),
+            ],
+            Alarms = [.. machine.Alarms.Select(static alarm => new AlarmFacts(alarm.Kind.ToString(), alarm.EndsByItself)).Distinct()],
+        };
+        complete(facts);
+        return facts;
+    }
+
+    /// <summary>All facts.</summary>
+    /// <param name="hashRevision">The revision up to which the history is hashed; 0 for no hash.</param>
+    public MemberFacts Inspect(long hashRevision)
+    {
+        MemberFacts facts = Glance();
+        (facts.DirectoryBytes, facts.FreeBytes) = _usage.Measure();
+        AddCertificates(facts);
+        long budget = options.DivideMemory().BudgetBytes;
+        if (hashRevision > 0 && (budget >= AmpleBudgetBytes || facts.StoreBytesUsed <= budget / 2))
+            AddHash(facts, hashRevision);
+        return facts;
+    }
+
+    private void AddHash(MemberFacts facts, long revision)
+    {
+        try
+        {
+            facts.Hash = reader.Read(snapshot =>
+                snapshot.TryHash(revision, Machine.TransientRecords.Read(snapshot), out uint hash) == Storage.Mvcc.RevisionStatus.Ok
+                    ? new HashFacts(snapshot.CompactedRevision, revision, hash)
+                    : null);
+        }
+        catch (RaftKvException e)
+        {
+            // Otherwise the member stops or its store is being replaced, which the other facts tell.
+            facts.Damage = (e.InnerException as StorageException)?.Message;
+        }
+    }
+
+    [SuppressMessage("Design", "CA1031", Justification = "The sources are the application's code, and what they throw is a fact.")]
+    private void AddCertificates(MemberFacts facts)
+    {
+        List<CertificateFacts> found = [];
+        try
+        {
+            if (options.Certificates is { } source)
+                found.AddRange(ChainOf(source.Current()).Concat(ChainOf(source.CurrentForDialing())).Select(one => Describe("members", one)));
+            foreach ((string purpose, Func<X509Certificate2Collection> current) in Certificates)
+                found.AddRange(current().Select(one => Describe(purpose, one)));
+        }
+        catch (Exception e)
+        {
+            facts.CertificateFailure = e.Message;
+        }
+        facts.Certificates = [.. found.Distinct().OrderBy(static certificate => certificate.NotAfter).Take(16)];
+    }
+
+    // Of the roots only the one that this member's certificate leads to: an old one may stay trusted for a while after a renewal.
+    private static IEnumerable<X509Certificate2> ChainOf(TransportCertificates certificates)
+    {
+        X509Certificate2[] own = [certificates.Certificate, .. certificates.Intermediates];
+        return own.Concat(certificates.TrustedRoots.Where(root => root.Subject == own[^1].Issuer).OrderBy(static root => root.NotAfter).TakeLast(1));
+    }
+
+    private static CertificateFacts Describe(string purpose, X509Certificate2 certificate) =>
+        new(purpose, certificate.Subject, certificate.NotBefore.ToUniversalTime(), certificate.NotAfter.ToUniversalTime());
+}
