@@ -43,8 +43,9 @@ public static class WebConsoleExtensions
 
         TimeProvider time = services.GetService<TimeProvider>() ?? TimeProvider.System;
         IHostApplicationLifetime lifetime = services.GetRequiredService<IHostApplicationLifetime>();
-        MemberBoard board = new(store, new EventBook(time), time);
-        lifetime.ApplicationStarted.Register(() => board.Start(lifetime.ApplicationStopping));
+        ClusterMonitor monitor = new(store, time);
+        lifetime.ApplicationStarted.Register(() => monitor.Start(lifetime.ApplicationStopping));
+        lifetime.ApplicationStopping.Register(monitor.Dispose);
 
         RouteGroupBuilder console = endpoints.MapGroup(pattern);
         string[] marked =
@@ -58,11 +59,11 @@ public static class WebConsoleExtensions
                 ConsoleLog.Open(services.GetRequiredService<ILogger<WebConsoleOptions>>(), may, pattern);
         });
         PageFiles.Map(console);
-        new StatusEndpoint(store, board, gate).Map(console);
+        new StatusEndpoint(store, monitor, new ClusterExaminer(store, time), gate).Map(console);
         new KeyEndpoints(store, gate).Map(console);
         new WatchEndpoint(store, gate, lifetime.ApplicationStopping).Map(console);
         new LeaseEndpoint(store, gate).Map(console);
-        new OperatorEndpoints(store, board, gate, time).Map(console);
+        new OperatorEndpoints(store, monitor.Transfer, gate, time).Map(console);
         return console;
     }
 }

@@ -13,71 +13,77 @@ public sealed class BrowserTests
     [Fact]
     public async Task The_console_shows_a_cluster_before_while_and_after_its_leader_is_killed()
     {
-        using TemporaryFolder folder = new();
-        int[] ports = [.. FreePorts.Pick(6).Select(free => free.Port)];
-        string members = string.Join(',', ports[3..].Select((port, at) => $"{at + 1}=127.0.0.1:{port}"));
-        ShopProcess Start(int number) => ShopProcess.Start(
-            $"--Port={ports[number - 1]}", $"--RaftKv:NodeId={number}", $"--RaftKv:Members={members}",
-            $"--RaftKv:DataDirectory={Path.Combine(folder.Path, $"{number}")}");
         await using Browser browser = await Browser.OpenAsync();
-        ShopProcess[] replicas = [Start(1), Start(2), Start(3)];
-        try
-        {
-            using HttpClient client = new();
-            foreach (int port in ports[..3])
-                await ShopProcess.ReadyAsync(client, port);
-            for (int order = 0; order < 12; order++)
-                await ShopProcess.OrderAsync(client, ports[..3], $"order-{order}");
+        using Shop shop = new();
+        await shop.OrderAsync(12);
+        IPage page = await browser.NewPageAsync(width: 1200, height: 900);
+        await page.GotoAsync(shop.ConsoleOf(1));
+        await Assertions.Expect(page.Locator("#health")).ToHaveAttributeAsync("data-state", "good");
+        int leader = (await page.Locator("#health").InnerTextAsync())["Member ".Length] - '0';
+        await page.GotoAsync(shop.ConsoleOf(leader % 3 + 1));
+        IPage phone = await browser.NewPageAsync(width: 390, height: 780, isDark: true);
+        await phone.GotoAsync(page.Url);
+        await shop.OrderForAsync(Browser.TakesPictures ? TimeSpan.FromSeconds(45) : TimeSpan.Zero);
+        await ExpectHealthyAsync(page);
+        await Assertions.Expect(page.Locator("tbody tr", new() { HasTextRegex = new(@"MiB.* free") })).ToHaveCountAsync(3);
+        await Assertions.Expect(page.Locator(".chart .area")).Not.ToHaveCountAsync(0);
+        await Browser.SaveAsync(page, "console-members");
+        await ExpectHealthyAsync(phone);
+        Assert.True(await phone.EvaluateAsync<bool>("document.documentElement.scrollWidth <= innerWidth"), "The page is wider than the phone.");
+        await page.GetByRole(AriaRole.Link, new() { Name = "Leases and locks" }).ClickAsync();
+        await Assertions.Expect(page.Locator(".person").First).ToContainTextAsync($"{Environment.MachineName}, process");
+        await Browser.SaveAsync(page, "console-leases");
+        await page.GetByRole(AriaRole.Link, new() { Name = "Overview" }).ClickAsync();
 
-            IPage page = await browser.NewPageAsync(width: 1200, height: 860);
-            await page.GotoAsync($"http://127.0.0.1:{ports[0]}/raftkv");
-            await Assertions.Expect(page.Locator("tbody tr")).ToHaveCountAsync(3);
-            await Assertions.Expect(page.GetByText("nothing", new() { Exact = true })).ToHaveCountAsync(3);
-            await Assertions.Expect(page.Locator("#health")).ToHaveAttributeAsync("data-state", "good");
-            int leader = (await page.Locator("#health").InnerTextAsync())["Member ".Length] - '0';
-            int watched = leader % 3 + 1;
-            await page.GotoAsync($"http://127.0.0.1:{ports[watched - 1]}/raftkv/");
-            await Assertions.Expect(page.GetByText("nothing", new() { Exact = true })).ToHaveCountAsync(3);
-            await Browser.SaveAsync(page, "console-members");
-            await page.GetByRole(AriaRole.Link, new() { Name = "Leases and locks" }).ClickAsync();
-            await Assertions.Expect(page.GetByRole(AriaRole.Heading, new() { Name = "Leases", Exact = true })).ToBeVisibleAsync();
-            await Browser.SaveAsync(page, "console-leases");
-            IPage phone = await browser.NewPageAsync(width: 390, height: 780, isDark: true);
-            await phone.GotoAsync($"http://127.0.0.1:{ports[watched - 1]}/raftkv/");
-            await Assertions.Expect(phone.GetByText("nothing", new() { Exact = true })).ToHaveCountAsync(3);
-            await Browser.SaveAsync(phone, "console-phone");
-            await page.GetByRole(AriaRole.Link, new() { Name = "Members" }).ClickAsync();
+        shop.Kill(leader);
+        ILocator killed = page.Locator("tr", new() { HasText = shop.AddressOf(leader) });
+        await Assertions.Expect(page.Locator("#health")).ToContainTextAsync($"{leader} silent");
+        await Assertions.Expect(page.Locator("ul.events")).ToContainTextAsync($"Member {leader} does not answer.");
+        await Assertions.Expect(page.Locator("[data-check=member]")).ToContainTextAsync("One more failure stops all writes.");
+        await Assertions.Expect(killed.GetByText("Make leader…")).ToBeHiddenAsync();
+        await Assertions.Expect(phone.Locator("h1")).ToContainTextAsync("Needs attention");
+        await Browser.SaveAsync(phone, "console-phone");
+        await page.GetByRole(AriaRole.Link, new() { Name = "Keys" }).ClickAsync();
+        await page.GetByRole(AriaRole.Link, new() { Name = "orders/" }).ClickAsync();
+        await Assertions.Expect(page.GetByRole(AriaRole.Link, new() { Name = "order-0", Exact = true })).ToBeVisibleAsync();
 
-            replicas[leader - 1].Kill();
-            await Assertions.Expect(page.Locator("#health")).ToContainTextAsync($"{leader} silent");
-            await page.GetByRole(AriaRole.Link, new() { Name = "Keys" }).ClickAsync();
-            await page.GetByLabel("Keys that begin with").FillAsync("orders/");
-            await page.GetByLabel("Keys that begin with").PressAsync("Enter");
-            await Assertions.Expect(page.Locator("tbody tr")).ToHaveCountAsync(12);
-            await Browser.SaveAsync(page, "console-keys");
+        shop.Start(leader);
+        await page.GetByRole(AriaRole.Link, new() { Name = "Overview" }).ClickAsync();
+        await Assertions.Expect(page.Locator("ul.events")).ToContainTextAsync($"Member {leader} answers again.");
+        await ExpectHealthyAsync(page);
+        await killed.GetByText("Make leader…").ClickAsync();
+        await page.GetByRole(AriaRole.Button, new() { Name = "Make leader", Exact = true }).ClickAsync();
+        await Assertions.Expect(page.Locator("#health")).ToHaveTextAsync($"Member {leader} leads");
 
-            replicas[leader - 1].Dispose();
-            replicas[leader - 1] = Start(leader);
-            await page.GetByRole(AriaRole.Link, new() { Name = "Members" }).ClickAsync();
-            try
-            {
-                await Assertions.Expect(page.Locator("td.good")).ToHaveCountAsync(3);
-            }
-            catch (PlaywrightException silent)
-            {
-                Assert.Fail($"{silent.Message}\nThe replica that was started again says:\n{string.Join('\n', replicas[leader - 1].Lines)}");
-            }
-            await Assertions.Expect(page.Locator("#health")).ToHaveAttributeAsync("data-state", "good");
-            await Assertions.Expect(page.GetByText("nothing", new() { Exact = true })).ToHaveCountAsync(3);
-            await page.Locator("tr", new() { HasText = $"127.0.0.1:{ports[2 + leader]}" }).GetByText("Make leader…").ClickAsync();
-            await page.GetByRole(AriaRole.Button, new() { Name = "Make leader", Exact = true }).ClickAsync();
-            await Assertions.Expect(page.Locator("#health")).ToHaveTextAsync($"Member {leader} leads");
-        }
-        finally
-        {
-            foreach (ShopProcess replica in replicas)
-                replica.Dispose();
-        }
+        shop.Kill(leader % 3 + 1);
+        await Assertions.Expect(page.Locator("#stale")).ToBeVisibleAsync();
+    }
+
+    [Fact]
+    public async Task Keys_fold_by_their_slashes_and_no_frame_surrounds_the_page()
+    {
+        await using ConsoleHost host = await ConsoleHost.StartAsync(settings: new() { ["RaftKv:ClusterId"] = "payments" });
+        foreach (string key in (string[])["accounts/eu/1001", "accounts/eu/1002", "accounts/next", "accounts/us/2001", "limits/daily", "version"])
+            await host.Store.PutAsync(key, "4711");
+        await host.Store.PutAsync(new byte[] { 0xFF, (byte)'/', 1 }, "below bytes"u8.ToArray());
+        await using Browser browser = await Browser.OpenAsync();
+        IPage page = await browser.NewPageAsync(width: 1200, height: 520);
+        ILocator names = page.Locator("tbody td:first-child");
+
+        await page.GotoAsync($"{host.Address}");
+        await Assertions.Expect(page.Locator("h1")).ToContainTextAsync("payments");
+        await page.GetByRole(AriaRole.Link, new() { Name = "Keys" }).PressAsync("Enter");
+        await Assertions.Expect(names).ToHaveTextAsync(["accounts/", "limits/", "version", "binary, 2 bytes: ff2f"]);
+        await Assertions.Expect(page.Locator("main")).ToBeFocusedAsync();
+        await Assertions.Expect(page.Locator("main")).ToHaveCSSAsync("outline-style", "none");
+        await names.Last.Locator("a").ClickAsync();
+        await Assertions.Expect(page.Locator("tbody")).ToContainTextAsync("below bytes");
+        await page.GetByRole(AriaRole.Link, new() { Name = "All keys" }).ClickAsync();
+        await page.GetByRole(AriaRole.Link, new() { Name = "accounts/" }).ClickAsync();
+        await Assertions.Expect(names).ToHaveTextAsync(["eu/", "next", "us/"]);
+        await Browser.SaveAsync(page, "console-keys");
+        await page.GetByLabel("Fold by /").UncheckAsync();
+        await Assertions.Expect(names).ToHaveTextAsync(["accounts/eu/1001", "accounts/eu/1002", "accounts/next", "accounts/us/2001"]);
     }
 
     [Fact]
@@ -90,6 +96,7 @@ public sealed class BrowserTests
         IPage page = await browser.NewPageAsync(width: 390, height: 780, isDark: true);
 
         await page.GotoAsync($"{host.Address}#/keys");
+        await page.GetByLabel("Fold by /").UncheckAsync();
         await page.GetByRole(AriaRole.Link, new() { Name = Hostile }).FocusAsync();
         await page.Keyboard.PressAsync("Enter");
         ILocator value = page.GetByLabel("Value");
@@ -104,7 +111,7 @@ public sealed class BrowserTests
         await Assertions.Expect(page.Locator("tbody tr")).ToHaveCountAsync(2);
 
         Assert.Equal(Hostile + "!", (await host.Store.GetAsync(Hostile))?.ValueText);
-        Assert.Equal("RaftKv", await page.TitleAsync());
+        Assert.Equal("raftkv – RaftKv", await page.TitleAsync());
         Assert.True(await page.EvaluateAsync<bool>("document.documentElement.scrollWidth <= innerWidth"), "The page is wider than the phone.");
     }
 
@@ -121,17 +128,81 @@ public sealed class BrowserTests
         await host.Store.PutAsync("greeting", "hello");
         await Assertions.Expect(page.Locator("ul.events li")).ToContainTextAsync("hello");
 
-        await page.GetByRole(AriaRole.Link, new() { Name = "Members" }).ClickAsync();
+        await page.GetByRole(AriaRole.Link, new() { Name = "Overview" }).ClickAsync();
         await page.GetByRole(AriaRole.Button, new() { Name = "Back up…" }).ClickAsync();
         IDownload download = await page.RunAndWaitForDownloadAsync(
             () => page.GetByRole(AriaRole.Button, new() { Name = "Back up", Exact = true }).ClickAsync());
         Assert.Null(await download.FailureAsync());
     }
 
+    private static async Task ExpectHealthyAsync(IPage page)
+    {
+        await Assertions.Expect(page.GetByText("nothing", new() { Exact = true })).ToHaveCountAsync(3);
+        await Assertions.Expect(page.Locator("h1")).ToHaveTextAsync("ordersHealthy");
+        await Assertions.Expect(page.Locator(".tiles div").First).ToHaveTextAsync("Failures it bears13 of 3 voters answer");
+    }
+
+    /// <summary>Three replicas of samples/Orders, each a process.</summary>
+    private sealed class Shop : IDisposable
+    {
+        private readonly TemporaryFolder _folder = new();
+        private readonly HttpClient _client = new();
+        private readonly int[] _ports = [.. FreePorts.Pick(6).Select(free => free.Port)];
+        private readonly ShopProcess?[] _replicas = new ShopProcess?[3];
+        private int _orders;
+
+        public Shop()
+        {
+            for (int member = 1; member <= _replicas.Length; member++)
+                Start(member);
+        }
+
+        public string ConsoleOf(int member) => $"http://127.0.0.1:{_ports[member - 1]}/raftkv";
+
+        public string AddressOf(int member) => $"127.0.0.1:{_ports[member + 2]}";
+
+        public void Start(int member) => _replicas[member - 1] = ShopProcess.Start(
+            $"--Port={_ports[member - 1]}", $"--RaftKv:NodeId={member}", "--RaftKv:ClusterId=orders",
+            $"--RaftKv:Members=1={AddressOf(1)},2={AddressOf(2)},3={AddressOf(3)}",
+            $"--RaftKv:DataDirectory={Path.Combine(_folder.Path, $"{member}")}");
+
+        public void Kill(int member)
+        {
+            _replicas[member - 1]?.Dispose();
+            _replicas[member - 1] = null;
+        }
+
+        public async Task OrderAsync(int orders)
+        {
+            foreach (int port in _ports[..3])
+                await ShopProcess.ReadyAsync(_client, port);
+            for (int order = 0; order < orders; order++, _orders++)
+                await ShopProcess.OrderAsync(_client, [_ports[_orders % 3]], $"order-{_orders}");
+        }
+
+        /// <summary>Gives the charts of a picture something to show.</summary>
+        public async Task OrderForAsync(TimeSpan time)
+        {
+            using PeriodicTimer pace = new(TimeSpan.FromMilliseconds(250));
+            for (long tick = 0; tick < time / pace.Period && await pace.WaitForNextTickAsync(); tick++)
+                await OrderAsync(2 + (int)(tick / 20 % 3));
+        }
+
+        public void Dispose()
+        {
+            for (int member = 1; member <= _replicas.Length; member++)
+                Kill(member);
+            _client.Dispose();
+            _folder.Dispose();
+        }
+    }
+
     /// <summary>Debian's Chromium, or another one that is installed; none is downloaded.</summary>
     private sealed class Browser(IPlaywright playwright, IBrowser browser) : IAsyncDisposable
     {
         private const float PatienceMilliseconds = 120_000;
+
+        public static bool TakesPictures => Environment.GetEnvironmentVariable("RAFTKV_SCREENSHOTS") == "1";
 
         public static async Task<Browser> OpenAsync()
         {
@@ -157,7 +228,7 @@ public sealed class BrowserTests
 
         public static async Task SaveAsync(IPage page, string name)
         {
-            if (Environment.GetEnvironmentVariable("RAFTKV_SCREENSHOTS") != "1")
+            if (!TakesPictures)
                 return;
             string root = AppContext.BaseDirectory;
             while (!File.Exists(Path.Combine(root, "RaftKv.sln")))

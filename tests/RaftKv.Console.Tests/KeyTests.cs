@@ -31,6 +31,34 @@ public sealed class KeyTests
     }
 
     [Fact]
+    public async Task Folders_are_jumped_over_however_many_keys_they_have()
+    {
+        await using ConsoleHost host = await ConsoleHost.StartAsync();
+        await Task.WhenAll(Enumerable.Range(0, 30_000).Chunk(125).Select(numbers =>
+            host.Store.TransactAsync(Transaction.Always([.. numbers.Select(n => Operation.Put($"big/{n:00000}", ""))])).AsTask()));
+        string[] small = [.. Enumerable.Range(0, 60).Select(n => $"small{n:00}/")];
+        await host.Store.TransactAsync(Transaction.Always([.. small.Select(folder => Operation.Put($"{folder}a/b", ""))]));
+        foreach (string key in (string[])["big", "big.", "big0", "data-protection/key"])
+            await host.Store.PutAsync(key, "");
+
+        JsonNode first = await host.GetAsync("api/folder");
+        JsonNode second = await host.GetAsync($"api/folder?afterId={first["next"]}");
+        JsonNode inside = await host.GetAsync("api/folder?prefix=big/");
+        using HttpResponseMessage astray =
+            await host.Client.GetAsync(new Uri("api/folder?prefix=big/&after=a", UriKind.Relative), TestContext.Current.CancellationToken);
+
+        JsonNode[] folders = [.. first["folders"]!.AsArray()!, .. second["folders"]!.AsArray()!];
+        Assert.Equal(["big/", .. small], folders.Select(folder => (string)folder["prefix"]!["text"]!));
+        Assert.Equal(["big", "big.", "big0"], first["items"]!.AsArray().Select(item => (string)item!["key"]!["text"]!));
+        Assert.Equal((1000, true, 2), ((int)folders[0]["count"]!, (bool)folders[0]["hasMore"]!, (int)folders[0]["position"]!));
+        Assert.Equal((1, false), ((int)folders[1]["count"]!, (bool)folders[1]["hasMore"]!));
+        Assert.InRange((int)first["searched"]!, 1, 1100);
+        Assert.Null(second["next"]);
+        Assert.Equal((50, 50), (inside["items"]!.AsArray().Count, (int)inside["searched"]!));
+        Assert.Equal(HttpStatusCode.BadRequest, astray.StatusCode);
+    }
+
+    [Fact]
     public async Task Text_is_told_from_bytes_that_are_none()
     {
         await using ConsoleHost host = await ConsoleHost.StartAsync();

@@ -25,6 +25,64 @@ public sealed class OperatorTests
     }
 
     [Fact]
+    public async Task The_disk_of_a_member_is_all_of_its_directories()
+    {
+        using TemporaryFolder folder = new();
+        await using ConsoleHost host = await ConsoleHost.StartAsync(settings: new()
+        {
+            ["RaftKv:DataDirectory"] = Path.Combine(folder.Path, "data"),
+            ["RaftKv:LogDirectory"] = Path.Combine(folder.Path, "log"),
+            ["RaftKv:LogSegmentBytes"] = $"{8 << 20}",
+        });
+
+        await Until.True(
+            async () => (long?)(await host.GetAsync("api/status"))["members"]![0]!["directoryBytes"] is >= 8 << 20 and var shown
+                && shown == new DirectoryInfo(folder.Path).EnumerateFiles("*", SearchOption.AllDirectories).Sum(file => file.Length),
+            "the console shows what the files take");
+    }
+
+    [Fact]
+    public async Task The_charts_have_rate_latency_and_size_and_looking_writes_nothing()
+    {
+        await using ConsoleHost host = await ConsoleHost.StartAsync(settings: new() { ["RaftKv:ClusterId"] = "charted" });
+
+        await Until.True(
+            async () =>
+            {
+                await host.Store.PutAsync("k", "v");
+                return (await host.GetAsync("api/status"))["samples"]!.AsArray().Any(sample => (double)sample!["rate"]! > 0
+                    && (double?)sample["writeMilliseconds"] > 0 && (double?)sample["flushMilliseconds"] > 0 && (long)sample["storeBytes"]! > 0);
+            },
+            "a sample has all figures");
+
+        Assert.Empty(await host.Store.Records.ListAsync("console/"));
+        Assert.Empty((await host.GetAsync("api/status"))["findings"]!.AsArray());
+    }
+
+    [Fact]
+    public async Task A_lock_names_the_member_that_holds_it_and_one_that_has_gone_is_not_made_leader()
+    {
+        string members = string.Join(',', FreePorts.Pick(3).Select((address, at) => $"{at + 1}={address}"));
+        ConsoleHost[] hosts = await Task.WhenAll(Enumerable.Range(1, 2).Select(member => ConsoleHost.StartAsync(
+            static options => options.AllowsWrites = true, new() { ["RaftKv:NodeId"] = $"{member}", ["RaftKv:Members"] = members })));
+        await using ConsoleHost first = hosts[0];
+        await using ConsoleHost second = hosts[1];
+        await using LockHandle held = await second.Store.Locks.AcquireAsync("jobs/report");
+        JsonNode? instance = null;
+        await Until.True(
+            async () => (instance = (await first.GetAsync("api/leases"))["lines"]!.AsArray().SingleOrDefault()?["places"]![0]!["instance"]) != null,
+            "the holder is known");
+        await Until.True(() => first.Store.Status.Health is { Absent.Count: 1 }, "member 3 is missed");
+
+        JsonNode missed = (await first.GetAsync("api/status"))["members"]![2]!;
+        (HttpStatusCode status, JsonNode answer) = await first.PostAsync("api/transfer", new { member = "3" });
+
+        Assert.Equal(("2", Environment.ProcessId), ((string?)instance!["member"], (int)instance["process"]!));
+        Assert.Equal((false, false), ((bool)missed["isActive"]!, (bool)missed["mayLead"]!));
+        Assert.Equal((HttpStatusCode.Conflict, "Member 3 does not answer, so it cannot lead."), (status, (string?)answer["error"]));
+    }
+
+    [Fact]
     public async Task Locks_show_who_holds_them_and_who_waits()
     {
         await using ConsoleHost host = await ConsoleHost.StartAsync();

@@ -25,6 +25,23 @@ public sealed class HealthTests
     }
 
     [Fact]
+    public async Task A_history_that_dwarfs_the_data_degrades_readiness_and_names_the_setting_until_it_is_compacted()
+    {
+        using TemporaryFolder folder = new();
+        await using TestHost host = await TestHost.StartAsync(folder, static builder => builder.Services.AddHealthChecks().AddRaftKv());
+        for (int i = 0; i < 70; i++)
+            await host.Store.PutAsync("k"u8.ToArray(), new byte[1024 * 1024]);
+        HealthReportEntry ready = default;
+
+        await Until.True(async () => (ready = (await CheckAsync(host)).Entries["raftkv-ready"]).Status != HealthStatus.Healthy, "the check tells");
+
+        Assert.Equal(HealthStatus.Degraded, ready.Status);
+        Assert.Contains(nameof(RaftKvOptions.HistoryBytesMax), ready.Description, StringComparison.Ordinal);
+        await host.Store.CompactAsync(host.Store.Status.Revision);
+        await Until.True(async () => (await CheckAsync(host)).Status == HealthStatus.Healthy, "it is healthy again");
+    }
+
+    [Fact]
     public async Task A_member_without_a_majority_lives_but_is_not_ready()
     {
         using TemporaryFolder folder = new();

@@ -15,5 +15,4 @@ namespace RaftKv.WebConsole.Answers;
 [JsonSerializable(typeof(DoneAnswer))]
 [JsonSerializable(typeof(KeyChange))]
 [JsonSerializable(typeof(OperatorOrder))]
-[JsonSerializable(typeof(MemberCard))]
 internal sealed partial class ConsoleJson : JsonSerializerContext;

@@ -32,12 +32,22 @@ internal sealed class KeyPageAnswer
 {
     public required IReadOnlyList<KeyAnswer> Items { get; init; }
 
+    /// <summary>Where keys are folded, what stands for those that go on with a slash.</summary>
+    public IReadOnlyList<FolderAnswer>? Folders { get; init; }
+
     /// <summary>The last key that was looked at when there are more; null at the end.</summary>
     public required string? Next { get; init; }
 
     /// <summary>How many keys were looked at.</summary>
     public required int Searched { get; init; }
 }
+
+/// <summary>The keys that begin alike, up to a slash.</summary>
+/// <param name="Prefix">That beginning.</param>
+/// <param name="Count">How many there are, as far as they were counted.</param>
+/// <param name="HasMore">Whether there are more than that.</param>
+/// <param name="Position">How many of the page's keys come before it.</param>
+internal sealed record FolderAnswer(BytesAnswer Prefix, int Count, bool HasMore, int Position);
 
 /// <summary>Versions of a key, the newest first.</summary>
 internal sealed class HistoryAnswer

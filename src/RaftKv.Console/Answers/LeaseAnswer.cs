@@ -7,6 +7,9 @@ internal sealed class LeaseAnswer
 {
     public required string Id { get; init; }
 
+    /// <summary>The member in whose process it serves a lock or the like; null for a client's, and for other uses.</summary>
+    public required InstanceAnswer? Instance { get; init; }
+
     public required double Seconds { get; init; }
 
     public required double SecondsLeft { get; init; }
@@ -29,7 +32,10 @@ internal sealed class LineAnswer
 }
 
 /// <summary>A place in a line: whoever is in it wrote the value.</summary>
-internal sealed record PlaceAnswer(BytesAnswer Key, BytesAnswer Value, string Lease, long FencingToken, bool Holds);
+internal sealed record PlaceAnswer(BytesAnswer Key, BytesAnswer Value, string Lease, long FencingToken, bool Holds, InstanceAnswer? Instance);
+
+/// <summary>A process of the application.</summary>
+internal sealed record InstanceAnswer(string Member, string Host, int Process);
 
 /// <summary>Leases, and the lines that hang on them.</summary>
 internal sealed class LeasesAnswer

@@ -26,6 +26,7 @@ internal sealed class KeyEndpoints(KeyValueStore store, ConsoleGate gate)
     public void Map(RouteGroupBuilder console)
     {
         console.MapGet("api/keys", gate.Read(ListAsync));
+        console.MapGet("api/folder", gate.Read(ListFolderAsync));
         console.MapGet("api/key", gate.Read(GetAsync));
         console.MapGet("api/history", gate.Read(GetHistoryAsync));
         console.MapPost("api/key", gate.Write(ChangeAsync));
@@ -70,6 +71,14 @@ internal sealed class KeyEndpoints(KeyValueStore store, ConsoleGate gate)
                 found.Add(KeyAnswer.Of(whole, PreviewBytes));
         }
         KeyPageAnswer answer = new() { Items = found, Next = hasMore ? Base64Url.EncodeToString(last.Span) : null, Searched = searched };
+        await ConsoleGate.SendAsync(context, answer, ConsoleJson.Default.KeyPageAnswer).ConfigureAwait(false);
+    }
+
+    private async Task ListFolderAsync(HttpContext context)
+    {
+        ConfidentialKeys hidden = await gate.HiddenFromAsync(context).ConfigureAwait(false);
+        KeyPageAnswer answer = await new FolderReader(store, hidden, context.RequestAborted)
+            .ReadAsync(BytesOf(context.Request, "prefix"), BytesOf(context.Request, "after"), PageKeys, PreviewBytes).ConfigureAwait(false);
         await ConsoleGate.SendAsync(context, answer, ConsoleJson.Default.KeyPageAnswer).ConfigureAwait(false);
     }
 

@@ -2,6 +2,7 @@ using System.Text;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
+using RaftKv.Diagnostics;
 using RaftKv.Leases;
 using RaftKv.WebConsole.Answers;
 
@@ -22,6 +23,7 @@ internal sealed class LeaseEndpoint(KeyValueStore store, ConsoleGate gate)
     {
         IReadOnlyList<long> ids = await store.Leases.ListAsync(context.RequestAborted).ConfigureAwait(false);
         ConfidentialKeys hidden = await gate.HiddenFromAsync(context).ConfigureAwait(false);
+        ILookup<long, InstanceAnswer> instances = await FindInstancesAsync(context.RequestAborted).ConfigureAwait(false);
         List<LeaseAnswer> leases = [];
         List<KeyValue> places = [];
         foreach (long id in ids.Take(LeasesMax))
@@ -29,19 +31,28 @@ internal sealed class LeaseEndpoint(KeyValueStore store, ConsoleGate gate)
             if (await store.Leases.GetAsync(id, withKeys: true, context.RequestAborted).ConfigureAwait(false) is not { } lease)
                 continue;
             ReadOnlyMemory<byte>[] shown = [.. lease.Keys.Where(key => !hidden.Contains(key))];
-            leases.Add(Describe(lease, shown));
+            leases.Add(Describe(lease, shown, instances[id].FirstOrDefault()));
             foreach (ReadOnlyMemory<byte> key in shown.Where(key => NameLength(key.Span, id) > 0))
             {
                 if (await store.GetAsync(key, new ReadOptions { Serializable = true }, context.RequestAborted).ConfigureAwait(false) is { } place)
                     places.Add(place);
             }
         }
-        LeasesAnswer answer = new() { Count = ids.Count, Leases = leases, Lines = Lines(places) };
+        LeasesAnswer answer = new() { Count = ids.Count, Leases = leases, Lines = Lines(places, instances) };
         await ConsoleGate.SendAsync(context, answer, ConsoleJson.Default.LeasesAnswer).ConfigureAwait(false);
     }
 
-    private static LeaseAnswer Describe(LeaseStatus lease, ReadOnlyMemory<byte>[] shown) => new()
+    // The keys of a lock name only a lease. Each member knows which leases are in the hands of its process.
+    private async Task<ILookup<long, InstanceAnswer>> FindInstancesAsync(CancellationToken cancellationToken)
     {
+        ClusterFacts facts = ClusterFacts.Parse(await store.Diagnostics.CollectAsync(withHashes: false, cancellationToken).ConfigureAwait(false));
+        return facts.Answers.SelectMany(static member => member.Leases, static (member, lease) => (member, lease)).ToLookup(
+            static held => held.lease, held => new InstanceAnswer(facts.NameOf(held.member.Id), held.member.Host, held.member.Process));
+    }
+
+    private static LeaseAnswer Describe(LeaseStatus lease, ReadOnlyMemory<byte>[] shown, InstanceAnswer? instance) => new()
+    {
+        Instance = instance,
         Id = LeaseAnswer.IdOf(lease.Id),
         Seconds = lease.TimeToLive.TotalSeconds,
         SecondsLeft = lease.Remaining.TotalSeconds,
@@ -56,26 +67,26 @@ internal sealed class LeaseEndpoint(KeyValueStore store, ConsoleGate gate)
         return key.EndsWith(end) ? key.Length - end.Length : 0;
     }
 
-    private static List<LineAnswer> Lines(List<KeyValue> places) =>
+    private static List<LineAnswer> Lines(List<KeyValue> places, ILookup<long, InstanceAnswer> instances) =>
     [
         .. places.GroupBy(static place => Convert.ToHexString(place.Key.Span[..NameLength(place.Key.Span, place.Lease)]))
             .OrderBy(static line => line.Key, StringComparer.Ordinal)
-            .Select(static line => new LineAnswer
+            .Select(line => new LineAnswer
             {
                 Name = BytesAnswer.OfKey(Convert.FromHexString(line.Key)),
-                Places = Places([.. line.OrderBy(static place => place.CreateRevision)]),
+                Places = Places([.. line.OrderBy(static place => place.CreateRevision)], instances),
             }),
     ];
 
     // The first one holds; those behind it do so too while all share.
-    private static List<PlaceAnswer> Places(List<KeyValue> line)
+    private static List<PlaceAnswer> Places(List<KeyValue> line, ILookup<long, InstanceAnswer> instances)
     {
         int sharing = line.TakeWhile(static place => place.Value.Span.SequenceEqual(Shared)).Count();
         return
         [
             .. line.Select((place, at) => new PlaceAnswer(
                 BytesAnswer.OfKey(place.Key.Span), BytesAnswer.OfValue(place.Value.Span, PreviewBytes), LeaseAnswer.IdOf(place.Lease),
-                place.CreateRevision, at < Math.Max(1, sharing))),
+                place.CreateRevision, at < Math.Max(1, sharing), instances[place.Lease].FirstOrDefault())),
         ];
     }
 }

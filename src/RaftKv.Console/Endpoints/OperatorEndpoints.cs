@@ -10,7 +10,7 @@ using RaftKv.WebConsole.Members;
 namespace RaftKv.WebConsole.Endpoints;
 
 /// <summary>What operators do: hand leadership over, remove a member, compact, back up.</summary>
-internal sealed class OperatorEndpoints(KeyValueStore store, MemberBoard board, ConsoleGate gate, TimeProvider time)
+internal sealed class OperatorEndpoints(KeyValueStore store, LeadershipTransfer transfer, ConsoleGate gate, TimeProvider time)
 {
     public void Map(RouteGroupBuilder console)
     {
@@ -23,7 +23,9 @@ internal sealed class OperatorEndpoints(KeyValueStore store, MemberBoard board, 
     private async Task TransferAsync(HttpContext context)
     {
         NodeId member = MemberOf(await ConsoleGate.ReadBodyAsync(context, ConsoleJson.Default.OperatorOrder).ConfigureAwait(false));
-        await board.HandOverAsync(member, context.RequestAborted).ConfigureAwait(false);
+        if (store.Status.Health?.Absent.Contains(member) == true)
+            throw new BadHttpRequestException($"Member {member} does not answer, so it cannot lead.", StatusCodes.Status409Conflict);
+        await transfer.HandOverAsync(member, context.RequestAborted).ConfigureAwait(false);
         await DoneAsync(context, $"Member {member} leads.").ConfigureAwait(false);
     }
 

@@ -2,6 +2,7 @@ import { keyView, keysView } from "./keys.js";
 import { leasesView } from "./leases.js";
 import { membersView } from "./members.js";
 import { read } from "./calls.js";
+import { leaderOf, stateOf } from "./summary.js";
 
 // Each view builds itself into the main element and may return what takes the newest status and what ends it.
 const views = { members: membersView, keys: keysView, key: keyView, leases: leasesView };
@@ -11,12 +12,12 @@ let view = null;
 let status = null;
 
 function show() {
-    const [, name, argument] = (location.hash || "#/members").split("/");
+    const [, name, argument, id] = (location.hash || "#/members").split("/");
     const main = document.getElementById("main");
     view?.end?.();
     main.replaceChildren();
     const chosen = Object.hasOwn(views, name) ? name : "members";
-    view = views[chosen](main, argument ?? "", status);
+    view = views[chosen](main, argument ?? "", status, id);
     for (const link of document.querySelectorAll("nav a")) {
         if (link.hash === `#/${chosen === "key" ? "keys" : chosen}`)
             link.setAttribute("aria-current", "page");
@@ -33,14 +34,21 @@ function tellHealth(text, state) {
 }
 
 function describe(newest) {
-    if (newest.fault)
-        return tellHealth(newest.fault, "bad");
-    if (newest.leader === undefined)
-        return tellHealth("No leader: writes wait", "bad");
-    const silent = newest.members.filter(member => member.isActive === false).map(member => member.id);
-    if (silent.length > 0)
-        return tellHealth(`Member ${newest.leader} leads, ${silent.join(" and ")} silent`, "bad");
-    return tellHealth(`Member ${newest.leader} leads`, "good");
+    document.getElementById("cluster").textContent = newest.cluster;
+    document.title = `${newest.cluster} – RaftKv`;
+    const silent = newest.members.filter(member => !member.isActive).map(member => member.name);
+    const leader = leaderOf(newest);
+    tellHealth(
+        newest.fault ? "This member takes no requests"
+            : !leader ? "No leader: writes wait"
+            : `Member ${leader.name} leads${silent.length > 0 ? `, ${silent.join(" and ")} silent` : ""}`,
+        stateOf(newest));
+}
+
+// What was last heard stays on the page, but must not pass for the present.
+function markStale(isStale) {
+    document.body.classList.toggle("stale", isStale);
+    document.getElementById("stale").hidden = !isStale;
 }
 
 async function follow() {
@@ -49,12 +57,14 @@ async function follow() {
             const before = status;
             status = await read("status", {}, AbortSignal.timeout(10 * period));
             describe(status);
+            markStale(false);
             // What a user may do decides how views are built.
             if (before?.mayWrite !== status.mayWrite)
                 show();
             view.update?.(status);
         } catch (failed) {
             tellHealth(failed.name === "TimeoutError" ? "The application does not answer." : failed.message, "bad");
+            markStale(status !== null);
             if (view === null)
                 show();
         }

@@ -51,6 +51,24 @@ export function size(bytes) {
     return `${at === 0 || bytes >= 100 ? Math.round(bytes) : bytes.toFixed(1)} ${units[at]}`;
 }
 
+export const milliseconds = time =>
+    time >= 1000 ? `${(time / 1000).toFixed(1)} s` : `${time < 1 ? time.toFixed(2) : time < 100 ? time.toFixed(1) : Math.round(time)} ms`;
+
+// Leaves alone what has not changed, so that text stays selected and a screen reader does not repeat it.
+export function refill(parent, children) {
+    const present = parent.childNodes;
+    const nodes = children.map(child => typeof child === "string" ? document.createTextNode(child) : child);
+    if (nodes.length !== present.length)
+        return parent.replaceChildren(...nodes);
+    nodes.forEach((node, at) => {
+        if (!node.isEqualNode(present[at]))
+            present[at].replaceWith(node);
+    });
+}
+
+// A value with a smaller line below it.
+export const noted = (value, note) => element("div", {}, value, note ? element("small", {}, note) : null);
+
 export const count = number => number.toLocaleString("en-US");
 
 export const idOf = text => {

@@ -4,10 +4,13 @@ import { carryOut, confirm, read, tell, write } from "./calls.js";
 const columns = ["Key", "Value", "Version", "Revision"];
 const changesMax = 100;
 
-export function keysView(main, prefix, status) {
+// A prefix that is no text is named by its id.
+export function keysView(main, prefix, status, prefixId) {
     const field = element("input", { type: "text", autocomplete: "off", spellcheck: "false", name: "prefix" });
     const find = element("input", { type: "search", autocomplete: "off", spellcheck: "false", name: "find" });
     field.value = prefix ? decodeURIComponent(prefix) : "";
+    const folds = element("input", { type: "checkbox", checked: true, onchange: restart });
+    const path = element("nav", { class: "path", "aria-label": "Folders" });
     const found = table(columns);
     const more = button("More", () => load(next));
     const summary = element("p", { class: "quiet", role: "status" });
@@ -17,16 +20,18 @@ export function keysView(main, prefix, status) {
     const form = element(
         "form", { class: "fields", onsubmit: event => { event.preventDefault(); restart(); } },
         element("label", {}, "Keys that begin with", field), element("label", {}, "and contain", find),
+        element("label", { class: "switch" }, folds, "Fold by /"),
         element("button", { class: "main" }, "Show"), watch,
         status?.mayWrite ? button("New key…", () => { location.hash = "#/key/"; }) : null);
-    main.append(element("h1", {}, "Keys"), form, live, element("section", {}, found, summary, more));
+    main.append(element("h1", {}, "Keys"), form, live, element("section", { class: "keys" }, path, found, summary, more));
 
     let next = null;
     let asking = null;
     let stream = null;
 
     function restart() {
-        history.replaceState(null, "", `#/keys/${encodeURIComponent(field.value)}`);
+        prefixId = field.value === "" ? prefixId : undefined;
+        history.replaceState(null, "", `#/keys/${encodeURIComponent(field.value)}${prefixId ? `/${prefixId}` : ""}`);
         if (stream)
             follow(true);
         found.tBodies[0].replaceChildren();
@@ -39,15 +44,19 @@ export function keysView(main, prefix, status) {
         more.hidden = true;
         summary.textContent = searched === 0 ? "Reading…" : `Searching… ${count(searched)} keys had no match.`;
         try {
-            const page = await read("keys", { prefix: field.value, find: find.value, afterId: after }, current.signal);
-            found.tBodies[0].append(...page.items.map(item => row(
-                columns, [keyLink(item.key), data(item.value), count(item.version), count(item.modRevision)])));
+            const isFolded = folds.checked && find.value === "";
+            const query = { prefix: field.value, prefixId, find: find.value, afterId: after };
+            const page = await read(isFolded ? "folder" : "keys", query, current.signal);
+            path.replaceChildren(...pathOf(field.value));
+            found.tBodies[0].append(...rowsOf(page, isFolded ? field.value : ""));
             next = page.next ?? null;
-            if (next !== null && page.items.length === 0 && found.isConnected)
+            if (next !== null && !isFolded && page.items.length === 0 && found.isConnected)
                 return load(next, searched + page.searched);
             more.hidden = next === null;
-            const shown = found.tBodies[0].rows.length;
-            summary.textContent = next ? `The first ${count(shown)} keys.` : shown === 0 ? "There are no such keys." : `${count(shown)} keys.`;
+            const folders = found.querySelectorAll(".folder").length;
+            const shown = [[folders, "folder"], [found.tBodies[0].rows.length - folders, "key"]].filter(([number]) => number > 0)
+                .map(([number, name]) => `${count(number)} ${name}${number === 1 ? "" : "s"}`).join(" and ");
+            summary.textContent = next ? `The first ${shown}.` : shown ? `${shown}.` : "There are no such keys.";
         } catch (failed) {
             if (failed.name !== "AbortError")
                 summary.textContent = failed.message;
@@ -64,7 +73,7 @@ export function keysView(main, prefix, status) {
         const list = element("ul", { class: "events", "aria-live": "polite" });
         const state = element("p", { class: "quiet" }, "Waiting for changes…");
         live.replaceChildren(live.firstChild, state, list);
-        stream = new EventSource(`api/watch?prefix=${encodeURIComponent(field.value)}`);
+        stream = new EventSource(prefixId ? `api/watch?prefixId=${prefixId}` : `api/watch?prefix=${encodeURIComponent(field.value)}`);
         stream.onopen = () => { state.textContent = "Connected."; };
         stream.onerror = () => { state.textContent = "Connecting again; changes in between are not shown."; };
         stream.onmessage = message => {
@@ -77,6 +86,26 @@ export function keysView(main, prefix, status) {
 
     load(null);
     return { end: () => { asking?.abort(); stream?.close(); } };
+}
+
+const folderLink = (prefix, ...content) => element("a", { href: `#/keys/${encodeURIComponent(prefix)}` }, ...content);
+
+function pathOf(prefix) {
+    const names = prefix.match(/[^/]*\//g) ?? [];
+    return [folderLink("", "All keys"), ...names.map((name, at) => folderLink(names.slice(0, at + 1).join(""), data({ text: name })))];
+}
+
+// Keys and folders in their order, named without the folder that they lie in.
+function rowsOf(page, prefix) {
+    const within = bytes => bytes.text === undefined ? bytes : { ...bytes, text: bytes.text.slice(prefix.lastIndexOf("/") + 1) || bytes.text };
+    const rows = page.items.map(item => row(columns, [keyLink(within(item.key)), data(item.value), count(item.version), count(item.modRevision)]));
+    for (const folder of (page.folders ?? []).toReversed()) {
+        const name = data(within(folder.prefix));
+        const link = folder.prefix.text === undefined ? element("a", { href: `#/keys//${folder.prefix.id}` }, name) : folderLink(folder.prefix.text, name);
+        const keys = `${folder.hasMore ? "more than " : ""}${count(folder.count)} ${folder.count === 1 ? "key" : "keys"}`;
+        rows.splice(folder.position, 0, element("tr", { class: "folder" }, element("td", {}, link), element("td", { colspan: 3 }, keys)));
+    }
+    return rows;
 }
 
 function describeChange(change) {

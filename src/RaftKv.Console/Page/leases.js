@@ -1,4 +1,4 @@
-import { button, count, data, element, keyLink, table } from "./dom.js";
+import { button, count, data, element, keyLink, noted, table } from "./dom.js";
 import { read } from "./calls.js";
 
 export function leasesView(main) {
@@ -25,7 +25,7 @@ export function leasesView(main) {
             element("h2", {}, answer.count > answer.leases.length ? `The first ${answer.leases.length} of ${count(answer.count)} leases` : "Leases"),
             answer.leases.length === 0
                 ? element("p", { class: "quiet" }, "There are none.")
-                : table(["Lease", "Ends in", "Granted for", "Keys"], answer.leases.map(describeLease))));
+                : table(["Lease", "Kept by", "Ends in", "Granted for", "Keys"], answer.leases.map(describeLease))));
     }
 
     load();
@@ -38,7 +38,12 @@ function describeLine(line) {
     return [data(line.name), holders.map(person), waiting.length === 0 ? "nobody" : waiting.map(person), String(holders[0].fencingToken)];
 }
 
-const person = place => element("div", {}, place.value.length > 0 ? data(place.value) : `lease ${place.lease}`);
+const instance = where => noted(`Member ${where.member}`, `${where.host}, process ${where.process}`);
+
+// The value is what a candidate of an election has said of itself.
+const person = place => element(
+    "div", { class: "person" }, place.instance ? instance(place.instance) : noted(`Lease ${place.lease}`, "a client, or a member that is away"),
+    place.value.length > 0 ? data(place.value) : null);
 
 const seconds = number => `${number < 10 ? number.toFixed(1) : count(Math.round(number))} s`;
 
@@ -47,5 +52,6 @@ function describeLease(lease) {
     const keys = lease.keys.map(key => element("div", {}, keyLink(key)));
     if (more > 0)
         keys.push(`and ${count(more)} more`);
-    return [lease.id, seconds(lease.secondsLeft), seconds(lease.seconds), keys];
+    const keeper = lease.instance ? instance(lease.instance) : null;
+    return [element("span", { class: "data" }, lease.id), keeper, seconds(lease.secondsLeft), seconds(lease.seconds), keys];
 }

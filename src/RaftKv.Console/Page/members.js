@@ -1,38 +1,34 @@
-import { button, count, element, row, size, table } from "./dom.js";
+import { button, count, element, milliseconds, noted, refill, row, size, table } from "./dom.js";
 import { carryOut, confirm, tell, write } from "./calls.js";
+import { charts } from "./charts.js";
+import { findings, tiles, verdict } from "./summary.js";
 
-const columns = ["Member", "Role", "State", "Behind the leader", "Disk", "Memory", "Address", ""];
+const columns = ["Member", "Role", "State", "Behind the leader", "Disk", "Log flush", "Memory", "Actions"];
 
 export function membersView(main, _, known) {
-    const tiles = element("dl", { class: "tiles" });
-    const alarms = element("div", { role: "alert" });
-    const members = table(columns);
+    const title = element("h1", { class: "cluster" });
+    const troubles = element("div", { role: "alert" });
+    const figures = element("dl", { class: "tiles" });
+    const plots = element("div", { class: "charts" });
+    const shown = known?.mayWrite ? columns : columns.slice(0, -1);
+    const members = table(shown);
     const events = element("ul", { class: "events" });
     const rows = new Map();
     main.append(
-        element("h1", {}, "Members"), alarms, tiles, element("section", {}, members),
+        title, troubles, figures, plots, element("section", { class: "members" }, element("h2", {}, "Members"), members),
         element("section", {}, element("h2", {}, "Events"), events), known?.mayWrite ? upkeep() : "");
 
-    let newestEvent = null;
     let revision = 0;
     const update = status => {
         revision = status.revision;
-        tiles.replaceChildren(...[
-            ["Leader", status.leader === undefined ? "none" : `Member ${status.leader}`],
-            ["Failures it bears", status.failuresTolerated === undefined ? "unknown" : count(status.failuresTolerated)],
-            ["Term", count(status.term)],
-            ["Revision", count(status.revision)],
-            ["History since revision", count(Math.max(1, status.compactedRevision))],
-        ].map(([name, value]) => element("div", {}, element("dt", {}, name), element("dd", {}, value))));
-        const warnings = status.activity ? [...status.alarms, status.activity] : status.alarms;
-        if (alarms.textContent !== warnings.join(""))
-            alarms.replaceChildren(...warnings.map(text => element("p", { class: "alarm" }, text)));
-        updateRows(status, members.tBodies[0], rows);
-        if (status.events[0]?.time !== newestEvent) {
-            newestEvent = status.events[0]?.time;
-            events.replaceChildren(...status.events.map(event => element(
-                "li", {}, element("time", { datetime: event.time }, new Date(event.time).toLocaleTimeString()), element("span", {}, event.text))));
-        }
+        refill(title, [element("span", {}, status.cluster), verdict(status)]);
+        refill(troubles, findings(status));
+        refill(figures, tiles(status));
+        refill(plots, charts(status.samples));
+        updateRows(status, shown, members.tBodies[0], rows);
+        refill(events, status.events.map(event => element(
+            "li", {}, element("time", { datetime: event.time }, new Date(event.time).toLocaleTimeString()),
+            element("span", { class: event.isTrouble ? "bad" : null }, event.text))));
     };
 
     function upkeep() {
@@ -70,56 +66,59 @@ function refusal(answer) {
 }
 
 // Rows stay as they are while their text changes, so that a button keeps the focus.
-function updateRows(status, body, rows) {
+function updateRows(status, shown, body, rows) {
     for (const member of status.members) {
-        if (!rows.has(member.id)) {
-            rows.set(member.id, row(columns, [...columns.slice(1).map(() => null), status.mayWrite ? actions(member.id) : null]));
-            body.append(rows.get(member.id));
+        if (!rows.has(member.name)) {
+            rows.set(member.name, row(shown, shown.map(name => name === "Actions" ? actions(member.number, member.name) : null)));
+            body.append(rows.get(member.name));
         }
-        const state = member.isActive === undefined ? "" : member.isActive ? "active" : "silent";
-        const cells = rows.get(member.id).cells;
-        const texts = [
-            `${member.id}${member.id === status.member ? " (this one)" : ""}`, member.role, state,
-            member.lag === undefined ? "" : member.lag === 0 ? "nothing" : `${count(member.lag)} ${member.lag === 1 ? "entry" : "entries"}`,
-            member.storeBytes === undefined ? "" : size(member.storeBytes), size(member.memoryBytes), member.address ?? "",
-        ];
-        texts.forEach((text, at) => {
-            if (cells[at].textContent !== text)
-                cells[at].textContent = text;
-        });
-        cells[2].className = { active: "good", silent: "bad" }[state] ?? "";
-        const handOver = cells[columns.length - 1].querySelector("button");
+        const cells = rows.get(member.name).cells;
+        describe(member).forEach((content, at) => refill(cells[at], content === null ? [] : [content]));
+        const handOver = rows.get(member.name).querySelector("button");
         if (handOver)
-            handOver.disabled = member.id === status.leader || status.leader === undefined;
+            handOver.hidden = !member.mayLead;
     }
-    for (const [id, gone] of rows) {
-        if (!status.members.some(member => member.id === id)) {
+    for (const [name, gone] of rows) {
+        if (!status.members.some(member => member.name === name)) {
             gone.remove();
-            rows.delete(id);
+            rows.delete(name);
         }
     }
 }
 
-function actions(id) {
+function describe(member) {
+    const known = (value, text) => value === undefined ? null : text(value);
+    return [
+        noted(element("b", {}, member.name + (member.isSelf ? " (this one)" : "")), member.address),
+        member.role,
+        element("span", { class: `state ${member.isActive ? "good" : "bad"}` }, member.isActive ? "active" : "silent"),
+        known(member.lag, lag => lag === 0 ? "nothing" : `${count(lag)} ${lag === 1 ? "entry" : "entries"}`),
+        known(member.directoryBytes, bytes => noted(size(bytes), `${size(member.freeBytes)} free`)),
+        known(member.flushMilliseconds, time => noted(milliseconds(time), "median")),
+        known(member.memoryBytes, size),
+    ];
+}
+
+function actions(id, name) {
     const lead = button("Make leader…", async () => {
-        if (await confirm(`Make member ${id} the leader?`, "The present leader hands over. Writes wait for a moment.", "Make leader"))
+        if (await confirm(`Make member ${name} the leader?`, "The present leader hands over. Writes wait for a moment.", "Make leader"))
             await carryOut(lead, () => write("transfer", { member: id }));
     });
     const remove = button("Remove…", async () => {
         const text = "It stops and cannot come back under this number. The cluster then stands fewer failures.";
-        if (await confirm(`Remove member ${id}?`, text, "Remove"))
-            await carryOut(remove, () => removeMember(id));
+        if (await confirm(`Remove member ${name}?`, text, "Remove"))
+            await carryOut(remove, () => removeMember(id, name));
     }, "danger");
     return element("div", { class: "actions" }, lead, remove);
 }
 
-async function removeMember(id) {
+async function removeMember(id, name) {
     try {
         return await write("remove", { member: id });
     } catch (refused) {
         if (!refused.mayBeForced)
             throw refused;
         const text = `${refused.message} If you force it, nothing is written until enough voters are back.`;
-        return await confirm(`Force the removal of member ${id}?`, text, "Force") ? write("remove", { member: id, force: true }) : null;
+        return await confirm(`Force the removal of member ${name}?`, text, "Force") ? write("remove", { member: id, force: true }) : null;
     }
 }

@@ -1,0 +1,62 @@
+using System.Buffers.Text;
+using Microsoft.AspNetCore.Http;
+using RaftKv.WebConsole.Answers;
+
+namespace RaftKv.WebConsole.Endpoints;
+
+/// <summary>Lists the keys below a prefix as folders, by their slashes. It jumps over each folder, so the work does not grow with the store.</summary>
+internal sealed class FolderReader(KeyValueStore store, ConfidentialKeys hidden, CancellationToken cancellationToken)
+{
+    private const int CountMax = 1000;
+    private const int CountPage = 128;
+
+    /// <param name="prefix">What the keys begin with.</param>
+    /// <param name="after">The last key or folder of the page before; empty for the first page.</param>
+    /// <param name="entriesMax">How many keys and folders.</param>
+    /// <param name="previewBytes">How much of each value.</param>
+    public async Task<KeyPageAnswer> ReadAsync(byte[] prefix, byte[] after, int entriesMax, int previewBytes)
+    {
+        if (after.Length > 0 && !after.AsSpan().StartsWith(prefix))
+            throw new BadHttpRequestException("The key to go on after does not begin with the prefix.");
+        List<KeyAnswer> keys = [];
+        List<FolderAnswer> folders = [];
+        int searched = 0;
+        for (int entries = 0; ; entries++)
+        {
+            KeyValue? next = await Keys(Rest(prefix, after), pageSize: 1).FirstOrDefaultAsync(cancellationToken).ConfigureAwait(false);
+            if (next is null || entries == entriesMax)
+            {
+                string? last = next is null ? null : Base64Url.EncodeToString(after);
+                return new KeyPageAnswer { Items = keys, Folders = folders, Next = last, Searched = searched };
+            }
+            if (FolderOf(next.Key.Span, prefix) is { } folder)
+            {
+                int count = await Keys(KeyRange.Prefix(folder), CountPage).Take(CountMax + 1).CountAsync(cancellationToken).ConfigureAwait(false);
+                folders.Add(new FolderAnswer(BytesAnswer.OfKey(folder), Math.Min(count, CountMax), count > CountMax, keys.Count));
+                (after, searched) = (folder, searched + count);
+                continue;
+            }
+            if (await store.GetAsync(next.Key, new ReadOptions { Serializable = true }, cancellationToken).ConfigureAwait(false) is { } whole)
+                keys.Add(KeyAnswer.Of(whole, previewBytes));
+            (after, searched) = (next.Key.ToArray(), searched + 1);
+        }
+    }
+
+    private static byte[]? FolderOf(ReadOnlySpan<byte> key, byte[] prefix) =>
+        key[prefix.Length..].IndexOf((byte)'/') is >= 0 and var slash ? key[..(prefix.Length + slash + 1)].ToArray() : null;
+
+    private static KeyRange Rest(byte[] prefix, byte[] after)
+    {
+        KeyRange all = KeyRange.Prefix(prefix);
+        if (after.Length == 0)
+            return all;
+        byte[] start = FolderOf(after, prefix) is { } folder ? [.. folder[..^1], '/' + 1] : [.. after, 0];
+        return all.End is { } end ? KeyRange.Between(start, end) : KeyRange.From(start);
+    }
+
+    private IAsyncEnumerable<KeyValue> Keys(KeyRange range, int pageSize)
+    {
+        RangeOptions options = new() { Serializable = true, KeysOnly = true, PageSize = pageSize };
+        return hidden.Outside(range).ToAsyncEnumerable().SelectMany(part => store.EnumerateAsync(part, options, cancellationToken));
+    }
+}

@@ -1,0 +1,93 @@
+using System.Diagnostics.Metrics;
+using RaftKv.WebConsole.Answers;
+
+namespace RaftKv.WebConsole.Members;
+
+/// <summary>Keeps this member's figures of the last minutes, so that the charts show what happened before the page was opened.</summary>
+internal sealed class ChartRecorder : IDisposable
+{
+    private const int SamplesMax = 150;
+
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1.5);
+
+    private readonly KeyValueStore _store;
+    private readonly TimeProvider _time;
+    private readonly MeterListener _listener = new();
+    private readonly DurationHistogram _writes = new();
+    private readonly DurationHistogram _flushes = new();
+    private readonly Lock _lock = new();
+    private readonly Queue<SampleAnswer> _samples = new();
+    private (long At, long Revision)? _last;
+
+    // A process may run several members. Where they find each other, the number is known once the store is open.
+    private long _member;
+
+    public ChartRecorder(KeyValueStore store, TimeProvider time)
+    {
+        (_store, _time) = (store, time);
+        _listener.InstrumentPublished = Subscribe;
+        _listener.SetMeasurementEventCallback<double>((_, seconds, _, state) =>
+        {
+            Source source = (Source)state!;
+            if (source.Member == Volatile.Read(ref _member))
+                source.Histogram.Add(seconds);
+        });
+        _listener.Start();
+    }
+
+    /// <summary>The oldest first.</summary>
+    public IReadOnlyList<SampleAnswer> List()
+    {
+        lock (_lock)
+            return [.. _samples];
+    }
+
+    /// <summary>Called each second; takes a sample at every other call.</summary>
+    public void Sample()
+    {
+        KeyValueStoreStatus status = _store.Status;
+        Volatile.Write(ref _member, status.NodeId.Value);
+        // What a member catches up on after its start is not the cluster's rate.
+        if (status.Fault is not null || (_last is null && !status.IsReady))
+            return;
+        if (_last is var (at, revision))
+        {
+            TimeSpan elapsed = _time.GetElapsedTime(at);
+            if (elapsed < Interval)
+                return;
+            Add(new SampleAnswer(
+                _time.GetUtcNow().ToUnixTimeMilliseconds(), Math.Round(Math.Max(0, status.Revision - revision) / elapsed.TotalSeconds, 1),
+                _writes.TakeQuantile(0.99), _flushes.TakeQuantile(0.99), status.StoreBytesUsed));
+        }
+        _last = (_time.GetTimestamp(), status.Revision);
+    }
+
+    public void Dispose() => _listener.Dispose();
+
+    private void Add(SampleAnswer sample)
+    {
+        lock (_lock)
+        {
+            _samples.Enqueue(sample);
+            if (_samples.Count > SamplesMax)
+                _samples.Dequeue();
+        }
+    }
+
+    private void Subscribe(Instrument instrument, MeterListener listener)
+    {
+        DurationHistogram? histogram = instrument.Name switch
+        {
+            "raftkv.proposal.duration" => _writes,
+            "raftkv.log.write.duration" => _flushes,
+            _ => null,
+        };
+        if (histogram is not null && Equals(TagOf(instrument, "raftkv.cluster"), _store.Diagnostics.ClusterId)
+            && TagOf(instrument, "raftkv.node") is long member)
+            listener.EnableMeasurementEvents(instrument, new Source(member, histogram));
+    }
+
+    private static object? TagOf(Instrument instrument, string name) => instrument.Meter.Tags?.FirstOrDefault(tag => tag.Key == name).Value;
+
+    private sealed record Source(long Member, DurationHistogram Histogram);
+}

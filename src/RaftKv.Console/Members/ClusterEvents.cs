@@ -1,0 +1,99 @@
+using RaftKv.Housekeeping;
+using RaftKv.Node;
+using RaftKv.Raft;
+using RaftKv.WebConsole.Answers;
+
+namespace RaftKv.WebConsole.Members;
+
+/// <summary>The last events of the cluster in words, as this member learned of them.</summary>
+internal sealed class ClusterEvents(KeyValueStore store, TimeProvider time)
+{
+    private const int EventsMax = 50;
+
+    private readonly Lock _lock = new();
+    private readonly LinkedList<EventAnswer> _events = new();
+    private NodeId? _leader;
+    private HashSet<NodeId> _members = [];
+    private HashSet<NodeId> _absent = [];
+    private HashSet<string> _alarms = [];
+
+    /// <summary>The newest first.</summary>
+    public IReadOnlyList<EventAnswer> List()
+    {
+        lock (_lock)
+            return [.. _events];
+    }
+
+    /// <summary>Notes each change of leadership, until it is cancelled or the member stops.</summary>
+    public async Task FollowLeaderAsync(CancellationToken stopping)
+    {
+        await foreach (LeaderChange change in store.WatchLeaderAsync(stopping).ConfigureAwait(false))
+            Note(change);
+    }
+
+    /// <summary>Notes what has changed since the last call.</summary>
+    public void Compare()
+    {
+        HashSet<NodeId> members = [.. store.Members.List().Select(static member => member.NodeId)];
+        if (_members.Count > 0)
+        {
+            foreach (NodeId come in members.Except(_members))
+                Add($"Member {Name(come)} belongs to the cluster.");
+            foreach (NodeId gone in _members.Except(members))
+                Add($"Member {Name(gone)} was removed.");
+        }
+        _members = members;
+        // Without a leader nobody says who is absent.
+        if (store.Status.Health is { } health)
+        {
+            foreach (NodeId silent in health.Absent.Except(_absent))
+                Add($"Member {Name(silent)} does not answer.", isTrouble: true);
+            foreach (NodeId back in _absent.Except(health.Absent).Intersect(members))
+                Add($"Member {Name(back)} answers again.");
+            _absent = [.. health.Absent];
+        }
+        HashSet<string> alarms = [.. store.Alarms.Current.Select(Describe)];
+        foreach (string raised in alarms.Except(_alarms))
+            Add($"Alarm: {raised}", isTrouble: true);
+        foreach (string ended in _alarms.Except(alarms))
+            Add($"The alarm has ended: {ended}");
+        _alarms = alarms;
+    }
+
+    /// <summary>An alarm in a sentence.</summary>
+    public string Describe(StoreAlarm alarm) => alarm.Kind switch
+    {
+        AlarmKind.NoSpace => $"The store of member {Name(alarm.Member)} is as large as it may be; puts are refused.",
+        AlarmKind.Corrupt => $"Member {Name(alarm.Member)} holds another state than the others; puts are refused.",
+        _ => $"{alarm.Kind} (member {Name(alarm.Member)})",
+    };
+
+    private void Note(LeaderChange change)
+    {
+        string who = change.Leader is { } leader ? $"Member {Name(leader)} leads in term {change.Term}" : "No leader is known";
+        string before = _leader is { } last ? $"member {Name(last)}" : "the leader";
+        string? why = change.Reason switch
+        {
+            LeaderChangeReason.LeaderSilent => $"nothing was heard of {before}",
+            LeaderChangeReason.QuorumLost => "a majority of the members did not answer",
+            LeaderChangeReason.DiskStuck => $"the disk of {before} finished nothing",
+            LeaderChangeReason.HandedOver => $"{before} handed over, or other members lost it",
+            LeaderChangeReason.MemberStopped => "this member has stopped",
+            _ => null,
+        };
+        _leader = change.Leader ?? _leader;
+        Add(why is null ? $"{who}." : $"{who}: {why}.", isTrouble: change.Leader is null && why is not null);
+    }
+
+    private void Add(string text, bool isTrouble = false)
+    {
+        lock (_lock)
+        {
+            _events.AddFirst(new EventAnswer(time.GetUtcNow(), text, isTrouble));
+            if (_events.Count > EventsMax)
+                _events.RemoveLast();
+        }
+    }
+
+    private string Name(NodeId member) => store.Diagnostics.NameOf(member);
+}

@@ -1,0 +1,44 @@
+using RaftKv.Diagnostics;
+
+namespace RaftKv.WebConsole.Members;
+
+/// <summary>Collects and judges the members' facts while somebody looks, once for all who do.</summary>
+internal sealed class ClusterExaminer(KeyValueStore store, TimeProvider time)
+{
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
+
+    // An older examination is not shown, nor compared with.
+    private static readonly TimeSpan AgeMax = TimeSpan.FromSeconds(10);
+
+    private readonly Lock _lock = new();
+    private readonly List<Examination> _recent = [];
+    private Task<Examination>? _running;
+
+    /// <summary>The newest examination. It waits for one only if none is recent: a member that is away holds each up for a moment.</summary>
+    public Task<Examination> GetAsync()
+    {
+        lock (_lock)
+        {
+            _recent.RemoveAll(examination => time.GetElapsedTime(examination.EndedAt) > AgeMax);
+            if (_running is not { IsCompleted: false } && (_recent.Count == 0 || time.GetElapsedTime(_recent[^1].EndedAt) >= Interval))
+                _running = Task.Run(ExamineAsync);
+            return _recent.Count > 0 ? Task.FromResult(_recent[^1]) : _running!;
+        }
+    }
+
+    // Without hashes: they read the whole store, and members compare their states all the time.
+    private async Task<Examination> ExamineAsync()
+    {
+        ClusterFacts? earlier;
+        lock (_lock)
+            earlier = _recent.FindLast(examination => time.GetElapsedTime(examination.EndedAt) >= Diagnosis.LagInterval)?.Facts;
+        ClusterFacts facts = ClusterFacts.Parse(await store.Diagnostics.CollectAsync(withHashes: false).ConfigureAwait(false));
+        Examination made = new(facts, Diagnosis.Of(facts, earlier), time.GetTimestamp());
+        lock (_lock)
+            _recent.Add(made);
+        return made;
+    }
+}
+
+/// <summary>The facts of one moment, and what follows from them.</summary>
+internal sealed record Examination(ClusterFacts Facts, IReadOnlyList<Finding> Findings, long EndedAt);

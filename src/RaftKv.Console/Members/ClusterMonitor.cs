@@ -1,0 +1,33 @@
+namespace RaftKv.WebConsole.Members;
+
+/// <summary>Follows the cluster for as long as the application runs, from what this member knows: nothing is sent or written.</summary>
+internal sealed class ClusterMonitor(KeyValueStore store, TimeProvider time) : IDisposable
+{
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
+
+    public ClusterEvents Events { get; } = new(store, time);
+
+    public ChartRecorder Charts { get; } = new(store, time);
+
+    public LeadershipTransfer Transfer { get; } = new(store);
+
+    public void Start(CancellationToken stopping)
+    {
+        _ = Task.Run(() => Events.FollowLeaderAsync(stopping), stopping);
+        _ = Task.Run(() => FollowAsync(stopping), stopping);
+    }
+
+    public void Dispose() => Charts.Dispose();
+
+    private async Task FollowAsync(CancellationToken stopping)
+    {
+        using PeriodicTimer timer = new(Interval, time);
+        do
+        {
+            Events.Compare();
+            Charts.Sample();
+            await Transfer.ObeyAsync(stopping).ConfigureAwait(false);
+        }
+        while (await timer.WaitForNextTickAsync(stopping).ConfigureAwait(false));
+    }
+}

@@ -1,0 +1,27 @@
+namespace RaftKv.WebConsole.Members;
+
+/// <summary>Counts durations from any thread, to within a tenth, between a microsecond and an hour.</summary>
+internal sealed class DurationHistogram
+{
+    private const int StepsPerDoubling = 4;
+    private const int Doublings = 32;
+
+    private readonly int[] _counts = new int[StepsPerDoubling * Doublings];
+
+    public void Add(double seconds) =>
+        Interlocked.Increment(ref _counts[(int)Math.Min(StepsPerDoubling * Math.Log2(Math.Max(1, seconds * 1e6)), _counts.Length - 1)]);
+
+    /// <summary>The milliseconds within which a share of them lay, and begins anew; null if there were none.</summary>
+    public double? TakeQuantile(double share)
+    {
+        int[] counts = [.. Enumerable.Range(0, _counts.Length).Select(step => Interlocked.Exchange(ref _counts[step], 0))];
+        long left = (long)Math.Ceiling(counts.Sum(static count => (long)count) * share);
+        for (int step = 0; step < counts.Length && left > 0; step++)
+        {
+            left -= counts[step];
+            if (left <= 0)
+                return Math.Round(Math.Pow(2, (step + 0.5) / StepsPerDoubling) / 1000, 3);
+        }
+        return null;
+    }
+}

@@ -1,0 +1,61 @@
+// An operator's first questions: is the cluster well, what is wrong, and what is to be done.
+import { count, element } from "./dom.js";
+
+export const leaderOf = status => status.members.find(member => member.role === "Leader");
+
+// "good", "warning" or "bad". The findings may be a moment older than the rest.
+export function stateOf(status) {
+    if (status.fault || status.leader === undefined || status.findings.some(finding => finding.isCritical))
+        return "bad";
+    return status.findings.length > 0 || status.members.some(member => !member.isActive) ? "warning" : "good";
+}
+
+export function verdict(status) {
+    const state = stateOf(status);
+    return element("span", { class: `badge ${state}` }, { good: "Healthy", warning: "Needs attention", bad: "Critical" }[state]);
+}
+
+export function findings(status) {
+    if (status.findings.length === 0)
+        return [];
+    return [element("section", { class: "findings" }, element("h2", {}, "Findings"), element("ul", {}, ...status.findings.map(describe)))];
+}
+
+function describe(finding) {
+    const step = finding.nextStep.split("`").map((part, at) => at % 2 === 1 ? element("code", {}, part) : part);
+    return element(
+        "li", { "data-check": finding.check },
+        element("span", { class: `badge ${finding.isCritical ? "bad" : "warning"}` }, finding.isCritical ? "Critical" : "Warning"),
+        element("div", {}, element("p", {}, finding.text), element("p", { class: "step" }, element("b", {}, "Next step: "), ...step)));
+}
+
+export function tiles(status) {
+    const voters = status.members.filter(member => member.role !== "Learner" && member.role !== "Joining");
+    const answering = voters.filter(member => member.isActive).length;
+    const bears = status.leader === undefined ? undefined : status.failuresTolerated;
+    return [
+        tile("Failures it bears", bears === undefined ? "–" : count(bears),
+            voters.length === 1 ? "One voter alone" : `${answering} of ${voters.length} voters answer`,
+            answering <= voters.length / 2 ? "bad" : bears === 0 && voters.length > 1 ? "warning" : null),
+        tile("Leader", leaderOf(status) ? `Member ${leaderOf(status).name}` : "None", `Term ${count(status.term)}`, leaderOf(status) ? null : "bad"),
+        backup(status.backup),
+        tile("Revision", count(status.revision), `History since ${count(Math.max(1, status.compactedRevision))}`),
+    ];
+}
+
+function backup(last) {
+    if (!last)
+        return tile("Last backup", "None", "No backups are set up");
+    const state = last.isOverdue ? "bad" : last.failure ? "warning" : null;
+    const note = last.failure ? "The last attempt failed" : last.ageSeconds === undefined ? "The first is due" : `Up to revision ${count(last.revision)}`;
+    return tile("Last backup", last.ageSeconds === undefined ? "None yet" : `${age(last.ageSeconds)} ago`, note, state);
+}
+
+function age(seconds) {
+    const [unit, length] = [["days", 86_400], ["h", 3600], ["min", 60]].find(([, each]) => seconds >= 2 * each) ?? ["s", 1];
+    return `${Math.floor(Math.max(0, seconds) / length)} ${unit}`;
+}
+
+function tile(name, value, note, state = null) {
+    return element("div", {}, element("dt", {}, name), element("dd", { class: state }, value), element("dd", { class: "note" }, note));
+}

@@ -1,0 +1,121 @@
+using static RaftKv.Diagnostics.Wording;
+
+namespace RaftKv.Diagnostics;
+
+/// <summary>Whether there is a leader, and whether the members are there and keep up.</summary>
+internal static class AvailabilityChecks
+{
+    public static IEnumerable<Finding> Run(ClusterFacts facts, ClusterFacts? earlier) =>
+        Quorum(facts).Concat(Absences(facts)).Concat(Faults(facts)).Concat(earlier is null ? [] : Lag(facts, earlier));
+
+    /// <summary>How many entries a member has yet to apply, or to get, of those that the leader had committed by the earlier facts.</summary>
+    public static long EntriesBehind(ClusterFacts facts, ClusterFacts earlier, long member)
+    {
+        if (facts.FindLeader() is not { } leader || earlier.FindLeader() is not { } before || leader.Health?.Absent.Contains(member) == true)
+            return 0;
+        // A member of an older release tells nothing itself.
+        long? reached = facts.AnswerOf(member)?.Applied ?? leader.Peers.FirstOrDefault(peer => peer.Id == member)?.Match;
+        return Math.Max(0, before.Committed - (reached ?? before.Committed));
+    }
+
+    private static IEnumerable<Finding> Quorum(ClusterFacts facts)
+    {
+        if (facts.Answers.Select(static answer => answer.Conflict).OfType<string>().FirstOrDefault() is { } conflict)
+        {
+            yield return new Finding(
+                Checks.Quorum, IsCritical: true, [], conflict,
+                "Decide which of the two clusters counts. Save the other with `raftkv snapshot save`, stop its members and empty their directories.");
+        }
+        MemberFacts[] running = [.. facts.Answers.Where(static answer => answer.Fault is null)];
+        MemberEntry[] voters = [.. facts.Members.Where(static member => member.Votes)];
+        if (running.Length > 0 && running.All(static answer => answer.Leader is null))
+            yield return NoLeader(facts, running, voters);
+        else if (facts.FindLeader() is { } leader && voters.Length < leader.VotersWanted)
+        {
+            yield return new Finding(
+                Checks.Quorum, IsCritical: false, [], $"The cluster has {Count(voters.Length, "voter")}, and is set up for {leader.VotersWanted}.",
+                "Start more replicas, or lower `Voters`.");
+        }
+    }
+
+    private static Finding NoLeader(ClusterFacts facts, MemberFacts[] running, MemberEntry[] voters)
+    {
+        if (voters.Length == 0)
+        {
+            return new Finding(
+                Checks.Quorum, IsCritical: true, [], "The member belongs to no cluster yet, so nothing is written.",
+                "Start the other replicas, and check `Peers` or `JoinThrough`. Its log says whom it waits for.");
+        }
+        string[] missing = [.. voters.Where(voter => running.All(answer => answer.Id != voter.Id)).Select(static voter => voter.Name)];
+        int answering = voters.Length - missing.Length;
+        if (answering > voters.Length / 2)
+        {
+            return new Finding(
+                Checks.Quorum, IsCritical: true, [], "Nobody leads although a majority of the voters answers, so nothing is written.",
+                "Read the members' logs. Elections fail where a disk or the network takes longer than the election timeout: raise `TickInterval` "
+                + "(server: `--election-timeout`).");
+        }
+        string newest = facts.NameOf(running.MaxBy(static answer => (answer.LastTerm, answer.LastIndex))!.Id);
+        return new Finding(
+            Checks.Quorum, IsCritical: true, missing,
+            $"The majority is lost, and nothing is written: {answering} of {voters.Length} voters can be reached, without {Members(missing)}.",
+            $"Start what is missing, or repair the network. Only if it is gone for good, stop member {newest}, which has the newest log here, and "
+            + "run `raftkv force-new-cluster` on its directory.");
+    }
+
+    private static IEnumerable<Finding> Absences(ClusterFacts facts)
+    {
+        if (facts.FindHealth() is not { } health)
+            yield break;
+        bool isAutomatic = facts.Answers.Any(static answer => answer.VotersWanted > 0);
+        foreach (MemberEntry member in facts.Members.Where(member => health.Absent.Contains(member.Id)))
+        {
+            string where = member.Address is null ? "" : $" at {member.Address}";
+            string bears = !member.Votes ? "It has no vote."
+                : health.FailuresTolerated == 0 ? "One more failure stops all writes."
+                : $"The cluster bears {Count(health.FailuresTolerated, "more failure")}.";
+            string ifGone = isAutomatic ? "start another replica: the cluster replaces the member by itself"
+                : member.Votes ? "use `raftkv member replace`, or `raftkv member remove` and `raftkv member add`"
+                : "use `raftkv member remove`";
+            yield return new Finding(
+                Checks.Member, IsCritical: false, [member.Name], $"Member {member.Name}{where} does not answer the leader. {bears}",
+                $"Start it, or repair its network. If it is gone for good, {ifGone}.");
+        }
+    }
+
+    private static IEnumerable<Finding> Faults(ClusterFacts facts)
+    {
+        foreach (MemberFacts answer in facts.Answers)
+        {
+            string name = facts.NameOf(answer.Id);
+            if (answer.Fault is { } fault)
+            {
+                yield return new Finding(
+                    Checks.Member, IsCritical: true, [name], $"Member {name} takes no requests: {fault}",
+                    "Remove the cause and start it again. `raftkv check` examines its directory while it is stopped.");
+            }
+            else if (answer.IsRepairing)
+            {
+                yield return new Finding(
+                    Checks.Member, IsCritical: false, [name], $"Member {name} has a damaged log, and repairs it with the help of the others.",
+                    "Keep the other members running, and check its disk.");
+            }
+        }
+    }
+
+    private static IEnumerable<Finding> Lag(ClusterFacts facts, ClusterFacts earlier)
+    {
+        foreach (MemberEntry member in facts.Members.Where(member => earlier.Members.Any(known => known.Id == member.Id)))
+        {
+            if (EntriesBehind(facts, earlier, member.Id) is not (> 0 and var behind)
+                || facts.AnswerOf(member.Id) is { IsRebuilding: true } or { IsRepairing: true } or { Fault: not null })
+                continue;
+            yield return new Finding(
+                Checks.Lag, IsCritical: false, [member.Name],
+                $"Member {member.Name} lacks {Count(behind, "entry", "entries")} that the leader committed more than "
+                + $"{Span(Diagnosis.LagInterval)} ago.",
+                "After a start this passes. Otherwise look at its disk, processor and network. Restart no other member until `raftkv status` shows "
+                + "that it has caught up.");
+        }
+    }
+}

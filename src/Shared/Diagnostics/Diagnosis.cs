@@ -1,0 +1,17 @@
+namespace RaftKv.Diagnostics;
+
+/// <summary>What is wrong with a cluster: a pure function of its facts. <c>raftkv doctor</c> and the console both show it.</summary>
+internal static class Diagnosis
+{
+    /// <summary>How much older the earlier facts must be. A member that keeps up is never behind by so much.</summary>
+    public static readonly TimeSpan LagInterval = TimeSpan.FromSeconds(3);
+
+    /// <summary>The findings, critical ones first.</summary>
+    /// <param name="facts">How the cluster is.</param>
+    /// <param name="earlier">How it was <see cref="LagInterval"/> or more before; without that, lag is not judged.</param>
+    public static IReadOnlyList<Finding> Of(ClusterFacts facts, ClusterFacts? earlier) =>
+    [
+        .. AvailabilityChecks.Run(facts, earlier).Concat(StorageChecks.Run(facts)).Concat(UpkeepChecks.Run(facts))
+            .OrderBy(static finding => !finding.IsCritical),
+    ];
+}

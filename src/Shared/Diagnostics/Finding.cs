@@ -1,0 +1,27 @@
+namespace RaftKv.Diagnostics;
+
+/// <summary>Something that is wrong with a cluster, and what to do about it.</summary>
+/// <param name="Check">One of <see cref="Checks"/>; scripts go by it.</param>
+/// <param name="IsCritical">Whether requests fail or data is at stake now; otherwise there is time to act.</param>
+/// <param name="Members">The names of the members that it is about; none for the cluster as a whole.</param>
+/// <param name="Text">What was found.</param>
+/// <param name="NextStep">What to do, with commands and settings between backticks.</param>
+internal sealed record Finding(string Check, bool IsCritical, IReadOnlyList<string> Members, string Text, string NextStep)
+{
+    public string Severity => IsCritical ? "critical" : "warning";
+}
+
+/// <summary>The names of the checks.</summary>
+internal static class Checks
+{
+    public const string Quorum = "quorum";
+    public const string Member = "member";
+    public const string Lag = "lag";
+    public const string Flush = "flush";
+    public const string Space = "space";
+    public const string History = "history";
+    public const string Alarm = "alarm";
+    public const string Hash = "hash";
+    public const string Certificate = "certificate";
+    public const string Backup = "backup";
+}

@@ -1,0 +1,123 @@
+using static RaftKv.Diagnostics.Wording;
+
+namespace RaftKv.Diagnostics;
+
+/// <summary>Whether the disks are quick and have space, and whether the stores are small enough and equal.</summary>
+internal static class StorageChecks
+{
+    // A heartbeat by default. Writes wait that long, and ten times as much costs a leader its office.
+    private const double FlushMillisecondsMax = 100;
+    private const int FlushesMin = 5;
+
+    // The log's next files. A store that is fetched or backed up takes its size once more.
+    private const long FreeBytesMin = 256L * 1024 * 1024;
+
+    private const string MakeSpace = "delete keys, then give up their history with `raftkv compact`";
+    private const string RaiseQuota = "raise `StoreBytesMax` (server: `--quota-backend-bytes`) and restart the members one by one";
+
+    public static IEnumerable<Finding> Run(ClusterFacts facts) =>
+        facts.Answers.SelectMany(answer => Disk(answer, facts.NameOf(answer.Id)))
+            .Concat(Alarms(facts)).Concat(Growth(facts)).Concat(Hashes(facts));
+
+    private static IEnumerable<Finding> Disk(MemberFacts answer, string name)
+    {
+        if (answer is { Flushes: >= FlushesMin, FlushMilliseconds: >= FlushMillisecondsMax })
+        {
+            string lead = answer.Leader == answer.Id ? " Meanwhile let another member lead: `raftkv move-leader`." : "";
+            yield return new Finding(
+                Checks.Flush, IsCritical: false, [name],
+                $"The disk of member {name} is slow: half of its last {answer.Flushes} flushes took {Number(answer.FlushMilliseconds)} ms or more.",
+                $"Give the log a fast disk of its own with `LogDirectory` (server: `--wal-dir`).{lead}");
+        }
+        if (answer.IsShortOfSpace || answer.FreeBytes < FreeBytesMin + answer.StoreBytesUsed)
+        {
+            yield return new Finding(
+                Checks.Space, answer.IsShortOfSpace, [name],
+                answer.IsShortOfSpace
+                    ? $"The disk of member {name} is full, and it takes no puts."
+                    : $"The disk of member {name} has only {Size(answer.FreeBytes!.Value)} free.",
+                $"Free space on the disk or enlarge it; or {MakeSpace}.");
+        }
+    }
+
+    // All members have the same alarms, unless one is behind.
+    private static IEnumerable<Finding> Alarms(ClusterFacts facts)
+    {
+        foreach (IGrouping<string, AlarmFacts> alarms in Newest(facts)?.Alarms.GroupBy(static alarm => alarm.Kind) ?? [])
+        {
+            string end = alarms.All(static alarm => alarm.EndsByItself) ? "The alarm then ends by itself." : "Then run `raftkv alarm disarm`.";
+            (string why, string step) = alarms.Key switch
+            {
+                "NoSpace" => ("the store is as large as it may be", $"To make space, {MakeSpace}; or {RaiseQuota}."),
+                "Corrupt" => ("the members hold different states, and no majority agrees", "Decide who is right by the leader's log, and start the "
+                    + "others with empty directories."),
+                _ => ("a newer release has raised it", "Read the leader's log."),
+            };
+            yield return new Finding(Checks.Alarm, IsCritical: true, [], $"The alarm {alarms.Key} is on, and puts are refused: {why}.", $"{step} {end}");
+        }
+    }
+
+    private static IEnumerable<Finding> Growth(ClusterFacts facts)
+    {
+        MemberFacts? fullest = facts.Answers.Where(static answer => answer.QuotaBytes > 0 && answer.StoreBytesUsed >= answer.QuotaBytes / 5 * 4)
+            .MaxBy(static answer => (double)answer.StoreBytesUsed / answer.QuotaBytes);
+        if (fullest is not null && Newest(facts)!.Alarms.All(static alarm => alarm.Kind != "NoSpace"))
+        {
+            yield return new Finding(
+                Checks.Space, IsCritical: false, [],
+                $"The store takes {Size(fullest.StoreBytesUsed)}, and puts are refused from {Size(fullest.QuotaBytes)} on.",
+                $"To make space, {MakeSpace}; or {RaiseQuota}.");
+        }
+        if (facts.Answers.FirstOrDefault(static answer => answer.HistoryWarning is not null) is { } bloated)
+        {
+            yield return new Finding(
+                Checks.History, IsCritical: false, [],
+                $"Most of the store's {Size(bloated.StoreBytesUsed)} are old revisions, and nothing bounds them.",
+                "Set `HistoryBytesMax` (server: `--auto-compaction-retention`). `raftkv compact` gives them up once.");
+        }
+    }
+
+    private static IEnumerable<Finding> Hashes(ClusterFacts facts)
+    {
+        foreach (MemberFacts answer in facts.Answers.Where(static answer => answer.IsRebuilding || answer.Damage is not null))
+        {
+            string name = facts.NameOf(answer.Id);
+            yield return answer.Damage is { } damage
+                ? new Finding(
+                    Checks.Hash, IsCritical: true, [name], $"The store of member {name} cannot be read: {damage}",
+                    "Check its disk, and start it with an empty directory: the cluster fills it anew.")
+                : new Finding(
+                    Checks.Hash, IsCritical: false, [name], $"The state of member {name} differed from the majority's, and is being rebuilt.",
+                    "Wait for it. If it happens again, check the memory and the disk of its machine.");
+        }
+        // A compaction between two hashes makes them differ rightly.
+        foreach (IGrouping<(long, long Revision), MemberFacts> comparable in facts.Answers.Where(static answer => answer.Hash is not null)
+            .GroupBy(static answer => (answer.Hash!.CompactedRevision, answer.Hash.Revision)))
+        {
+            string[][] camps =
+            [
+                .. comparable.GroupBy(static answer => answer.Hash!.Value, answer => facts.NameOf(answer.Id))
+                    .Select(static camp => camp.ToArray()).OrderByDescending(static camp => camp.Length),
+            ];
+            if (camps.Length > 1)
+                yield return Difference(camps, comparable.Key.Revision);
+        }
+    }
+
+    private static Finding Difference(string[][] camps, long revision)
+    {
+        string[] others = [.. camps.Skip(1).SelectMany(static camp => camp)];
+        return camps[0].Length > others.Length
+            ? new Finding(
+                Checks.Hash, IsCritical: true, others,
+                $"Up to revision {Number(revision)} the history of {Members(others)} differs from that of {Members(camps[0])}.",
+                $"Stop {Members(others)}, check memory and disk, and start again with an empty directory. Members repair this by themselves unless "
+                + "`AttestationInterval` is zero.")
+            : new Finding(
+                Checks.Hash, IsCritical: true, [.. camps[0], .. others],
+                $"Up to revision {Number(revision)} {Members([.. camps[0], .. others])} hold different histories, and no majority agrees.",
+                "Save each with `raftkv snapshot save`, decide which is right, and start the others with empty directories.");
+    }
+
+    private static MemberFacts? Newest(ClusterFacts facts) => facts.Answers.MaxBy(static answer => answer.Applied);
+}
