@@ -65,7 +65,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         node.ReceiveDatagrams(Hear);
         _leaderEvents = new LeaderEvents(this);
         Completion = FollowNodeAsync();
-        // Nobody has to look.
+        // Observed here, so that a failure that nobody awaits raises no UnobservedTaskException.
         _ = Completion.ContinueWith(
             static ended => ended.Exception, default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
     }
