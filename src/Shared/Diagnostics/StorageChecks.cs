@@ -53,7 +53,8 @@ internal static class StorageChecks
                     + "others with empty directories."),
                 _ => ("a newer release has raised it", "Read the leader's log."),
             };
-            yield return new Finding(Checks.Alarm, IsCritical: true, [], $"The alarm {alarms.Key} is on, and puts are refused: {why}.", $"{step} {end}");
+            yield return new Finding(
+                Checks.Alarm, IsCritical: true, [], $"The alarm {alarms.Key} is on, and puts are refused: {why}.", $"{step} {end}");
         }
     }
 

@@ -1,0 +1,116 @@
+using RaftKv.Diagnostics;
+
+namespace RaftKv.WebConsole.Tests;
+
+/// <summary>Where the diagnosis draws its lines. Troubles in real members are planted by DoctorTests of RaftKv.Etcd.Tests.</summary>
+public sealed class DiagnosisTests
+{
+    private static readonly DateTimeOffset Now = new(2030, 1, 1, 0, 0, 0, TimeSpan.Zero);
+
+    [Fact]
+    public void A_member_that_trails_a_busy_leader_does_not_lag_but_one_that_lacks_old_entries_does()
+    {
+        ClusterFacts earlier = Three(committed: 1000);
+        ClusterFacts busy = Three(committed: 900_000, third => third.Applied = 1000);
+        ClusterFacts stuck = Three(committed: 1000, third => third.Applied = 999);
+
+        Assert.Empty(Diagnosis.Of(busy, earlier));
+        Assert.Empty(Diagnosis.Of(stuck, null));
+        Assert.StartsWith("Member c lacks 1 entry", Assert.Single(Diagnosis.Of(stuck, earlier)).Text, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_member_of_an_older_release_is_judged_by_what_the_leader_knows()
+    {
+        ClusterFacts facts = Three(committed: 10);
+        facts.Answers = [.. facts.Answers.Take(2)];
+        facts.Answers[0].Peers = [new PeerFacts(3, Match: 10, Lag: 0)];
+        Assert.Empty(Diagnosis.Of(facts, facts));
+
+        facts.Answers[0].Peers = [new PeerFacts(3, Match: 4, Lag: 6)];
+        Assert.Equal(Checks.Lag, Assert.Single(Diagnosis.Of(facts, facts)).Check);
+    }
+
+    [Fact]
+    public void Without_a_majority_the_survivor_with_the_newest_term_is_named_not_the_longest_log()
+    {
+        ClusterFacts facts = new()
+        {
+            Members = [.. "abcde".Select((name, at) => new MemberEntry(at + 1, $"{name}", Votes: true))],
+            Answers = [new() { Id = 1, LastTerm = 2, LastIndex = 90 }, new() { Id = 2, LastTerm = 3, LastIndex = 80 }],
+        };
+
+        Finding finding = Assert.Single(Diagnosis.Of(facts, null));
+
+        Assert.Equal(["c", "d", "e"], finding.Members);
+        Assert.Contains("stop member b,", finding.NextStep, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Nobody_is_told_to_force_a_new_cluster_while_a_majority_answers()
+    {
+        ClusterFacts facts = Three(committed: 10);
+        foreach (MemberFacts answer in facts.Answers)
+            answer.Leader = null;
+
+        Assert.DoesNotContain("force", Assert.Single(Diagnosis.Of(facts, null)).NextStep, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(365 * 24, 31 * 24, null)]
+    [InlineData(365 * 24, 29 * 24, "warning")]
+    [InlineData(24, 8, null)]
+    [InlineData(24, 4, "warning")]
+    [InlineData(24, -1, "critical")]
+    public void A_certificate_is_due_in_its_last_month_and_a_short_lived_one_in_its_last_fifth(int lifeHours, int leftHours, string? severity)
+    {
+        DateTimeOffset end = Now.AddHours(leftHours);
+        ClusterFacts facts = Three(committed: 10);
+        foreach (MemberFacts answer in facts.Answers)
+            answer.Certificates = [new CertificateFacts("members", "CN=root", end.AddHours(-lifeHours), end)];
+
+        Assert.Equal(severity, Diagnosis.Of(facts, null).SingleOrDefault()?.Severity);
+    }
+
+    [Fact]
+    public void Hashes_on_either_side_of_a_compaction_are_not_compared()
+    {
+        Assert.Empty(Diagnosis.Of(Three(committed: 10, third => third.Hash = new HashFacts(5, 10, 2)), null));
+        Assert.Equal(["c"], Assert.Single(Diagnosis.Of(Three(committed: 10, third => third.Hash = new HashFacts(0, 10, 2)), null)).Members);
+    }
+
+    [Fact]
+    public void A_few_slow_flushes_are_no_finding_and_what_is_critical_comes_first()
+    {
+        Assert.Empty(Diagnosis.Of(Three(committed: 10, third => (third.Flushes, third.FlushMilliseconds) = (4, 5000)), null));
+        ClusterFacts both = Three(committed: 10, third => (third.Flushes, third.FlushMilliseconds, third.IsShortOfSpace) = (5, 100, true));
+        Assert.Equal([Checks.Space, Checks.Flush], Diagnosis.Of(both, null).Select(finding => finding.Check));
+    }
+
+    [Fact]
+    public void Facts_of_another_release_are_read_with_what_they_lack_and_add()
+    {
+        ClusterFacts facts = ClusterFacts.Parse(
+            """{"members":[{"id":1,"name":"a","votes":true,"zone":"x"}],"answers":[{"id":1,"leader":1,"temperature":7}]}""");
+
+        Assert.Empty(Diagnosis.Of(facts, facts));
+    }
+
+    private static ClusterFacts Three(long committed, Action<MemberFacts>? changeThird = null)
+    {
+        ClusterFacts facts = new()
+        {
+            Members = [.. "abc".Select((name, at) => new MemberEntry(at + 1, $"{name}", Votes: true))],
+            Answers =
+            [
+                .. Enumerable.Range(1, 3).Select(id => new MemberFacts
+                {
+                    Id = id, Time = Now, Leader = 1, Committed = committed, Applied = committed, Hash = new HashFacts(0, 10, 1),
+                    Health = new HealthFacts(1, [], ""),
+                }),
+            ],
+        };
+        changeThird?.Invoke(facts.Answers[2]);
+        return facts;
+    }
+}
