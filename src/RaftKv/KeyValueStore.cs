@@ -91,6 +91,9 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <summary>Whether all runs on one thread, as in a simulation.</summary>
     internal bool HasOneThread => _machine.Waiting == TaskCreationOptions.None;
 
+    /// <summary>Lists up to so many leases of this process's locks and their like; null before the first.</summary>
+    internal Func<int, long[]>? HeldLeases { get; set; }
+
     /// <summary>Draws a number that nobody else has drawn or will.</summary>
     internal long DrawNumber() => _node.DrawNumber();
 
@@ -619,7 +622,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         (facts.Revision, facts.CompactedRevision) = (status.Revision, status.CompactedRevision);
         (facts.StoreBytes, facts.StoreBytesUsed) = (status.StoreBytes, status.StoreBytesUsed);
         (facts.HistoryWarning, facts.Conflict) = (status.HistoryWarning, status.Conflict);
-        facts.Leases = Coordination.Coordinator.Of(this).Leases.ListHeld(MemberInspector.ItemsMax);
+        facts.Leases = HeldLeases?.Invoke(MemberInspector.ItemsMax) ?? [];
         if (((_node as OpeningNode)?.Member ?? _node as RaftNode)?.GetDiskStatus() is { } disk)
         {
             (facts.Flushes, facts.FlushMilliseconds) = (disk.Flushes, disk.MedianFlushTime.TotalMilliseconds);

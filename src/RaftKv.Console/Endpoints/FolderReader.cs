@@ -4,7 +4,7 @@ using RaftKv.WebConsole.Answers;
 
 namespace RaftKv.WebConsole.Endpoints;
 
-/// <summary>Lists the keys below a prefix as folders, by their slashes. It jumps over each folder, so the work does not grow with the store.</summary>
+/// <summary>Lists the keys below a prefix as folders, by their slashes. It jumps over each, so the work does not grow with the store.</summary>
 internal sealed class FolderReader(KeyValueStore store, ConfidentialKeys hidden, CancellationToken cancellationToken)
 {
     private const int CountMax = 1000;

@@ -101,7 +101,9 @@ function rowsOf(page, prefix) {
     const rows = page.items.map(item => row(columns, [keyLink(within(item.key)), data(item.value), count(item.version), count(item.modRevision)]));
     for (const folder of (page.folders ?? []).toReversed()) {
         const name = data(within(folder.prefix));
-        const link = folder.prefix.text === undefined ? element("a", { href: `#/keys//${folder.prefix.id}` }, name) : folderLink(folder.prefix.text, name);
+        const link = folder.prefix.text === undefined
+            ? element("a", { href: `#/keys//${folder.prefix.id}` }, name)
+            : folderLink(folder.prefix.text, name);
         const keys = `${folder.hasMore ? "more than " : ""}${count(folder.count)} ${folder.count === 1 ? "key" : "keys"}`;
         rows.splice(folder.position, 0, element("tr", { class: "folder" }, element("td", {}, link), element("td", { colspan: 3 }, keys)));
     }

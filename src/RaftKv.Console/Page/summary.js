@@ -47,7 +47,9 @@ function backup(last) {
     if (!last)
         return tile("Last backup", "None", "No backups are set up");
     const state = last.isOverdue ? "bad" : last.failure ? "warning" : null;
-    const note = last.failure ? "The last attempt failed" : last.ageSeconds === undefined ? "The first is due" : `Up to revision ${count(last.revision)}`;
+    const note = last.failure ? "The last attempt failed"
+        : last.ageSeconds === undefined ? "The first is due"
+        : `Up to revision ${count(last.revision)}`;
     return tile("Last backup", last.ageSeconds === undefined ? "None yet" : `${age(last.ageSeconds)} ago`, note, state);
 }
 

@@ -7,10 +7,12 @@ internal sealed class Coordinator
 {
     private static readonly ConditionalWeakTable<IKeyValueStore, Coordinator> All = [];
 
+    private readonly LeasePool _leases;
+
     public Coordinator(IKeyValueStore store, TimeProvider time)
     {
         LeasePool leases = new(store, time, Surroundings.GivenLeaseTimeOf(store));
-        Leases = leases;
+        _leases = leases;
         Neighbours neighbours = new();
         Locks = new Locks(leases, time, Line);
         Semaphores = new Semaphores(time, Line);
@@ -23,8 +25,6 @@ internal sealed class Coordinator
 
         WaitingLine Line(string name) => new(store, leases, neighbours, name);
     }
-
-    public LeasePool Leases { get; }
 
     public Locks Locks { get; }
 
@@ -46,6 +46,9 @@ internal sealed class Coordinator
     public static Coordinator Of(IKeyValueStore store)
     {
         ArgumentNullException.ThrowIfNull(store);
-        return All.GetValue(store, static added => new Coordinator(added, Surroundings.TimeOf(added)));
+        Coordinator coordinator = All.GetValue(store, static added => new Coordinator(added, Surroundings.TimeOf(added)));
+        if (store is KeyValueStore { HeldLeases: null } member)
+            member.HeldLeases = coordinator._leases.ListHeld;
+        return coordinator;
     }
 }

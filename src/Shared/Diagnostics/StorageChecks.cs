@@ -45,7 +45,7 @@ internal static class StorageChecks
     {
         foreach (IGrouping<string, AlarmFacts> alarms in Newest(facts)?.Alarms.GroupBy(static alarm => alarm.Kind) ?? [])
         {
-            string end = alarms.All(static alarm => alarm.EndsByItself) ? "The alarm then ends by itself." : "Then run `raftkv alarm disarm`.";
+            string end = alarms.All(static alarm => alarm.EndsByItself) ? "The alarm then ends by itself." : "Then run `raftkv disarm`.";
             (string why, string step) = alarms.Key switch
             {
                 "NoSpace" => ("the store is as large as it may be", $"To make space, {MakeSpace}; or {RaiseQuota}."),
