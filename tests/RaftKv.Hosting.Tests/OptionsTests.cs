@@ -39,7 +39,8 @@ public sealed class OptionsTests
     [Fact]
     public void Every_option_of_a_configuration_reaches_the_store_and_the_node()
     {
-        PropertyInfo[] options = [.. Shared(typeof(RaftKvOptions), typeof(KeyValueStoreOptions)).Where(one => OptionsReader.Names.Contains(one.Name))];
+        PropertyInfo[] options =
+            [.. Shared(typeof(RaftKvOptions), typeof(KeyValueStoreOptions)).Where(one => OptionsReader.Names.Contains(one.Name))];
         Assert.InRange(options.Length, 30, int.MaxValue);
         Assert.All(options, option =>
         {
