@@ -1,16 +1,13 @@
 namespace RaftKv.Load;
 
-/// <summary>One experiment with its targets.</summary>
+/// <summary>One experiment with its targets. A class that implements this is on the command line.</summary>
 internal interface IMeasurement
 {
     /// <summary>How the command line calls it.</summary>
     string Name { get; }
 
-    /// <summary>Where its figures stand.</summary>
-    DocumentSection Section => DocumentSection.Runtime;
-
-    /// <summary>Runs it.</summary>
+    /// <summary>Runs it, in a process that measures nothing else.</summary>
     /// <param name="options">How long and how large.</param>
-    /// <param name="directory">Where it may write; it need not exist.</param>
+    /// <param name="directory">Where it may write. It is empty, and deleted afterwards.</param>
     Task<IReadOnlyList<Figure>> RunAsync(LoadOptions options, string directory);
 }

@@ -1,150 +1,128 @@
+using System.CommandLine;
 using System.Globalization;
 
 namespace RaftKv.Load;
 
-/// <summary>What to measure, from the command line.</summary>
-internal sealed class LoadOptions
+/// <summary>What to measure, from the command line. Where a value is null, each measurement has its own.</summary>
+internal sealed class LoadOptions(ParseResult parsed)
 {
-    public static string Help => $"""
-        Measures three members in one process over loopback, writes durable before they are acknowledged.
+    private static readonly Argument<string[]> NamesArgument = new Argument<string[]>("names")
+    {
+        Description = $"What to measure: {string.Join(", ", Measurements.Names)}",
+        HelpName = "NAME",
+        DefaultValueFactory = _ => Measurements.Usual,
+    }.AcceptOnlyFromAmong(Measurements.Names);
 
-          NAME ...            what to measure (default all): {Measurements.Names}
-          --clients N,N,...   concurrent clients, each with one request under way (default 1,100,1000)
-          --seconds N         length of each measurement (default 3)
-          --size N            bytes of a proposal (default 256)
-          --groups N          groups of three members (default 1000)
-          --replicas N        processes that find each other, 5 or more (default 20)
-          --runs N            how often a comparison is repeated (default 3)
-          --warm-up N         seconds of load on a server before it is measured (default 2)
-          --rates N,N,...     requests a second of the steady load (default 500)
-          --keys N            how many keys are stored (default: as the measurement says)
-          --raftkv PATH       the raftkv program, native or not (default: that of this build)
-          --only NAME         measure only raftkv or only etcd
-          --threads           print the servers' process ids, and time and context switches for a request by thread
-          --etcd PATH         the etcd program to compare with (default: etcd, if it is installed)
-          --directory PATH    where the logs are written (default: a temporary directory)
-          --document PATH     the page whose section is replaced, as docs/benchmarks.md (default: none)
-        """;
+    public string[] Names => parsed.GetRequiredValue(NamesArgument);
 
-    public List<string> Chosen { get; } = [];
+    public int Seconds => SecondsOr(2);
 
-    public int[] Clients { get; private set; } = [1, 100, 1000];
+    public int Runs => RunsOr(3);
 
-    public int Seconds { get; private set; } = 3;
+    public int WarmUpSeconds => Number("--warm-up") ?? 2;
 
-    public int Size { get; private set; } = 256;
+    public int[]? Rates => parsed.GetValue<int[]?>("--rates") is [_, ..] rates ? [.. rates.Distinct().Order()] : null;
 
-    public int GroupCount { get; private set; } = 1000;
+    public int[] Clients => ClientsOr(1, 100, 1000);
 
-    public int ReplicaCount { get; private set; } = 20;
+    public int Size => Number("--size") ?? 256;
 
-    public int Runs { get; private set; } = 3;
+    public int? Keys => Number("--keys");
 
-    public int WarmUpSeconds { get; private set; } = 2;
+    public int? Minutes => Number("--minutes");
 
-    public int[] Rates { get; private set; } = [500];
+    public int? Megabytes => Number("--megabytes");
 
-    public int? Keys { get; private set; }
+    public int GroupCount => Number("--groups") ?? 1000;
 
-    public bool PrintsThreads { get; private set; }
+    public int ReplicaCount => Math.Max(5, Number("--replicas") ?? 20);
 
-    public string? Only { get; private set; }
-
-    public ServerProgram RaftKv { get; private set; } = ServerProgram.RaftKv(null);
+    public ServerProgram RaftKv => ServerProgram.RaftKv(Text("--raftkv"));
 
     /// <summary>Null if it is not installed.</summary>
-    public ServerProgram? Etcd { get; private set; } = ServerProgram.Etcd(null);
+    public ServerProgram? Etcd => ServerProgram.Etcd(Text("--etcd"));
 
-    public string? Directory { get; private set; }
+    /// <summary>For what asks one server: raftkv, unless only etcd is to be measured.</summary>
+    public ServerProgram Server =>
+        Only == ServerProgram.EtcdName ? Etcd ?? throw new FileNotFoundException("etcd is not on the PATH: name it with --etcd.") : RaftKv;
 
-    public string? Document { get; private set; }
+    public string? Only => Text("--only");
 
-    /// <summary>Which member this process is, when another one started it to be one; else 0.</summary>
-    public int MemberId { get; private set; }
+    public string[]? Stores => Text("--stores")?.Split(',');
 
-    /// <summary>How long it waits for a leader then.</summary>
-    public int ElectionTicks { get; private set; }
+    public string? Shop => Text("--shop");
 
-    /// <summary>The addresses of all members then.</summary>
-    public string[] Addresses { get; private set; } = [];
+    public string? Release => Text("--release");
 
-    /// <summary>Which replica this process is, when another one started it to be one; else 0.</summary>
-    public int Replica { get; private set; }
+    public string Directory => Text("--directory") ?? Path.GetTempPath();
 
-    /// <summary>Reads the command line; null when it asks for help or is wrong.</summary>
-    public static LoadOptions? Parse(string[] arguments)
+    public bool PrintsThreads => parsed.GetValue<bool>("--threads");
+
+    public bool Writes => parsed.GetValue<bool>("--write");
+
+    /// <summary>The measurement that another process started this one for, and the folder to do it in.</summary>
+    public (string Name, string Folder)? Task => Text("--task") is { } folder ? (Path.GetFileName(folder), folder) : null;
+
+    public static RootCommand Command()
     {
-        LoadOptions options = new();
-        for (int i = 0; i < arguments.Length; i++)
+        RootCommand command = new("Measures RaftKv beside its peers, and prints each figure with its target.")
         {
-            string name = arguments[i];
-            if (Measurements.Exists(name))
-                options.Chosen.Add(name);
-            else if (name == "--threads")
-                options.PrintsThreads = true;
-            else if (i + 1 == arguments.Length || !options.Set(name, arguments[++i]))
-                return null;
-        }
-        return options;
+            NamesArgument,
+            Count("--seconds", "Length of a run (2; steady: 3)"),
+            Count("--runs", "How often a comparison is repeated (3; steady at 500 a second: 5)"),
+            Count("--warm-up", "Seconds of load on a server before it is measured (2); one that is not native needs about 15"),
+            Counts("--rates", "Requests a second of the steady load (200,500,1000,2000; with TLS: 500)"),
+            Counts("--clients", "Callers, each with one request under way"),
+            Count("--size", "Bytes of a value or a proposal (256)"),
+            Count("--keys", "How many keys are stored"),
+            Count("--minutes", "Length of endurance (10, at least 2) and of limits (20)"),
+            Count("--megabytes", "Of values in limits (2048)"),
+            Count("--groups", "Groups of three members (1000)"),
+            Count("--replicas", "Processes that find each other (20, at least 5)"),
+            new Option<string>("--raftkv") { Description = "The raftkv program, native or not (that of this build)" },
+            new Option<string>("--etcd") { Description = "The etcd program (that on the PATH)" },
+            new Option<string>("--only") { Description = "Measure one of the two servers" }
+                .AcceptOnlyFromAmong(ServerProgram.RaftKvName, ServerProgram.EtcdName),
+            new Option<string>("--stores") { Description = "For ascending and random: some of tree,mvcc,lmdb,sqlite,rocksdb" },
+            new Option<string>("--shop") { Description = "For starts: samples/Orders as a native program" },
+            new Option<string>("--release") { Description = "For log-release: a clone of a release, built in the configuration of this program" },
+            new Option<string>("--directory") { Description = "A folder on the disk to be measured (the temporary one)" },
+            new Option<bool>("--threads") { Description = "Print the servers' process ids, and a request's time and context switches by thread" },
+            new Option<bool>("--write") { Description = "Put the figures into docs/benchmarks.md and README.md" },
+            new Option<string>("--task") { Hidden = true },
+        };
+        command.Validators.Add(result =>
+        {
+            if (result.GetValue<bool>("--write") && (result.GetResult("--keys") ?? result.GetResult("--size")) is not null)
+                result.AddError("The pages state how many keys there are, and how large: use --write without --keys and --size.");
+        });
+        return command;
     }
 
-    private bool Set(string name, string value)
+    public int SecondsOr(int usual) => Number("--seconds") ?? usual;
+
+    public int RunsOr(int usual) => Number("--runs") ?? usual;
+
+    public int[] ClientsOr(params int[] usual) => parsed.GetValue<int[]?>("--clients") is [_, ..] clients ? clients : usual;
+
+    private static Option<int?> Count(string name, string description) =>
+        new(name) { Description = description, HelpName = "N", CustomParser = result => Positive(result, result.Tokens[0].Value) };
+
+    private static Option<int[]?> Counts(string name, string description) => new(name)
     {
-        switch (name)
-        {
-            case "--clients":
-                Clients = [.. value.Split(',').Select(Number)];
-                return true;
-            case "--seconds":
-                Seconds = Number(value);
-                return true;
-            case "--size":
-                Size = Number(value);
-                return true;
-            case "--groups":
-                GroupCount = Number(value);
-                return true;
-            case "--replicas":
-                ReplicaCount = Number(value);
-                return ReplicaCount >= 5;
-            case "--etcd":
-                Etcd = ServerProgram.Etcd(value);
-                return true;
-            case "--raftkv":
-                RaftKv = ServerProgram.RaftKv(value);
-                return true;
-            case "--only":
-                Only = value;
-                return value is ServerProgram.RaftKvName or ServerProgram.EtcdName;
-            case "--runs":
-                Runs = Number(value);
-                return Runs > 0;
-            case "--warm-up":
-                WarmUpSeconds = Number(value);
-                return true;
-            case "--rates":
-                Rates = [.. value.Split(',').Select(Number)];
-                return true;
-            case "--keys":
-                Keys = Number(value);
-                return true;
-            case "--directory":
-                Directory = value;
-                return true;
-            case "--document":
-                Document = value;
-                return true;
-            case "--replica":
-                Replica = Number(value);
-                return true;
-            case "--member":
-                string[] parts = value.Split(',');
-                (MemberId, ElectionTicks, Addresses) = (Number(parts[0]), Number(parts[1]), parts[2..]);
-                return true;
-            default:
-                return false;
-        }
+        Description = description,
+        HelpName = "N,N,...",
+        CustomParser = result => [.. result.Tokens.SelectMany(token => token.Value.Split(',')).Select(text => Positive(result, text))],
+    };
+
+    private static int Positive(System.CommandLine.Parsing.ArgumentResult result, string text)
+    {
+        if (!int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out int number) || number == 0)
+            result.AddError($"{result.Argument.Name} takes whole numbers from 1 on, not '{text}'.");
+        return number;
     }
 
-    private static int Number(string text) => int.Parse(text, NumberStyles.None, CultureInfo.InvariantCulture);
+    private int? Number(string name) => parsed.GetValue<int?>(name);
+
+    private string? Text(string name) => parsed.GetValue<string>(name);
 }

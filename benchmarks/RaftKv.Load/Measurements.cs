@@ -3,16 +3,14 @@ namespace RaftKv.Load;
 /// <summary>All there is to measure: every class of this program that is an <see cref="IMeasurement"/>.</summary>
 internal static class Measurements
 {
-    private static readonly IMeasurement[] All =
-    [
-        .. typeof(IMeasurement).Assembly.GetTypes().Where(type => !type.IsAbstract && type.IsAssignableTo(typeof(IMeasurement)))
-            .Select(type => (IMeasurement)Activator.CreateInstance(type)!).OrderBy(measurement => measurement.Name, StringComparer.Ordinal),
-    ];
+    private static readonly Dictionary<string, IMeasurement> All = typeof(IMeasurement).Assembly.GetTypes()
+        .Where(type => !type.IsAbstract && type.IsAssignableTo(typeof(IMeasurement)))
+        .Select(type => (IMeasurement)Activator.CreateInstance(type)!).ToDictionary(measurement => measurement.Name);
 
-    public static string Names => string.Join(", ", All.Select(measurement => measurement.Name));
+    /// <summary>What is measured if nothing is named. It takes about seven minutes.</summary>
+    public static string[] Usual { get; } = ["steady", "lone", "lists", "throughput", "embedded", "client", "h2load", "steady-tls", "throughput-tls"];
 
-    public static bool Exists(string name) => All.Any(measurement => measurement.Name == name);
+    public static string[] Names => [.. All.Keys.Order(StringComparer.Ordinal)];
 
-    public static IEnumerable<IMeasurement> Chosen(LoadOptions options) =>
-        All.Where(measurement => options.Chosen.Count == 0 || options.Chosen.Contains(measurement.Name));
+    public static IMeasurement Named(string name) => All[name];
 }

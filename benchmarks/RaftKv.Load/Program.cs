@@ -1,37 +1,15 @@
+using System.CommandLine;
 using RaftKv.Load;
+using RaftKv.Load.Storage;
 
-if (LoadOptions.Parse(args) is not { } options)
-{
-    Console.Error.WriteLine(LoadOptions.Help);
-    return args is ["--help"] ? 0 : 1;
-}
-if (options.MemberId > 0)
-    return await MemberProcess.RunAsync(options);
-if (options.Replica > 0)
-    return await ReplicaProcess.RunAsync(options);
-string directory = options.Directory ?? Directory.CreateTempSubdirectory("raftkv-load-").FullName;
-try
-{
-    Dictionary<DocumentSection, List<Figure>> sections = [];
-    foreach (IMeasurement measurement in Measurements.Chosen(options))
-    {
-        foreach (Figure figure in await measurement.RunAsync(options, Path.Combine(directory, measurement.Name)))
-        {
-            Console.WriteLine(figure.Line());
-            if (!sections.TryGetValue(measurement.Section, out List<Figure>? figures))
-                sections.Add(measurement.Section, figures = []);
-            figures.Add(figure);
-        }
-    }
-    if (options.Document is { } document)
-    {
-        foreach ((DocumentSection section, List<Figure> figures) in sections)
-            section.Replace(document, figures);
-    }
+// What measurements start this program as.
+if (await MemberProcess.RunAsChildAsync(args) || await ReplicaProcess.RunAsChildAsync(args)
+    || OpeningBenchmark.RunAsChild(args) || MemoryBenchmark.RunAsChild(args))
     return 0;
-}
-finally
-{
-    if (Directory.Exists(directory))
-        Directory.Delete(directory, recursive: true);
-}
+
+RootCommand command = LoadOptions.Command();
+ParseResult parsed = command.Parse(args);
+if (parsed.Action is not null)
+    return parsed.Invoke();
+LoadOptions options = new(parsed);
+return options.Task is var (name, folder) ? await Runner.MeasureAsync(options, name, folder) : await Runner.RunAsync(options, args);

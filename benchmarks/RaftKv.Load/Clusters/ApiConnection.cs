@@ -2,6 +2,7 @@ using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using Etcdserverpb;
 using Google.Protobuf;
+using Grpc.Core;
 using Grpc.Net.Client;
 
 namespace RaftKv.Load.Clusters;
@@ -44,6 +45,24 @@ internal sealed class ApiConnection : IDisposable
     public Task<PutResponse> PutAsync(ByteString key, ByteString value) => Kv.PutAsync(new PutRequest { Key = key, Value = value }).ResponseAsync;
 
     public Task<RangeResponse> GetAsync(ByteString key) => Kv.RangeAsync(new RangeRequest { Key = key }).ResponseAsync;
+
+    /// <summary>Makes a call whose answers are not decoded, which would cost more than serving them. Returns their bytes.</summary>
+    /// <param name="method">The service and the method, with a slash between.</param>
+    /// <param name="request">What is asked.</param>
+    public async Task<long> CallUnreadAsync(string method, IMessage request)
+    {
+        long bytes = 0;
+        Marshaller<IMessage> marshaller = new((message, context) => context.Complete(message.ToByteArray()), context =>
+        {
+            bytes += context.PayloadLength;
+            return request;
+        });
+        string[] names = method.Split('/');
+        using AsyncServerStreamingCall<IMessage> call = Channel.CreateCallInvoker().AsyncServerStreamingCall(
+            new Method<IMessage, IMessage>(MethodType.ServerStreaming, names[0], names[1], marshaller, marshaller), null, default, request);
+        await call.ResponseStream.ReadAllAsync().LongCountAsync();
+        return bytes;
+    }
 
     public void Dispose() => Channel.Dispose();
 }

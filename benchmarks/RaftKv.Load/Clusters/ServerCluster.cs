@@ -22,6 +22,8 @@ internal sealed class ServerCluster : IDisposable
         string all = string.Join(',', Enumerable.Range(0, setup.Members).Select(member => $"m{member}={urls[member]}"));
         Members = [.. Enumerable.Range(0, setup.Members).Select(member => Member(member, urls[member], urls[setup.Members + member]))];
         Leader = Members[0];
+        for (int member = 0; member < setup.Members; member++)
+            setup.Prepare?.Invoke($"m{member}", DataDirectory(member), urls[member]);
 
         ServerProcess Member(int member, string peer, string client) => new(
             [

@@ -8,6 +8,9 @@ internal sealed record ServerProgram(string Name, string[] Command)
     public const string RaftKvName = "raftkv";
     public const string EtcdName = "etcd";
 
+    /// <summary>Whether it is machine code: a program that the runtime compiles has its assembly beside it.</summary>
+    public bool IsNative => Command[0] != "dotnet" && !File.Exists(Path.Combine(Path.GetDirectoryName(Command[0]) ?? "", "RaftKv.Cli.dll"));
+
     /// <summary>raftkv at a path, or that of this build.</summary>
     public static ServerProgram RaftKv(string? path)
     {
@@ -17,6 +20,9 @@ internal sealed record ServerProgram(string Name, string[] Command)
 
     /// <summary>etcd at a path, or the one on the PATH; null if none is there.</summary>
     public static ServerProgram? Etcd(string? path) => (path ?? Find(EtcdName)) is { } found ? new ServerProgram(EtcdName, [found]) : null;
+
+    /// <summary>Its name and version, as etcd tells them.</summary>
+    public string Version() => $"{Name} {ChildProcess.Output(Command[0], "--version").Split('\n')[0].Split(' ')[^1]}";
 
     /// <summary>Where a program is on the PATH, or null.</summary>
     public static string? Find(string name) => (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator)

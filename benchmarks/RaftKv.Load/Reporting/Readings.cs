@@ -1,9 +1,12 @@
 namespace RaftKv.Load.Reporting;
 
 /// <summary>What was measured of one system. A figure that is added again is a further run of it.</summary>
-internal sealed class Readings
+/// <param name="name">What the system is called where it is a peer.</param>
+internal sealed class Readings(string name)
 {
     private readonly OrderedDictionary<string, Reading> _readings = [];
+
+    public string Name => name;
 
     public void Add(string what, double value, string unit, Target? target = null)
     {
@@ -12,40 +15,33 @@ internal sealed class Readings
     }
 
     /// <summary>Each figure as the median of its runs with their range, beside the peer's of the same name.</summary>
-    public IReadOnlyList<Figure> Beside(Readings? peer) => [.. _readings.Select(reading =>
-        Compare(reading.Key, reading.Value, peer?._readings.GetValueOrDefault(reading.Key)?.Runs))];
+    public IReadOnlyList<Figure> Beside(Readings? peer) => [.. _readings.Select(reading => Compare(reading.Key, reading.Value, peer))];
 
-    /// <summary>The same for a peer that was measured alone, which has no targets.</summary>
-    public IReadOnlyList<Figure> AsPeer(string name) =>
-        [.. _readings.Select(reading => Compare($"{name}: {reading.Key}", reading.Value with { Target = null }, null))];
+    /// <summary>The figures of a peer that was measured alone.</summary>
+    public IReadOnlyList<Figure> AsPeer() => [.. _readings.Select(reading => reading.Value.ToFigure($"{name}: {reading.Key}"))];
 
-    private static Figure Compare(string what, Reading own, List<double>? peer)
+    private static Figure Compare(string what, Reading own, Readings? peer)
     {
-        (double median, double peerMedian) = (Median(own.Runs), peer is null ? double.NaN : Median(peer));
-        Figure figure = new(what, Text(own.Runs, own.Unit))
-        {
-            Value = median,
-            Peer = peer is null ? "" : Text(peer, own.Unit),
-            PeerValue = peer is null ? null : peerMedian,
-        };
-        if (own.Target is not { } target || (target.IsRatio && peer is null))
+        Figure figure = own.ToFigure(what);
+        Reading? other = peer?._readings.GetValueOrDefault(what);
+        if (other is not null)
+            figure = figure with { Peers = [new PeerFigure(peer!.Name, other.Median, other.Text)] };
+        if (own.Target is not { } target || (target.IsRatio && other is null))
             return figure;
-        bool passes = target.IsForEachRun
-            ? own.Runs.Index().All(run => target.IsMet(run.Item, peer?[run.Index] ?? double.NaN))
-            : target.IsMet(median, peerMedian);
+        bool passes = target.IsForEachRun && other is not null
+            ? own.Runs.Zip(other.Runs, target.IsMet).All(isMet => isMet)
+            : target.IsMet(own.Median, other?.Median ?? double.NaN);
         return figure with { Target = target.Text(own.Unit), Passes = passes };
     }
 
-    private static double Median(List<double> runs)
+    private sealed record Reading(string Unit, Target? Target, List<double> Runs)
     {
-        double[] sorted = [.. runs.Order()];
-        return (sorted[(sorted.Length - 1) / 2] + sorted[sorted.Length / 2]) / 2;
+        public double Median => Timing.Median(Runs);
+
+        // Runs that are within a tenth of each other do not differ.
+        public string Text => Figure.Text(Median, Unit)
+            + (Runs.Max() <= 1.1 * Runs.Min() ? "" : $" ({Figure.Text(Runs.Min())}–{Figure.Text(Runs.Max())})");
+
+        public Figure ToFigure(string what) => new(what, Median, Unit) { Measured = Text };
     }
-
-    // Runs that are within a tenth of each other do not differ.
-    private static string Text(List<double> runs, string unit) => runs.Max() <= 1.1 * runs.Min()
-        ? Figure.Text(Median(runs), unit)
-        : $"{Figure.Text(Median(runs), unit)} ({Figure.Text(runs.Min(), "")}–{Figure.Text(runs.Max(), "")})";
-
-    private sealed record Reading(string Unit, Target? Target, List<double> Runs);
 }

@@ -19,11 +19,11 @@ internal sealed class LonePut : ServerComparison
         {
             ClusterUsage usage = new(cluster);
             Sample sample = await PutAsync(options.Seconds);
-            readings.Add($"{What}: processor time", usage.Micros() / sample.Count, "µs");
+            readings.Add($"{What}: processor time each", usage.Micros() / sample.Count, "µs");
             readings.Add(What, sample.PerSecond, "/s", Target.RatioAtLeast(1.5));
             readings.Add($"{What}: p50", sample.Millis(0.5), "ms");
             readings.Add($"{What}: p99", sample.Millis(0.99), "ms");
-            readings.Add($"{What}: context switches", (double)usage.Switches() / sample.Count, "", Target.AtMost(18));
+            readings.Add($"{What}: context switches each", (double)usage.Switches() / sample.Count, "", Target.AtMost(18));
             if (options.PrintsThreads && run == options.Runs - 1)
                 usage.Print(sample.Count);
         }

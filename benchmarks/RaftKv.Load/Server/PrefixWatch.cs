@@ -18,12 +18,15 @@ internal sealed class PrefixWatch(ApiConnection connection) : IDisposable
     /// <summary>The revision of the last event; 0 before the first.</summary>
     public long Revision => Volatile.Read(ref _revision);
 
-    /// <summary>Returns once the watch is created.</summary>
-    public async Task StartAsync(WatchCreateRequest request, Action<Mvccpb.Event>? told = null)
+    /// <summary>Returns once the watch is created, or as many of it as there are copies.</summary>
+    public async Task StartAsync(WatchCreateRequest request, Action<Mvccpb.Event>? told = null, int copies = 1)
     {
-        await _call.RequestStream.WriteAsync(new WatchRequest { CreateRequest = request });
-        if (!await _call.ResponseStream.MoveNext() || _call.ResponseStream.Current is not { Created: true, Canceled: false })
-            throw new InvalidOperationException($"A watch was refused: {_call.ResponseStream.Current}");
+        for (int copy = 0; copy < copies; copy++)
+        {
+            await _call.RequestStream.WriteAsync(new WatchRequest { CreateRequest = request });
+            if (!await _call.ResponseStream.MoveNext() || _call.ResponseStream.Current is not { Created: true, Canceled: false })
+                throw new InvalidOperationException($"A watch was refused: {_call.ResponseStream.Current}");
+        }
         _following = FollowAsync(told);
     }
 

@@ -14,23 +14,33 @@ internal abstract class ServerComparison : IMeasurement
     {
         // The client's threads would otherwise spin on the processors that the servers need. The pool reads this when it is first used.
         AppContext.SetData("System.Threading.ThreadPool.UnfairSemaphoreSpinLimit", "0");
-        Readings? own = await MeasureAsync(options.RaftKv, options, directory);
-        Readings? peer = await MeasureAsync(options.Etcd, options, directory);
-        return own?.Beside(peer) ?? peer?.AsPeer(ServerProgram.EtcdName) ?? throw new FileNotFoundException("etcd is not on the PATH: use --etcd.");
+        List<Figure> failures = [];
+        Readings? own = await TryAsync(options.RaftKv);
+        Readings? peer = await TryAsync(own is null ? options.Server : options.Etcd);
+        return [.. own?.Beside(peer) ?? peer!.AsPeer(), .. failures];
+
+        async Task<Readings?> TryAsync(ServerProgram? program)
+        {
+            if (program is null || (options.Only ?? program.Name) != program.Name)
+                return null;
+            Readings readings = new(program.Name);
+            try
+            {
+                using ServerCluster cluster = await ServerCluster.StartAsync(program, Path.Combine(directory, program.Name), Setup);
+                if (options.PrintsThreads)
+                    Console.WriteLine($"  {program.Name}: leader {cluster.Leader.Id} of {string.Join(',', cluster.Members.Select(one => one.Id))}");
+                await MeasureAsync(cluster, options, readings);
+            }
+            catch (Exception e)
+            {
+                // What was measured until then still holds, as with a server that cannot bear the highest rate.
+                Console.Error.WriteLine(e);
+                failures.Add(Figure.Failure($"{Name} with {program.Name}", e.Message));
+            }
+            return readings;
+        }
     }
 
     /// <summary>Adds the figures of a cluster that has just started.</summary>
     protected abstract Task MeasureAsync(ServerCluster cluster, LoadOptions options, Readings readings);
-
-    private async Task<Readings?> MeasureAsync(ServerProgram? program, LoadOptions options, string directory)
-    {
-        if (program is null || (options.Only ?? program.Name) != program.Name)
-            return null;
-        using ServerCluster cluster = await ServerCluster.StartAsync(program, Path.Combine(directory, program.Name), Setup);
-        if (options.PrintsThreads)
-            Console.WriteLine($"  {program.Name}: leader {cluster.Leader.Id} of {string.Join(',', cluster.Members.Select(member => member.Id))}");
-        Readings readings = new();
-        await MeasureAsync(cluster, options, readings);
-        return readings;
-    }
 }

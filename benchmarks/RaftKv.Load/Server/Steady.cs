@@ -1,32 +1,58 @@
+using System.Globalization;
+using System.Text.RegularExpressions;
+
 namespace RaftKv.Load.Server;
 
 /// <summary>The <see cref="SteadyWorkload"/> at fixed rates: what a request costs all three members, and how long it takes.</summary>
-internal class Steady : ServerComparison
+internal partial class Steady : ServerComparison
 {
+    public const int RunsAtUsualRate = 5;
+    public const int UsualSeconds = 3;
+
+    private const int UsualRate = 500;
+
+    // Higher rates are there for the plot.
+    private const int RateWithTargetsMax = 1000;
+
     public override string Name => "steady";
+
+    /// <summary>The latencies among these figures that were measured of both servers, by rate.</summary>
+    public static List<(int Rate, Figure P50, Figure P99)> Curve(IReadOnlyList<Figure> figures) =>
+    [
+        .. from p50 in figures
+           let match = Median().Match(p50.What)
+           where match.Success && p50.Peers.Count > 0
+           let rate = int.Parse(match.Groups[1].Value, NumberStyles.AllowThousands, CultureInfo.InvariantCulture)
+           select (rate, p50, figures.Single(figure => figure.What == p50.What.Replace("p50", "p99", StringComparison.Ordinal))),
+    ];
 
     protected override async Task MeasureAsync(ServerCluster cluster, LoadOptions options, Readings readings)
     {
+        int[] rates = options.Rates ?? (Setup.IsSecured ? [UsualRate] : [200, UsualRate, 1000, 2000]);
         using SteadyWorkload workload = new(cluster, options.Keys ?? SteadyWorkload.Keys);
         await workload.PrepareAsync();
-        await workload.RunAsync(options.Rates.Max(), options.WarmUpSeconds);
-        foreach (int rate in options.Rates)
+        await workload.RunAsync(Math.Min(rates[^1], RateWithTargetsMax), options.WarmUpSeconds);
+        foreach (int rate in rates)
         {
-            string what = $"steady, {rate:N0}/s{(Setup.IsSecured ? ", TLS and users" : "")}";
-            for (int run = 0; run < options.Runs; run++)
+            string what = $"{rate:N0} requests/s{(Setup.IsSecured ? ", TLS and users" : "")}";
+            Target? half = rate <= RateWithTargetsMax ? Target.RatioAtMost(0.5) : null;
+            for (int left = rate == UsualRate ? options.RunsOr(RunsAtUsualRate) : options.Runs; left > 0; left--)
             {
                 ClusterUsage usage = new(cluster);
-                Sample sample = await workload.RunAsync(rate, options.Seconds);
-                readings.Add($"{what}: processor time", usage.Micros() / sample.Count, "µs", Target.RatioAtMost(0.5));
+                Sample sample = await workload.RunAsync(rate, options.SecondsOr(UsualSeconds));
+                readings.Add($"{what}: processor time each", usage.Micros() / sample.Count, "µs", half);
                 readings.Add($"{what}: p50", sample.Millis(0.5), "ms");
-                readings.Add($"{what}: p99", sample.Millis(0.99), "ms", Target.RatioAtMost(0.5) with { IsForEachRun = true });
+                readings.Add($"{what}: p99", sample.Millis(0.99), "ms", half is null ? null : half with { IsForEachRun = true });
                 readings.Add($"{what}: longest", sample.Millis(1), "ms");
-                readings.Add($"{what}: context switches", (double)usage.Switches() / sample.Count, "");
+                readings.Add($"{what}: context switches each", (double)usage.Switches() / sample.Count, "");
                 double resident = cluster.Members.Average(member => member.ResidentBytes);
-                readings.Add($"{what}: memory", resident / (1 << 20), "MiB", Target.RatioAtMost(1 / 3d));
-                if (options.PrintsThreads && run == options.Runs - 1)
+                readings.Add($"{what}: memory per member", resident / (1 << 20), "MiB", half is null ? null : Target.RatioAtMost(1 / 3d));
+                if (options.PrintsThreads && left == 1)
                     usage.Print(sample.Count);
             }
         }
     }
+
+    [GeneratedRegex(@"^([\d,]+) requests/s: p50$")]
+    private static partial Regex Median();
 }

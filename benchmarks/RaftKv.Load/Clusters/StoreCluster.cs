@@ -1,0 +1,54 @@
+using System.Net;
+using System.Net.Sockets;
+using RaftKv.Raft;
+
+namespace RaftKv.Load.Clusters;
+
+/// <summary>Stores in this process, connected over loopback, each with its files on the disk.</summary>
+internal sealed class StoreCluster : IAsyncDisposable
+{
+    private StoreCluster()
+    {
+    }
+
+    public List<KeyValueStore> Stores { get; } = [];
+
+    /// <summary>The one that led when all had started.</summary>
+    public KeyValueStore Leader { get; private set; } = null!;
+
+    public static async Task<StoreCluster> StartAsync(string directory, TimeSpan? attestationInterval = null, int members = 3)
+    {
+        Socket[] sockets = [.. Enumerable.Range(0, members).Select(_ => Loopback.Bind())];
+        Dictionary<NodeId, EndPoint> addresses =
+            sockets.Index().ToDictionary(socket => new NodeId(socket.Index + 1), socket => socket.Item.LocalEndPoint!);
+        StoreCluster cluster = new();
+        try
+        {
+            for (int place = 0; place < members; place++)
+            {
+                cluster.Stores.Add(await KeyValueStore.OpenAsync(new KeyValueStoreOptions
+                {
+                    DataDirectory = Path.Combine(directory, $"member{place + 1}"),
+                    NodeId = new NodeId(place + 1),
+                    ListenSocket = sockets[place],
+                    Members = addresses,
+                    AttestationInterval = attestationInterval ?? new KeyValueStoreOptions().AttestationInterval,
+                }));
+            }
+            NodeId leader = await cluster.Stores[0].WaitForLeaderAsync();
+            cluster.Leader = cluster.Stores[(int)leader.Value - 1];
+            return cluster;
+        }
+        catch
+        {
+            await cluster.DisposeAsync();
+            throw;
+        }
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        foreach (KeyValueStore store in Stores)
+            await store.DisposeAsync();
+    }
+}

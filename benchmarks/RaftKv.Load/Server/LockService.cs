@@ -1,0 +1,42 @@
+using Etcdserverpb;
+using Google.Protobuf;
+using RaftKv.Load.Embedded;
+using V3Lockpb;
+
+namespace RaftKv.Load.Server;
+
+/// <summary>The Lock service, with a lease for each client: each takes and releases a lock of its own, and then all wait for the same one.</summary>
+internal sealed class LockService : ServerComparison
+{
+    private const int LeaseSeconds = 600;
+
+    public override string Name => "lock-service";
+
+    protected override async Task MeasureAsync(ServerCluster cluster, LoadOptions options, Readings readings)
+    {
+        int[] loads = options.Clients;
+        using ApiConnection connection = cluster.Connect();
+        V3Lockpb.Lock.LockClient locks = new(connection.Channel);
+        Etcdserverpb.Lease.LeaseClient leases = new(connection.Channel);
+        for (int client = 0; client <= loads.Max(); client++)
+            await leases.LeaseGrantAsync(new LeaseGrantRequest { TTL = LeaseSeconds, ID = client + 1 });
+        foreach (int clients in loads)
+        {
+            for (int run = 0; run < options.Runs; run++)
+            {
+                Sample sample = await ClosedLoop.RunAsync(clients, options.Seconds, client => TakeAsync($"own{client}", client), isWarm: run > 0);
+                readings.Add($"locks taken and released, {clients:N0} under way", sample.PerSecond, "/s");
+            }
+        }
+        double handOver = await LockTimes.HandOverAsync(loads.Max(), (client, hold) => TakeAsync("one", client, hold).AsTask());
+        readings.Add($"{loads.Max():N0} wait for one lock of the service: from one to the next", handOver, "ms");
+
+        async ValueTask<UnlockResponse> TakeAsync(string name, int client, Func<Task>? hold = null)
+        {
+            LockResponse held = await locks.LockAsync(new LockRequest { Name = ByteString.CopyFromUtf8(name), Lease = client + 1 });
+            if (hold is not null)
+                await hold();
+            return await locks.UnlockAsync(new UnlockRequest { Key = held.Key });
+        }
+    }
+}
