@@ -1,3 +1,4 @@
+using System.Collections;
 using System.CommandLine;
 using RaftKv.Cli.Live;
 using RaftKv.Cli.Offline;
@@ -15,19 +16,22 @@ internal static class ToolCommands
     // As programs have it: 1 for what did not work, 2 for a command line that cannot be read.
     private const int Failed = 1;
     private const int Misused = 2;
+    private const int Interrupted = 130;
 
     /// <summary>Whether there is a command of a name.</summary>
-    public static bool Has(string name) => Create(new ToolOutput(TextWriter.Null, TextWriter.Null)).Subcommands.Any(command => command.Name == name);
+    public static bool Has(string name) => Unconnected().Subcommands.Any(command => command.Name == name);
 
     /// <summary>What each command does, for the overview.</summary>
     public static IEnumerable<(string Name, string Text)> List() =>
-        Create(new ToolOutput(TextWriter.Null, TextWriter.Null)).Subcommands.Select(command => (command.Name, command.Description ?? ""));
+        Unconnected().Subcommands.Select(command => (command.Name, command.Description ?? ""));
 
     /// <summary>Runs a command to its end.</summary>
     /// <returns>The process's exit code.</returns>
     public static async Task<int> RunAsync(string[] args, Surroundings around)
     {
-        ParseResult parsed = Create(new ToolOutput(around.Output, around.Errors)).Parse(args);
+        // A key or a value may begin with @, which elsewhere names a file of arguments.
+        ParserConfiguration? literal = KeyCommands.Names.Contains(args[0]) ? new() { ResponseFileTokenReplacer = null } : null;
+        ParseResult parsed = Create(new ToolOutput(around.Output, around.Errors), around.Variables).Parse(args, literal);
         if (parsed.Errors.Count > 0)
         {
             around.Errors.WriteLine(parsed.Errors[0].Message);
@@ -38,16 +42,36 @@ internal static class ToolCommands
             InvocationConfiguration configuration = new() { Output = around.Output, Error = around.Errors, EnableDefaultExceptionHandler = false };
             return await parsed.InvokeAsync(configuration, around.Stop).ConfigureAwait(false);
         }
-        catch (Exception e) when (e is IOException or RaftKvException or StorageException or UnauthorizedAccessException or SettingsException)
+        catch (Exception e) when (e is IOException or RaftKvException or StorageException or UnauthorizedAccessException or SettingsException
+            or InvalidRequestException or CompactedException or FutureRevisionException or InvalidDataException)
         {
-            around.Errors.WriteLine(e.Message);
+            const string Unknown = "The write may have happened.";
+            bool isUnsaid = e is RaftKvException { Outcome: WriteOutcome.Unknown } && !e.Message.Contains(Unknown, StringComparison.Ordinal);
+            around.Errors.WriteLine(isUnsaid ? $"{e.Message} {Unknown}" : e.Message);
             return Failed;
+        }
+        catch (OperationCanceledException)
+        {
+            return Interrupted;
         }
     }
 
-    private static RootCommand Create(ToolOutput output) => new("RaftKv")
+    private static RootCommand Unconnected() => Create(new ToolOutput(TextWriter.Null, TextWriter.Null), new Hashtable());
+
+    private static RootCommand Create(ToolOutput output, IDictionary variables) => new("RaftKv")
     {
-        SnapshotCommands.Create(output),
+        StatusCommand.Create(output, new(variables)),
+        TopCommand.Create(output, new(variables)),
+        MemberCommands.Create(output, new(variables)),
+        MemberCommands.MoveLeader(output, new(variables)),
+        KeyCommands.Get(output, new(variables)),
+        KeyCommands.List(output, new(variables)),
+        KeyCommands.Put(output, new(variables)),
+        KeyCommands.Delete(output, new(variables)),
+        MaintenanceCommands.Compact(output, new(variables)),
+        MaintenanceCommands.Disarm(output, new(variables)),
+        MaintenanceCommands.ActivateFormat(output, new(variables)),
+        SnapshotCommands.Create(output, new(variables)),
         ExportCommand.Create(output),
         CheckEtcdCommand.Create(output),
         DiscardCommand.Create(output),
@@ -56,6 +80,5 @@ internal static class ToolCommands
         SalvageCommand.Create(output),
         ForceNewClusterCommand.Create(output),
         BenchCommand.Create(output),
-        TopCommand.Create(output),
     };
 }

@@ -51,7 +51,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable
         ILogger log = (ILogger?)read.LoggerFactory?.CreateLogger<RaftKvClient>() ?? NullLogger.Instance;
         _connections = new ConnectionSet(read.Check(), read, log);
         _metrics = new ClientMetrics();
-        _login = new Login(read.User, read.Password);
+        _login = new Login(read.User, read.Password, read.CertificateFile is not null);
         _calls = new CallRunner(_connections, _login, read.RequestTimeout, _metrics, _stopping.Token);
         _reads = new SharedReads(_calls);
         _watches = new WatchHub(_connections, _login, read.WatchBufferBytes, _metrics, log, _stopping.Token);

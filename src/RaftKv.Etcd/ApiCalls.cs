@@ -46,6 +46,7 @@ internal static class ApiCalls
             "/etcdserverpb.Maintenance/MoveLeader", maintenance.MoveLeader, "maintenance/transfer-leadership");
         calls.Add<DowngradeRequest, DowngradeResponse>(
             "/etcdserverpb.Maintenance/Downgrade", maintenance.Downgrade, "maintenance/downgrade");
+        calls.Add<FactsRequest, FactsResponse>("/raftkv.Facts/Collect", maintenance.CollectFacts);
     }
 
     public static void AddLeases(CallTable calls, LeaseService leases)

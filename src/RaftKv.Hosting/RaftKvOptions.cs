@@ -149,6 +149,9 @@ public sealed class RaftKvOptions
     /// <inheritdoc cref="KeyValueStoreOptions.AlarmsStay"/>
     public bool AlarmsStay { get; set; }
 
+    /// <inheritdoc cref="KeyValueStoreOptions.ServesOperators"/>
+    public bool ServesOperators { get; set; } = Defaults.ServesOperators;
+
     /// <inheritdoc cref="KeyValueStoreOptions.HistoryRevisionsMax"/>
     public long HistoryRevisionsMax { get; set; }
 

@@ -33,12 +33,7 @@ public sealed class ClusterMembers
     /// <param name="status">Tells the protocol's state.</param>
     /// <param name="post">Takes requests to the driver.</param>
     public ClusterMembers(Func<RaftStatus> status, Action<RequestInput> post)
-        : this(status, (change, cancellationToken) =>
-        {
-            MembershipTask wish = new(change);
-            post(wish);
-            return wish.Task.WaitAsync(cancellationToken);
-        })
+        : this(status, (change, cancellationToken) => MembershipTask.RunAsync(change, status(), post).WaitAsync(cancellationToken))
     {
     }
 
@@ -80,6 +75,16 @@ public sealed class ClusterMembers
     /// </summary>
     public Task ActivateFormatAsync(CancellationToken cancellationToken = default) =>
         ChangeAsync(MembershipChange.ActivateFormat(), cancellationToken);
+
+    /// <summary>Makes a voter the leader. Unlike <see cref="RaftNode.TransferLeadershipAsync"/> it may be asked of any member.</summary>
+    /// <param name="node">The voter; nothing happens if it leads already.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <exception cref="RaftKvException"><see cref="RaftKvError.InvalidTarget"/>: it is no voter. Otherwise as for changes.</exception>
+    public Task MoveLeaderAsync(NodeId node, CancellationToken cancellationToken = default) =>
+        List().Any(member => member.NodeId == node && member.Kind == MemberKind.Voter)
+            ? ChangeAsync(MembershipChange.HandOver(node), cancellationToken)
+            : Task.FromException(
+                new RaftKvException($"Member {node} is no voter that may lead.", WriteOutcome.NotApplied) { Error = RaftKvError.InvalidTarget });
 
     /// <summary>Makes what a <see cref="MembershipChange"/> says so; completes when it is committed.</summary>
     public Task ChangeAsync(MembershipChange change, CancellationToken cancellationToken = default)

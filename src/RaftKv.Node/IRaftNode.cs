@@ -76,4 +76,10 @@ public interface IRaftNode
     {
         // None ever comes.
     }
+
+    /// <inheritdoc cref="RaftNode.ServeOperators"/>
+    void ServeOperators(OperatorHandler handler)
+    {
+        // None ever connects.
+    }
 }

@@ -3,6 +3,7 @@ using RaftKv.Node.Persistence;
 using RaftKv.Node.Start;
 using RaftKv.Node.Telemetry;
 using RaftKv.Node.Threads;
+using RaftKv.Node.Transport;
 using RaftKv.Node.Workers;
 using RaftKv.Raft;
 using RaftKv.Storage;
@@ -213,6 +214,13 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     /// <summary>Names who takes what other members send by <see cref="SendDatagram"/>; what comes before that is dropped.</summary>
     /// <param name="receiver">Called on the connections' tasks, several at a time, with the sender; must not wait.</param>
     public void ReceiveDatagrams(Action<NodeId, ReadOnlyMemory<byte>> receiver) => _parts.DatagramHeard = receiver;
+
+    /// <summary>
+    /// Names who serves operators on the port for members. They are let in only over TLS, with <see cref="RaftNodeOptions.SharedSecret"/> or a
+    /// certificate of the cluster. Groups that share a host have one handler, the last that was named.
+    /// </summary>
+    /// <param name="handler">Serves one connection.</param>
+    public void ServeOperators(OperatorHandler handler) => _parts.Host.Operators = handler;
 
     /// <summary>How the disk has done lately.</summary>
     public DiskStatus GetDiskStatus()

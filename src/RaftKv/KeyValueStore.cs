@@ -7,6 +7,7 @@ using RaftKv.Images;
 using RaftKv.Leases;
 using RaftKv.Machine;
 using RaftKv.Node;
+using RaftKv.Operations;
 using RaftKv.Raft;
 using RaftKv.Records;
 using RaftKv.Storage.Mvcc;
@@ -64,6 +65,9 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         Diagnostics = new StoreDiagnostics(node, options.ClusterId, new MemberInspector(node, machine, _reader, options, AddFacts));
         node.ReceiveDatagrams(Hear);
         _leaderEvents = new LeaderEvents(this);
+        Operations = new StoreOperations(options.ClusterId, () => Status, () => Members, Alarms);
+        if (options.ServesOperators)
+            node.ServeOperators(new OperatorService(this, () => StoreCopy.Begin(machine, _reader), StoreLog.Of(options)).Serve);
         Completion = FollowNodeAsync();
         // Observed here, so that a failure that nobody awaits raises no UnobservedTaskException.
         _ = Completion.ContinueWith(
@@ -112,6 +116,9 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
 
     /// <summary>Small named values beside the keys, for layers above the store.</summary>
     public StoreRecords Records { get; }
+
+    /// <summary>What operators ask of this member, by whichever tool.</summary>
+    public StoreOperations Operations { get; }
 
     /// <summary>Facts about all members, for <c>raftkv doctor</c> and the console.</summary>
     public StoreDiagnostics Diagnostics { get; }

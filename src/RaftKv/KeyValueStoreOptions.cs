@@ -156,6 +156,13 @@ public sealed class KeyValueStoreOptions
     /// <value>Default false: they end by themselves when their cause has gone.</value>
     public bool AlarmsStay { get; init; }
 
+    /// <summary>
+    /// Whether <c>raftkv</c> may operate this member on its port for members. It has to show <see cref="SharedSecret"/> or a certificate of the
+    /// cluster, and may then read and change everything. Without either nobody is let in.
+    /// </summary>
+    /// <value>Default true.</value>
+    public bool ServesOperators { get; init; } = true;
+
     /// <summary>How many revisions of history are kept. The leader gives up older ones by itself; reads and watches from there are refused.</summary>
     /// <value>Default 0: all. Up to an eighth more are there at times. With <see cref="HistoryTimeMax"/> whatever gives up more counts.</value>
     public long HistoryRevisionsMax { get; init; }

@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using RaftKv.Node;
+using RaftKv.Node.Transport;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
@@ -24,6 +25,7 @@ internal sealed class OpeningNode(KeyValueStoreOptions options, KeyValueStateMac
     private volatile RaftNode? _node;
     private volatile RaftNodeStatus _status = Unopened(options.NodeId, Failure("The store is not open yet."));
     private Action<NodeId, ReadOnlyMemory<byte>>? _receiver;
+    private OperatorHandler? _operators;
     private Task? _attempt;
 
     public bool IsOpen => _node is not null;
@@ -126,6 +128,8 @@ internal sealed class OpeningNode(KeyValueStoreOptions options, KeyValueStateMac
 
     public void ReceiveDatagrams(Action<NodeId, ReadOnlyMemory<byte>> receiver) => _receiver = receiver;
 
+    public void ServeOperators(OperatorHandler handler) => _operators = handler;
+
     public async Task StopAsync(Func<ValueTask> closeMachine)
     {
         Task attempt;
@@ -157,6 +161,8 @@ internal sealed class OpeningNode(KeyValueStoreOptions options, KeyValueStateMac
             node.ReceiveDatagrams(_receiver!);
             FirstRevision = machine.Signal.Revision;
             _node = node;
+            if (_operators is { } operators)
+                node.ServeOperators(operators);
             Opened?.Invoke();
             _opened.TrySetResult();
         }

@@ -1,5 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
+using System.Net;
+using System.Net.Sockets;
 
 namespace RaftKv.Cluster.Tests;
 
@@ -7,6 +9,11 @@ namespace RaftKv.Cluster.Tests;
 internal sealed class Shell : IAsyncDisposable
 {
     private const string EndMark = "--- end of command, exit code ";
+
+    // Ports that a page uses: 7001 to 7009, for example.
+    private const int PortsOfOneKind = 9;
+
+    private static readonly TimeSpan StepDeadline = TimeSpan.FromMinutes(6);
 
     private readonly Process _process;
     private readonly Task<string> _errors;
@@ -19,8 +26,8 @@ internal sealed class Shell : IAsyncDisposable
         _errors = process.StandardError.ReadToEndAsync();
     }
 
-    /// <summary>Starts a shell in a folder, with the sample and <c>raftkv</c> in its path.</summary>
-    public static Shell Start(string folder)
+    /// <summary>Starts a shell in a folder, with <c>raftkv</c> and a folder of other programs in its path.</summary>
+    public static Shell Start(string folder, string programs)
     {
         ProcessStartInfo start = new("bash", ["--norc", "--noprofile"])
         {
@@ -32,8 +39,48 @@ internal sealed class Shell : IAsyncDisposable
         };
         string tools = Directory.CreateDirectory(Path.Combine(folder, "tools")).FullName;
         File.CreateSymbolicLink(Path.Combine(tools, "raftkv"), Path.Combine(AppContext.BaseDirectory, "RaftKv.Cli"));
-        start.Environment["PATH"] = $"{tools}:{Path.GetDirectoryName(SampleProgram.Path)}:{Environment.GetEnvironmentVariable("PATH")}";
+        start.Environment["PATH"] = $"{tools}:{programs}:{Environment.GetEnvironmentVariable("PATH")}";
         return new Shell(Process.Start(start)!, folder);
+    }
+
+    /// <summary>
+    /// The digits before the last of ports of which nobody uses any; the first members start long before the last. They lie below those that
+    /// other tests take meanwhile (FreePorts).
+    /// </summary>
+    public static (string One, string Other) FreeTens()
+    {
+        const int First = 200;
+        const int Count = 800;
+        int start = (int)((ulong)(TimeProvider.System.GetTimestamp() ^ Environment.ProcessId * 7919L) % Count);
+        int[] free = [.. Enumerable.Range(0, Count)
+            .Select(i => First + ((start + i) % Count))
+            .Where(tens => Enumerable.Range(1, PortsOfOneKind).All(last => IsFree(tens * 10 + last)))
+            .Take(2)];
+        return free is [var one, var other] ? ($"{one}", $"{other}") : throw new IOException("No free ports were found.");
+    }
+
+    /// <summary>Types the commands of a page, each of which has to succeed and print what the page says.</summary>
+    /// <param name="steps">The commands.</param>
+    /// <param name="adapt">Makes a line of the page one for this machine.</param>
+    public async Task FollowAsync(IEnumerable<Runbook.Step> steps, Func<string, string> adapt)
+    {
+        foreach (Runbook.Step step in steps)
+        {
+            Runbook.Step here = new(adapt(step.Command), [.. step.Printed.Select(adapt)]);
+            using CancellationTokenSource deadline = CancellationTokenSource.CreateLinkedTokenSource(TestContext.Current.CancellationToken);
+            deadline.CancelAfter(StepDeadline);
+            (int exitCode, IReadOnlyList<string> lines) = (-1, [$"nothing more within {StepDeadline.TotalSeconds:0} s"]);
+            try
+            {
+                (exitCode, lines) = await RunAsync(here.Command, deadline.Token);
+            }
+            catch (OperationCanceledException) when (!TestContext.Current.CancellationToken.IsCancellationRequested)
+            {
+                // Told below, with the logs.
+            }
+            if (exitCode != 0 || !here.Matches(lines))
+                Assert.Fail($"$ {here.Command}\nended with {exitCode} and printed\n{string.Join('\n', lines)}\n\n{await EndAsync()}");
+        }
     }
 
     /// <summary>Runs one command; returns its exit code and the lines that it printed.</summary>
@@ -54,8 +101,6 @@ internal sealed class Shell : IAsyncDisposable
     /// <summary>Ends the shell and what it started; returns what all of them wrote to standard error, the ends of logs included.</summary>
     public async Task<string> EndAsync()
     {
-        foreach (string file in Directory.GetFiles(_folder, "*.pid"))
-            await KillAsync(int.Parse(await File.ReadAllTextAsync(file), CultureInfo.InvariantCulture));
         if (!_process.HasExited)
             _process.Kill(entireProcessTree: true);
         await _process.WaitForExitAsync();
@@ -71,20 +116,17 @@ internal sealed class Shell : IAsyncDisposable
         _process.Dispose();
     }
 
-    // Only what is this program: the number may be another's by now. Once it has gone it holds no files.
-    private static async Task KillAsync(int id)
+    private static bool IsFree(int port)
     {
+        using Socket socket = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         try
         {
-            using Process node = Process.GetProcessById(id);
-            if (node.ProcessName != Path.GetFileNameWithoutExtension(SampleProgram.Path))
-                return;
-            node.Kill();
-            await node.WaitForExitAsync();
+            socket.Bind(new IPEndPoint(IPAddress.Loopback, port));
+            return true;
         }
-        catch (Exception gone) when (gone is ArgumentException or InvalidOperationException)
+        catch (SocketException)
         {
-            // It has ended.
+            return false;
         }
     }
 }

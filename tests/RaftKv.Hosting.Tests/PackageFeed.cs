@@ -10,15 +10,23 @@ internal static class PackageFeed
 
     private static readonly string[] Packages = ["RaftKv.Raft", "RaftKv.Storage", "RaftKv.Node", "RaftKv", "RaftKv.Hosting"];
 
+    // Packed once for all tests of a run.
+    private static readonly Lazy<Task<string>> Feed = new(PackAllAsync);
+
     /// <summary>The folder of the repository.</summary>
     public static string Root { get; } = FindRoot();
 
-    /// <summary>Puts the packages into a folder, and what makes <c>dotnet</c> find them in all folders below it.</summary>
+    /// <summary>The file of a package.</summary>
+    public static async Task<string> FileAsync(string package) => Path.Combine(await Feed.Value, $"{package}.{await VersionAsync()}.nupkg");
+
+    /// <summary>The version of all packages.</summary>
+    public static async Task<string> VersionAsync() =>
+        Path.GetFileNameWithoutExtension(Assert.Single(Directory.GetFiles(await Feed.Value, "RaftKv.Raft.*.nupkg")))["RaftKv.Raft.".Length..];
+
+    /// <summary>Puts into a folder what makes <c>dotnet</c> find the packages in all folders below it.</summary>
     public static async Task FillAsync(string folder)
     {
-        string feed = Path.Combine(folder, "feed");
-        foreach (string package in Packages)
-            await PackAsync(package, feed);
+        string feed = await Feed.Value;
         string machine = Environment.GetEnvironmentVariable("NUGET_PACKAGES")
             ?? Path.Combine(Environment.GetFolderPath(Environment.SpecialFolder.UserProfile), ".nuget", "packages");
         await File.WriteAllTextAsync(Path.Combine(folder, "nuget.config"), $"""
@@ -28,18 +36,6 @@ internal static class PackageFeed
               <packageSources><add key="built" value="{feed}" /></packageSources>
             </configuration>
             """);
-    }
-
-    /// <summary>Makes one package.</summary>
-    public static Task PackAsync(string package, string feed)
-    {
-        string configuration = AppContext.BaseDirectory.Contains("Release", StringComparison.Ordinal) ? "Release" : "Debug";
-        return RunAsync("dotnet",
-            [
-                "pack", $"src/{package}", "--no-build", "--configuration", configuration, "--output", feed, "--verbosity", "quiet",
-                $"-p:RepositoryUrl={Address}.git",
-            ],
-            Root);
     }
 
     /// <summary>Runs a program to its end, which must be a good one; returns what it printed.</summary>
@@ -58,6 +54,27 @@ internal static class PackageFeed
         await process.WaitForExitAsync();
         Assert.True(process.ExitCode == 0, $"{program} {string.Join(' ', arguments)} ended with {process.ExitCode}:\n{printed}\n{await errors}");
         return printed;
+    }
+
+    private static async Task<string> PackAllAsync()
+    {
+        string feed = Path.Combine(AppContext.BaseDirectory, "feed");
+        if (Directory.Exists(feed))
+            Directory.Delete(feed, recursive: true);
+        foreach (string package in Packages)
+            await PackAsync(package, feed);
+        return feed;
+    }
+
+    private static Task<string> PackAsync(string package, string feed)
+    {
+        string configuration = AppContext.BaseDirectory.Contains("Release", StringComparison.Ordinal) ? "Release" : "Debug";
+        return RunAsync("dotnet",
+            [
+                "pack", $"src/{package}", "--no-build", "--configuration", configuration, "--output", feed, "--verbosity", "quiet",
+                $"-p:RepositoryUrl={Address}.git",
+            ],
+            Root);
     }
 
     private static string FindRoot()

@@ -1,6 +1,5 @@
 using System.IO.Compression;
 using System.Text.RegularExpressions;
-using RaftKv.Tests.Support;
 
 namespace RaftKv.Hosting.Tests;
 
@@ -10,10 +9,8 @@ public sealed partial class PackageTests
     [Fact(Timeout = 900_000)]
     public async Task A_package_has_an_icon_documentation_symbols_and_a_readme_whose_links_lead_somewhere()
     {
-        using TemporaryFolder folder = new();
-        await PackageFeed.PackAsync("RaftKv.Hosting", folder.Path);
+        string file = await PackageFeed.FileAsync("RaftKv.Hosting");
 
-        string file = Assert.Single(Directory.GetFiles(folder.Path, "*.nupkg"));
         Assert.True(File.Exists(Path.ChangeExtension(file, "snupkg")));
         using ZipArchive package = ZipFile.OpenRead(file);
         string[] names = [.. package.Entries.Select(entry => entry.FullName)];

@@ -14,7 +14,7 @@ public sealed class ArrowTests
         ["RaftKv.Testing"] = ["RaftKv.Raft", "RaftKv.Storage", "RaftKv.Node", "RaftKv"],
         ["RaftKv.Hosting"] = ["RaftKv"],
         ["RaftKv.EtcdFiles"] = [],
-        ["RaftKv.Etcd"] = ["RaftKv", "RaftKv.EtcdFiles"],
+        ["RaftKv.Etcd"] = ["RaftKv", "RaftKv.Client", "RaftKv.EtcdFiles"],
         ["RaftKv.Client"] = ["RaftKv"],
         ["RaftKv.Console"] = ["RaftKv"],
         ["RaftKv.OpenTelemetry"] = [],

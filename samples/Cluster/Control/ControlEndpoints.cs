@@ -3,14 +3,15 @@ using System.Text;
 using System.Text.Json;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
-using RaftKv.Node;
+using RaftKv.Operations;
 using RaftKv.Watch;
 
 namespace RaftKv.Samples.Cluster.Control;
 
 /// <summary>
 /// The control API: <c>PUT /keys/{key}</c> with the value as body, <c>GET /keys</c> by pages, <c>GET /watch</c> as JSON lines,
-/// <c>GET /status</c>, <c>GET /hash</c>, <c>GET /backup</c>, <c>GET /members</c>, <c>POST /members</c>, <c>POST /stop</c>.
+/// <c>GET /status</c>, <c>GET /hash</c>, <c>GET /backup</c>, <c>GET /members</c>, <c>POST /members</c>, <c>POST /stop</c>. What is about
+/// members ends in <see cref="StoreOperations"/>, as the same commands of <c>raftkv</c> do.
 /// </summary>
 internal static class ControlEndpoints
 {
@@ -73,24 +74,27 @@ internal static class ControlEndpoints
         await store.BackupAsync(context.Response.Body, cancellationToken: context.RequestAborted);
     }
 
-    private static MemberReply[] Members(KeyValueStore store) =>
-    [
-        .. store.Members.List().Select(member => new MemberReply(
-            member.NodeId.Value, member.Kind.ToString(), member.Address?.ToString() ?? "", member.IsLeader, member.Lag)),
-    ];
+    private static MemberReply[] Members(KeyValueStore store)
+    {
+        MemberStatus status = store.Operations.GetStatus();
+        return
+        [
+            .. status.Members.Select(member =>
+                new MemberReply(member.Member, member.Kind.ToString(), member.Address ?? "", member.Member == status.Leader, member.Lag)),
+        ];
+    }
 
     private static async Task ChangeAsync(HttpContext context, KeyValueStore store)
     {
         MemberRequest? asked = await JsonSerializer.DeserializeAsync<MemberRequest>(
             context.Request.Body, JsonSerializerOptions.Web, context.RequestAborted);
-        MembershipChange? change = asked?.ToChange();
-        if (change is null)
+        if (asked?.ToOrder() is not { } order)
         {
             await RefuseAsync(context, StatusCodes.Status400BadRequest,
                 new ErrorReply(nameof(WriteOutcome.NotApplied), nameof(RaftKvError.InvalidTarget), "This is no change of members."));
             return;
         }
-        await store.Members.ChangeAsync(change, context.RequestAborted);
+        await store.Operations.ChangeMembersAsync(order, context.RequestAborted);
         await ReplyAsync(context, Members(store));
     }
 
@@ -103,9 +107,9 @@ internal static class ControlEndpoints
 
     private static StatusReply Status(KeyValueStore store)
     {
-        KeyValueStoreStatus status = store.Status;
-        return new StatusReply(status.NodeId.Value, status.Role.ToString(), status.Term.Value, status.Leader?.Value,
-            status.Committed.Value, status.Applied.Value, status.Revision, status.Fault?.Message);
+        MemberStatus status = store.Operations.GetStatus();
+        return new StatusReply(
+            status.Member, status.Role.ToString(), status.Term, status.Leader, status.Committed, status.Applied, status.Revision, status.Fault);
     }
 
     private static HashReply Hash(HttpContext context, KeyValueStore store)
@@ -122,8 +126,8 @@ internal static class ControlEndpoints
         }
         catch (RaftKvException failure)
         {
-            await RefuseAsync(context, StatusCodes.Status503ServiceUnavailable,
-                new ErrorReply(failure.Outcome.ToString(), failure.Error.ToString(), failure.Message));
+            int code = failure.Error == RaftKvError.InvalidTarget ? StatusCodes.Status400BadRequest : StatusCodes.Status503ServiceUnavailable;
+            await RefuseAsync(context, code, new ErrorReply(failure.Outcome.ToString(), failure.Error.ToString(), failure.Message));
         }
         catch (InvalidRequestException mistake)
         {

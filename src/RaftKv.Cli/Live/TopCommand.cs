@@ -1,8 +1,7 @@
 using System.CommandLine;
-using System.Globalization;
 using System.Text.Json.Nodes;
+using RaftKv.Cli.Clusters;
 using RaftKv.Cli.Tools;
-using RaftKv.Etcd.Clients;
 
 namespace RaftKv.Cli.Live;
 
@@ -12,72 +11,53 @@ internal static class TopCommand
     private const string Clear = "\u001b[H\u001b[J";
     private const double Mebibyte = 1024 * 1024;
 
-    public static Command Create(ToolOutput output)
+    private static readonly string[] Columns = ["endpoint", "id", "role", "term", "applied", "revision", "writes/s", "MiB", "errors"];
+
+    public static Command Create(ToolOutput output, ClusterOptions options)
     {
         Option<bool> once = new("--once") { Description = "tell it once and end" };
-        Option<string> format = ToolOutput.Format();
-        ServerOptions server = new();
-        Command command = new("top", "watch the members of a running cluster") { once, format };
-        server.AddTo(command);
-        command.SetAction(async (parsed, cancellationToken) =>
+        Command command = new("top", "watch the members of a running cluster") { once };
+        return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            IReadOnlyList<EtcdConnection> members = server.Connect(parsed);
             using PeriodicTimer timer = new(TimeSpan.FromSeconds(1));
-            Dictionary<string, long> before = [];
-            bool isLast;
+            (IReadOnlyList<MemberView> before, long since) = ([], 0);
+            bool isLast = parsed.GetValue(once);
             do
             {
-                List<JsonObject> rows = [];
-                foreach (EtcdConnection member in members)
-                    rows.Add(await DescribeAsync(member, before, cancellationToken).ConfigureAwait(false));
-                isLast = parsed.GetValue(once);
-                Draw(output, parsed.GetValue(format)!, rows, !isLast);
+                long asked = TimeProvider.System.GetTimestamp();
+                IReadOnlyList<MemberView> members = await cluster.PollAsync(cancellationToken).ConfigureAwait(false);
+                // A member that is silent makes a round longer than a second.
+                double seconds = TimeProvider.System.GetElapsedTime(since, asked).TotalSeconds;
+                JsonObject[] rows = [.. members.Select(member => Describe(member, before, seconds))];
+                (before, since) = (members, asked);
+                if (format == "json")
+                {
+                    output.Write(format, new JsonObject { ["members"] = new JsonArray(rows) });
+                    continue;
+                }
+                output.Write(!isLast && output.IsScreen ? Clear : "");
+                output.Table(rows, Columns, showsEmpty: true);
             }
             while (!isLast && await timer.WaitForNextTickAsync(cancellationToken).ConfigureAwait(false));
-            foreach (EtcdConnection member in members)
-                member.Dispose();
         });
-        return command;
     }
 
-    private static async Task<JsonObject> DescribeAsync(EtcdConnection member, Dictionary<string, long> before, CancellationToken cancellationToken)
+    private static JsonObject Describe(MemberView member, IReadOnlyList<MemberView> before, double seconds)
     {
-        try
+        if (member.Failure is { } failure)
+            return new JsonObject { ["endpoint"] = member.Address, ["errors"] = failure.Message };
+        MemberView? last = before.FirstOrDefault(other => other.Failure is null && other.Id == member.Id);
+        return new JsonObject
         {
-            EtcdMemberReport report = await member.GetStatusAsync(cancellationToken).ConfigureAwait(false);
-            long writes = before.TryGetValue(member.Url, out long last) ? report.Revision - last : 0;
-            before[member.Url] = report.Revision;
-            return new JsonObject
-            {
-                ["endpoint"] = member.Url,
-                ["id"] = report.Id.ToString("x", CultureInfo.InvariantCulture),
-                ["role"] = report.Leader == report.Id ? "leader" : report.IsLearner ? "learner" : "follower",
-                ["term"] = report.Term,
-                ["applied"] = report.Applied,
-                ["revision"] = report.Revision,
-                ["writes/s"] = writes,
-                ["MiB"] = Math.Round(report.StoreBytes / Mebibyte, 1),
-                ["errors"] = string.Join(' ', report.Errors),
-            };
-        }
-        catch (IOException e)
-        {
-            return new JsonObject { ["endpoint"] = member.Url, ["errors"] = e.Message };
-        }
-    }
-
-    private static void Draw(ToolOutput output, string format, List<JsonObject> rows, bool isAgain)
-    {
-        if (format == "json")
-        {
-            output.Write(format, new JsonObject { ["members"] = new JsonArray([.. rows]) });
-            return;
-        }
-        string[] names = ["endpoint", "id", "role", "term", "applied", "revision", "writes/s", "MiB", "errors"];
-        int[] widths = [.. names.Select(name => Math.Max(name.Length, rows.Max(row => $"{row[name]}".Length)))];
-        string Line(Func<string, string> cell) => string.Join("  ", names.Select((name, at) => cell(name).PadRight(widths[at]))).TrimEnd();
-        output.WriteLine((isAgain && output.IsScreen ? Clear : "") + Line(name => name));
-        foreach (JsonObject row in rows)
-            output.WriteLine(Line(name => $"{row[name]}"));
+            ["endpoint"] = member.Address,
+            ["id"] = member.Id,
+            ["role"] = member.Role,
+            ["term"] = member.Term,
+            ["applied"] = member.Applied,
+            ["revision"] = member.Revision,
+            ["writes/s"] = last is null ? 0 : (long)Math.Round((member.Revision - last.Revision) / seconds),
+            ["MiB"] = Math.Round(member.StoreBytes / Mebibyte, 1),
+            ["errors"] = string.Join(' ', member.Errors),
+        };
     }
 }

@@ -20,7 +20,7 @@ internal static class ForceNewClusterCommand
         Option<string> directory = new("--data-dir") { Description = "the data directory of the survivor, which does not run", Required = true };
         Option<string?> logs = LogFolder.Option();
         Option<string?> name = new("--cluster-id") { Description = "for an application: the new cluster's name, with which it is started then" };
-        Option<bool> isSure = new("--yes", "-y") { Description = "do not ask" };
+        Option<bool> isSure = ToolOutput.Yes();
         Option<string> format = ToolOutput.Format();
         Command command = new("force-new-cluster", "make one survivor a cluster of its own, when the majority is lost for good")
         {
@@ -34,8 +34,7 @@ internal static class ForceNewClusterCommand
             Require(data, store, server, cluster);
             string log = LogFolder.Find(store, parsed.GetValue(logs)) ?? throw new IOException(
                 $"The application keeps the log of {data} in a store of its own, so only it can do this: StoreRecovery.ForceNewCluster.");
-            if (!parsed.GetValue(isSure) && !output.Confirms(Warning))
-                throw new SettingsException($"{Warning} Say --yes to go on; nothing was changed.");
+            output.Confirm(parsed.GetValue(isSure), Warning);
             JsonObject done = server is null
                 ? Describe(StoreRecovery.ForceNewCluster(new KeyValueStoreOptions { DataDirectory = store, LogDirectory = log }, cluster!))
                 : new JsonObject

@@ -129,6 +129,8 @@ internal sealed class ServerSettings
         // Puts are refused at the quota; what the store keeps for deletions and compaction comes on top.
         StoreBytesMax = QuotaBytes is < 0 or > StoreBytesMost ? 0 : Math.Max(StoreLimits.StoreBytesMin, QuotaBytes + (QuotaBytes / 7)),
         AlarmsStay = true,
+        // They come through the API, where users and their rights count.
+        ServesOperators = false,
     };
 
     /// <summary>Whether browsers are shown the cluster.</summary>

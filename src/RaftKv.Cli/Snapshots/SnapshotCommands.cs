@@ -1,9 +1,9 @@
 using System.CommandLine;
 using System.Globalization;
 using System.Text.Json.Nodes;
+using RaftKv.Cli.Clusters;
 using RaftKv.Cli.Directories;
 using RaftKv.Cli.Tools;
-using RaftKv.Etcd.Clients;
 using RaftKv.EtcdFiles.Snapshots;
 using RaftKv.Storage.Mvcc;
 
@@ -12,30 +12,26 @@ namespace RaftKv.Cli.Snapshots;
 /// <summary><c>raftkv snapshot</c>: what etcd's tools do with snapshots, in their form, and with the backups of a store.</summary>
 internal static class SnapshotCommands
 {
-    public static Command Create(ToolOutput output) => new("snapshot", "save, examine and restore snapshots and backups")
+    public static Command Create(ToolOutput output, ClusterOptions cluster) => new("snapshot", "save, examine and restore snapshots and backups")
     {
-        Save(output),
+        Save(output, cluster),
         Status(output),
         new RestoreCommand(output).Create(),
     };
 
-    private static Command Save(ToolOutput output)
+    private static Command Save(ToolOutput output, ClusterOptions options)
     {
         Argument<string> file = new("file") { Description = "the file to write; it is there whole or not at all" };
-        ServerOptions server = new();
-        Option<string> format = ToolOutput.Format();
-        Command command = new("save", "write what a running member has into a file") { file, format };
-        server.AddTo(command);
-        command.SetAction(async (parsed, cancellationToken) =>
+        Option<bool> isStale = new("--serializable") { Description = "applications: take what the member has, even without a leader" };
+        Command command = new("save", "write what a running member has into a file") { file, isStale };
+        return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
             string path = parsed.GetValue(file)!;
-            using EtcdConnection member = server.ConnectToOne(parsed);
             void Tell(long done, long total) => output.Progress("saving", done, total);
-            await WholeFile.WriteAsync(path, part => member.SaveSnapshotAsync(part, Tell, cancellationToken)).ConfigureAwait(false);
-            JsonObject saved = new() { ["file"] = path, ["bytes"] = new FileInfo(path).Length };
-            output.Report(parsed.GetValue(format)!, saved, $"Snapshot saved at {path}");
+            await WholeFile.WriteAsync(path, part => cluster.BackupAsync(part, parsed.GetValue(isStale), Tell, cancellationToken))
+                .ConfigureAwait(false);
+            output.Report(format, new JsonObject { ["file"] = path, ["bytes"] = new FileInfo(path).Length }, $"Snapshot saved at {path}");
         });
-        return command;
     }
 
     private static Command Status(ToolOutput output)

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Net;
 using System.Text.Json.Nodes;
+using RaftKv.Cli.Clusters;
 using RaftKv.Cli.Directories;
 using RaftKv.Cli.Tools;
 using RaftKv.Etcd.Clients;

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using RaftKv.Cli.Clusters;
 using RaftKv.Cli.Directories;
 using RaftKv.Cli.Settings;
 using RaftKv.Cli.Tools;

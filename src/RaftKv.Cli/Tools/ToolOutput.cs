@@ -15,6 +15,7 @@ internal sealed class ToolOutput(TextWriter output, TextWriter errors)
     // Only a terminal can take back what stands there.
     private readonly bool _isWatched = ReferenceEquals(errors, StandardStreams.Errors) && !Console.IsErrorRedirected;
     private long _told = -1;
+    private string? _awaited;
 
     /// <summary>The option by which each command is asked for JSON.</summary>
     public static Option<string> Format()
@@ -46,6 +47,9 @@ internal sealed class ToolOutput(TextWriter output, TextWriter errors)
             output.WriteLine(line);
     }
 
+    /// <summary>A value as JSON, for output that is too long to be held.</summary>
+    public static string Json(JsonNode value) => value.ToJsonString(Plain);
+
     /// <summary>Says which directories were written.</summary>
     public void ReportDirectories(string format, string verb, IReadOnlyList<string> directories, long? revision, string? note = null)
     {
@@ -60,6 +64,22 @@ internal sealed class ToolOutput(TextWriter output, TextWriter errors)
 
     public void WriteLine(string line) => output.WriteLine(line);
 
+    public void Write(string text) => output.Write(text);
+
+    /// <summary>Writes rows in columns under their names. A column in which no row has anything is left out, unless all are asked for.</summary>
+    public void Table(IReadOnlyList<JsonObject> rows, string[] columns, bool showsEmpty = false)
+    {
+        string[] names = [.. columns.Where(name => showsEmpty || rows.Any(row => $"{row[name]}".Length > 0))];
+        int[] widths = [.. names.Select(name => rows.Select(row => $"{row[name]}".Length).Append(name.Length).Max())];
+        string Line(Func<string, string> cell) => string.Join("  ", names.Select((name, at) => cell(name).PadRight(widths[at]))).TrimEnd();
+        output.WriteLine(Line(name => name));
+        foreach (JsonObject row in rows)
+            output.WriteLine(Line(name => $"{row[name]}"));
+    }
+
+    /// <summary>The option by which scripts answer <see cref="Confirm"/>.</summary>
+    public static Option<bool> Yes() => new("--yes", "-y") { Description = "do not ask" };
+
     /// <summary>Asks whoever sits at the terminal; false where nobody does.</summary>
     public bool Confirms(string warning)
     {
@@ -67,6 +87,20 @@ internal sealed class ToolOutput(TextWriter output, TextWriter errors)
             return false;
         errors.Write($"{warning}\nGo on? [y/N] ");
         return Console.ReadLine()?.Trim() is "y" or "Y" or "yes";
+    }
+
+    /// <summary>Ends a command that destroys something, unless it was told not to ask or somebody agrees.</summary>
+    public void Confirm(bool isSure, string warning)
+    {
+        if (!isSure && !Confirms(warning))
+            throw new IOException($"{warning} Say --yes to go on; nothing was changed.");
+    }
+
+    /// <summary>Tells whoever watches what is being waited for, once for each reason.</summary>
+    public void Waiting(string reason)
+    {
+        if (_isWatched && reason != _awaited)
+            errors.WriteLine($"waiting: {_awaited = reason}");
     }
 
     /// <summary>Tells how far something is.</summary>

@@ -27,12 +27,19 @@ public sealed class ClusterAdministration
     public UserAdministration Users { get; }
 
     /// <summary>The cluster's members.</summary>
-    public async Task<IReadOnlyList<ClusterMember>> ListMembersAsync(CancellationToken cancellationToken = default)
+    public async Task<IReadOnlyList<ClusterMember>> ListMembersAsync(CancellationToken cancellationToken = default) =>
+        await ListMembersAsync(serializable: false, cancellationToken).ConfigureAwait(false);
+
+    /// <inheritdoc cref="ListMembersAsync(CancellationToken)"/>
+    /// <param name="serializable">Whether a member answers from what it has, possibly stale, even without a leader.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    public async Task<IReadOnlyList<ClusterMember>> ListMembersAsync(bool serializable, CancellationToken cancellationToken = default)
     {
-        MemberListRequest request = new() { Linearizable = true };
+        MemberListRequest request = new() { Linearizable = !serializable };
         MemberListResponse found = await _calls.RunAsync(
-            CallKind.Read, attempt => attempt.At.Members.MemberListAsync(request, attempt.Options).ResponseAsync, cancellationToken)
-            .ConfigureAwait(false);
+            serializable ? CallKind.LocalRead : CallKind.Read,
+            attempt => attempt.At.Members.MemberListAsync(request, attempt.Options).ResponseAsync,
+            cancellationToken).ConfigureAwait(false);
         return [.. found.Members.Select(Read)];
     }
 
@@ -61,9 +68,55 @@ public sealed class ClusterAdministration
         attempt => attempt.At.Members.MemberPromoteAsync(new MemberPromoteRequest { ID = id }, attempt.Options).ResponseAsync,
         cancellationToken).ConfigureAwait(false);
 
+    /// <summary>Tells all members that one is reached at another URL.</summary>
+    public async Task MoveMemberAsync(ulong id, string peerUrl, CancellationToken cancellationToken = default) => await _calls.RunAsync(
+        CallKind.Repeatable,
+        attempt => attempt.At.Members.MemberUpdateAsync(new MemberUpdateRequest { ID = id, PeerURLs = { peerUrl } }, attempt.Options).ResponseAsync,
+        cancellationToken).ConfigureAwait(false);
+
+    /// <summary>Makes a voter the leader. Only the leader takes this, so it must be among the client's endpoints.</summary>
+    public async Task MoveLeaderAsync(ulong id, CancellationToken cancellationToken = default)
+    {
+        IReadOnlyList<EndPointStatus> all = await GetStatusAsync(waits: false, cancellationToken).ConfigureAwait(false);
+        string? leader = all.FirstOrDefault(status => status.Failure is null && status.MemberId == status.LeaderId)?.EndPoint;
+        Connection at = _connections.All.FirstOrDefault(connection => connection.Address == leader)
+            ?? throw all.FirstOrDefault(status => status.Failure?.Error == RaftKvError.AccessDenied)?.Failure
+                ?? new RaftKvException("None of the endpoints is the leader.", WriteOutcome.NotApplied) { Error = RaftKvError.NotLeader };
+        MoveLeaderRequest request = new() { TargetID = id };
+        await _calls.RunAsync(
+            CallKind.Write, attempt => attempt.At.Maintenance.MoveLeaderAsync(request, attempt.Options).ResponseAsync, at, cancellationToken)
+            .ConfigureAwait(false);
+    }
+
     /// <summary>Asks each endpoint of the client how it is, all at the same time. Those that do not answer are in the list too.</summary>
     public async Task<IReadOnlyList<EndPointStatus>> GetStatusAsync(CancellationToken cancellationToken = default) =>
-        await Task.WhenAll(_connections.All.Select(at => AskAsync(at, cancellationToken))).ConfigureAwait(false);
+        await GetStatusAsync(waits: true, cancellationToken).ConfigureAwait(false);
+
+    /// <inheritdoc cref="GetStatusAsync(CancellationToken)"/>
+    /// <param name="waits">Whether an endpoint that refuses the connection is tried again until the request's time is over.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    public async Task<IReadOnlyList<EndPointStatus>> GetStatusAsync(bool waits, CancellationToken cancellationToken = default) =>
+        await Task.WhenAll(_connections.All.Select(at => AskAsync(at, waits, cancellationToken))).ConfigureAwait(false);
+
+    /// <summary>Has a member collect facts about all members, as JSON, for <c>raftkv doctor</c>. An etcd has none.</summary>
+    /// <param name="withHashes">Whether each hashes its store, which takes time.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <exception cref="RaftKvException"><see cref="RaftKvError.FormatNotSpoken"/>: it is an etcd, or runs an older release.</exception>
+    public async Task<string> CollectFactsAsync(bool withHashes, CancellationToken cancellationToken = default)
+    {
+        FactsRequest request = new() { WithHashes = withHashes };
+        try
+        {
+            return (await _calls.RunAsync(
+                CallKind.LocalRead, attempt => attempt.At.Facts.CollectAsync(request, attempt.Options).ResponseAsync, cancellationToken)
+                .ConfigureAwait(false)).Json;
+        }
+        catch (RaftKvException e) when (e.InnerException is RpcException { StatusCode: StatusCode.Unimplemented })
+        {
+            string message = "The server is an etcd, or runs an older release of RaftKv; neither tells the facts for a diagnosis.";
+            throw new RaftKvException(message, WriteOutcome.NotApplied, inner: e) { Error = RaftKvError.FormatNotSpoken };
+        }
+    }
 
     /// <summary>Ends all alarms. An alarm whose cause is still there comes back.</summary>
     /// <returns>The alarms that were on, in words.</returns>
@@ -83,7 +136,14 @@ public sealed class ClusterAdministration
     /// <param name="cancellationToken">Gives up. There is no other limit of time.</param>
     /// <returns>Its size in bytes.</returns>
     /// <exception cref="InvalidDataException">It arrived damaged.</exception>
-    public async Task<long> BackupAsync(Stream destination, CancellationToken cancellationToken = default)
+    public Task<long> BackupAsync(Stream destination, CancellationToken cancellationToken = default) =>
+        BackupWithProgressAsync(destination, progress: null, cancellationToken);
+
+    /// <inheritdoc cref="BackupAsync"/>
+    /// <param name="destination">Receives it. What was written before an exception is no backup.</param>
+    /// <param name="progress">Hears how many bytes of how many have come; null for none.</param>
+    /// <param name="cancellationToken">Gives up. There is no other limit of time.</param>
+    public async Task<long> BackupWithProgressAsync(Stream destination, Action<long, long>? progress, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(destination);
         Connection at = await _calls.RunAsync(CallKind.LocalRead, static attempt => Task.FromResult(attempt.At), cancellationToken)
@@ -93,7 +153,7 @@ public sealed class ClusterAdministration
             Metadata headers = (await _login.GetAsync(at, cancellationToken).ConfigureAwait(false)).Anywhere;
             using AsyncServerStreamingCall<SnapshotResponse> call =
                 at.Maintenance.Snapshot(new SnapshotRequest(), new CallOptions(headers, cancellationToken: cancellationToken));
-            return await CopyAsync(call.ResponseStream, destination, cancellationToken).ConfigureAwait(false);
+            return await CopyAsync(call.ResponseStream, destination, progress, cancellationToken).ConfigureAwait(false);
         }
         catch (RpcException failed)
         {
@@ -103,7 +163,8 @@ public sealed class ClusterAdministration
     }
 
     // The last bytes are the checksum of all before.
-    private static async Task<long> CopyAsync(IAsyncStreamReader<SnapshotResponse> parts, Stream destination, CancellationToken cancellationToken)
+    private static async Task<long> CopyAsync(
+        IAsyncStreamReader<SnapshotResponse> parts, Stream destination, Action<long, long>? progress, CancellationToken cancellationToken)
     {
         using IncrementalHash hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         ByteString last = ByteString.Empty;
@@ -114,6 +175,7 @@ public sealed class ClusterAdministration
             last = parts.Current.Blob;
             length += last.Length;
             await destination.WriteAsync(last.Memory, cancellationToken).ConfigureAwait(false);
+            progress?.Invoke(length, length + (long)parts.Current.RemainingBytes);
         }
         return last.Length == ChecksumBytes && last.Span.SequenceEqual(hash.GetHashAndReset())
             ? length
@@ -129,26 +191,39 @@ public sealed class ClusterAdministration
         IsLearner = member.IsLearner,
     };
 
-    private async Task<EndPointStatus> AskAsync(Connection at, CancellationToken cancellationToken)
+    private async Task<EndPointStatus> AskAsync(Connection at, bool waits, CancellationToken cancellationToken)
     {
         try
         {
+            if (!waits)
+                await at.ReachAsync(Timeout.InfiniteTimeSpan, cancellationToken).ConfigureAwait(false);
             StatusResponse status = await _calls.RunAsync(
                 CallKind.LocalRead, attempt => attempt.At.Maintenance.StatusAsync(new StatusRequest(), attempt.Options).ResponseAsync,
                 at, cancellationToken).ConfigureAwait(false);
             return new EndPointStatus
             {
                 EndPoint = at.Address,
+                ClusterId = status.Header.ClusterId,
                 MemberId = status.Header.MemberId,
+                IsLearner = status.IsLearner,
+                Term = status.RaftTerm,
+                Applied = status.RaftAppliedIndex,
                 LeaderId = status.Leader,
                 Version = status.Version,
                 Revision = status.Header.Revision,
                 StoreBytes = status.DbSize,
+                StoreBytesUsed = status.DbSizeInUse,
                 Errors = [.. status.Errors],
             };
         }
         catch (RaftKvException failure)
         {
+            return new EndPointStatus { EndPoint = at.Address, Failure = failure };
+        }
+        catch (RpcException unreached)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            RaftKvException failure = CallRunner.Failure(at, unreached, Failures.Judge(unreached), mayHaveHappened: false);
             return new EndPointStatus { EndPoint = at.Address, Failure = failure };
         }
     }

@@ -60,6 +60,8 @@ internal sealed class CallRunner(ConnectionSet connections, Login login, TimeSpa
                     throw Stopped(mayHaveHappened, null);
                 if (!at.IsReached)
                     await at.ReachAsync(only is null ? connections.Patience : timeout, ending.Token).ConfigureAwait(false);
+                if (login.IsDue)
+                    headers = await login.GetAsync(at, ending.Token).ConfigureAwait(false);
                 CallOptions options = new(kind == CallKind.LocalRead ? headers.Anywhere : headers.WithLeader, cancellationToken: ending.Token);
                 T answer = await send(new Attempt(at, options, mayHaveHappened)).ConfigureAwait(false);
                 at.Wake();
@@ -70,7 +72,7 @@ internal sealed class CallRunner(ConnectionSet connections, Login login, TimeSpa
             {
                 failed = e;
             }
-            catch (Exception e) when (e is IOException or HttpRequestException)
+            catch (Exception e) when (e is IOException or HttpRequestException || (e is OperationCanceledException && login.IsDue))
             {
                 // A broken stream does not always come with a status.
                 failed = new RpcException(new Status(StatusCode.Unavailable, e.Message, e));

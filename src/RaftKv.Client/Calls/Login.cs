@@ -7,12 +7,16 @@ namespace RaftKv.Client.Calls;
 
 /// <summary>What each request carries: the user's token, fetched when a server first asks for one and whenever it has run out.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "A semaphore without a wait handle holds nothing.")]
-internal sealed class Login(string? user, string? password)
+internal sealed class Login(string? user, string? password, bool showsCertificate = false)
 {
     private readonly SemaphoreSlim _turn = new(1);
     private Headers _headers = new(null);
+    private volatile bool _wasNotNeeded;
 
     public bool HasUser => user is not null;
+
+    /// <summary>Whether the token must come before the first request: a server that sees a certificate asks for none, and goes by that.</summary>
+    public bool IsDue => showsCertificate && HasUser && !Present.HaveToken && !_wasNotNeeded;
 
     /// <summary>What requests carry at present.</summary>
     public Headers Present => Volatile.Read(ref _headers);
@@ -28,7 +32,7 @@ internal sealed class Login(string? user, string? password)
             }
             catch (RpcException open) when (open.Status.Detail == "etcdserver: authentication is not enabled")
             {
-                // Then nobody asks for one.
+                _wasNotNeeded = true;
             }
         }
         return Present;

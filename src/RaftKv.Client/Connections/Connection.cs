@@ -67,6 +67,7 @@ internal sealed class Connection : IDisposable
         Users = new Auth.AuthClient(_channel);
         Members = new Cluster.ClusterClient(_channel);
         Maintenance = new Etcd.Wire.Maintenance.MaintenanceClient(_channel);
+        Facts = new Facts.FactsClient(_channel);
     }
 
     public string Address { get; }
@@ -82,6 +83,8 @@ internal sealed class Connection : IDisposable
     public Cluster.ClusterClient Members { get; }
 
     public Etcd.Wire.Maintenance.MaintenanceClient Maintenance { get; }
+
+    public Facts.FactsClient Facts { get; }
 
     /// <summary>Whether it failed a short while ago: others are asked first.</summary>
     public bool IsResting => Volatile.Read(ref _restTicks) is > 0 and var ticks

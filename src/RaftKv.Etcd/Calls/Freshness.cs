@@ -21,7 +21,7 @@ internal static class Freshness
         MemberAddRequest or MemberRemoveRequest or MemberUpdateRequest or MemberPromoteRequest or AuthenticateRequest or AuthStatusRequest
             or AuthUserGetRequest or AuthUserListRequest or AuthRoleGetRequest or AuthRoleListRequest => true,
         // Operators need these most when there is no leader.
-        StatusRequest or HashRequest or HashKVRequest or DefragmentRequest or Grpc.Health.V1.HealthCheckRequest => false,
+        StatusRequest or HashRequest or HashKVRequest or DefragmentRequest or FactsRequest or Grpc.Health.V1.HealthCheckRequest => false,
         _ => checksUsers,
     };
 

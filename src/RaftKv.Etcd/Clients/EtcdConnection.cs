@@ -1,22 +1,17 @@
-using Google.Protobuf;
 using Grpc.Core;
-using Grpc.Net.Client;
-using RaftKv.Etcd.Wire;
+using RaftKv.Client;
+using RaftKv.Client.Administration;
 using RaftKv.EtcdFiles.Members;
 
 namespace RaftKv.Etcd.Clients;
 
-/// <summary>A connection to one member, of this server or of an etcd, with what tools for operators ask of it. It may be used from many
-/// threads.</summary>
-/// <remarks>Calls fail with <see cref="IOException"/>, whose message names the member and what it answered.</remarks>
+/// <summary>A <see cref="RaftKvClient"/> for one member, of this server or of an etcd, with the few calls that tools need.</summary>
+/// <remarks>
+/// It may be used from many threads. Calls fail with <see cref="IOException"/>, whose message names the member and what it answered.
+/// </remarks>
 public sealed class EtcdConnection : IDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
-
-    private readonly SocketsHttpHandler _handler;
-    private readonly GrpcChannel _channel;
-    private readonly EtcdCredentials _credentials;
-    private readonly Lazy<Task<Metadata>> _login;
+    private readonly RaftKvClient _client;
 
     /// <summary>Prepares a connection.</summary>
     /// <param name="url">Where the member serves clients, such as <c>http://127.0.0.1:2379</c>.</param>
@@ -25,62 +20,53 @@ public sealed class EtcdConnection : IDisposable
     {
         ArgumentNullException.ThrowIfNull(url);
         Url = url.Contains("://", StringComparison.Ordinal) ? url : $"http://{url}";
-        _credentials = credentials ?? new EtcdCredentials();
-        _handler = new SocketsHttpHandler
+        Uri place = new(Url);
+        try
         {
-            EnableMultipleHttp2Connections = true,
-            UseProxy = false,
-            SslOptions = CertificateChecks.ForClient(_credentials.TrustedRootsFile, _credentials.CertificateFile, _credentials.KeyFile),
-            // A snapshot has no deadline, so it is the silence of its server that ends it. etcd takes no more than one ping in 5 s.
-            KeepAlivePingDelay = 2 * Patience,
-            KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
-        };
-        _channel = GrpcChannel.ForAddress(Url, new GrpcChannelOptions { HttpHandler = _handler, MaxReceiveMessageSize = null });
-        _login = new Lazy<Task<Metadata>>(LogInAsync);
+            _client = new RaftKvClient(new RaftKvClientOptions
+            {
+                // Without a port it is that of the scheme here, and etcd's there.
+                EndPoints = FormattableString.Invariant($"{place.Scheme}://{place.Host}:{place.Port}"),
+                TrustedCaFile = credentials?.TrustedRootsFile,
+                CertificateFile = credentials?.CertificateFile,
+                KeyFile = credentials?.CertificateFile is { } certificate ? credentials.KeyFile ?? certificate : null,
+                User = credentials?.User,
+                Password = credentials?.User is null ? null : credentials.Password,
+                RequestTimeout = TimeSpan.FromSeconds(5),
+                ConnectTimeout = TimeSpan.FromSeconds(5),
+                AnswerBytesMax = int.MaxValue,
+            });
+        }
+        catch (RaftKvException mistake)
+        {
+            throw new IOException(mistake.Message, mistake);
+        }
     }
 
     /// <summary>Where the member serves clients.</summary>
     public string Url { get; }
 
     /// <summary>Asks the member about itself.</summary>
-    public Task<EtcdMemberReport> GetStatusAsync(CancellationToken cancellationToken = default) => CallAsync(async headers =>
+    public Task<EtcdMemberReport> GetStatusAsync(CancellationToken cancellationToken = default) => CallAsync(async () =>
     {
-        StatusResponse status = await new Maintenance.MaintenanceClient(_channel)
-            .StatusAsync(new StatusRequest(), Brief(headers, cancellationToken)).ConfigureAwait(false);
-        return new EtcdMemberReport(
-            status.Header.ClusterId, status.Header.MemberId, status.Version, status.Leader, status.RaftTerm, status.RaftAppliedIndex,
-            status.Header.Revision, status.DbSize, status.DbSizeInUse, status.IsLearner, [.. status.Errors]);
+        EndPointStatus status = (await _client.Administration.GetStatusAsync(waits: false, cancellationToken).ConfigureAwait(false))[0];
+        return status.Failure is { } failure ? throw failure : new EtcdMemberReport(
+            status.ClusterId, status.MemberId, status.Version, status.LeaderId, status.Term, status.Applied, status.Revision, status.StoreBytes,
+            status.StoreBytesUsed, status.IsLearner, status.Errors);
     });
 
     /// <summary>Lists the members.</summary>
-    public Task<IReadOnlyList<EtcdMemberInfo>> ListMembersAsync(CancellationToken cancellationToken = default) => CallAsync(async headers =>
-    {
-        MemberListResponse list = await new Cluster.ClusterClient(_channel)
-            .MemberListAsync(new MemberListRequest(), Brief(headers, cancellationToken)).ConfigureAwait(false);
-        return (IReadOnlyList<EtcdMemberInfo>)
-        [
-            .. list.Members.Select(member => new EtcdMemberInfo
-            {
-                Id = member.ID,
-                Name = member.Name,
-                PeerUrls = member.PeerURLs,
-                ClientUrls = member.ClientURLs,
-                IsLearner = member.IsLearner,
-            }),
-        ];
-    });
+    public Task<IReadOnlyList<EtcdMemberInfo>> ListMembersAsync(CancellationToken cancellationToken = default) =>
+        CallAsync<IReadOnlyList<EtcdMemberInfo>>(async () =>
+            [.. (await _client.Administration.ListMembersAsync(serializable: true, cancellationToken).ConfigureAwait(false)).Select(Describe)]);
 
     /// <summary>Puts a value under a key.</summary>
-    public Task PutAsync(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, CancellationToken cancellationToken = default)
-    {
-        PutRequest put = new() { Key = UnsafeByteOperations.UnsafeWrap(key), Value = UnsafeByteOperations.UnsafeWrap(value) };
-        return CallAsync(async headers => await new KV.KVClient(_channel).PutAsync(put, Brief(headers, cancellationToken)).ConfigureAwait(false));
-    }
+    public Task PutAsync(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, CancellationToken cancellationToken = default) =>
+        CallAsync(() => _client.PutAsync(key, value, null, cancellationToken).AsTask());
 
     /// <summary>Reads a key; whether it is there.</summary>
-    public Task<bool> ReadAsync(ReadOnlyMemory<byte> key, CancellationToken cancellationToken = default) => CallAsync(async headers =>
-        (await new KV.KVClient(_channel).RangeAsync(
-            new RangeRequest { Key = UnsafeByteOperations.UnsafeWrap(key) }, Brief(headers, cancellationToken)).ConfigureAwait(false)).Kvs.Count > 0);
+    public Task<bool> ReadAsync(ReadOnlyMemory<byte> key, CancellationToken cancellationToken = default) =>
+        CallAsync(async () => await _client.GetAsync(key, null, cancellationToken).ConfigureAwait(false) is not null);
 
     /// <summary>Writes a snapshot of what the member has, digest included.</summary>
     /// <param name="destination">Takes it.</param>
@@ -89,49 +75,25 @@ public sealed class EtcdConnection : IDisposable
     public Task SaveSnapshotAsync(Stream destination, Action<long, long>? progress = null, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(destination);
-        return CallAsync(async headers =>
-        {
-            using AsyncServerStreamingCall<SnapshotResponse> call = new Maintenance.MaintenanceClient(_channel)
-                .Snapshot(new SnapshotRequest(), new CallOptions(headers, cancellationToken: cancellationToken));
-            long done = 0;
-            await foreach (SnapshotResponse piece in call.ResponseStream.ReadAllAsync(cancellationToken).ConfigureAwait(false))
-            {
-                await destination.WriteAsync(piece.Blob.Memory, cancellationToken).ConfigureAwait(false);
-                done += piece.Blob.Length;
-                progress?.Invoke(done, done + (long)piece.RemainingBytes);
-            }
-            return done;
-        });
+        return CallAsync(() => _client.Administration.BackupWithProgressAsync(destination, progress, cancellationToken));
     }
 
     /// <summary>Closes it.</summary>
-    public void Dispose()
-    {
-        _channel.Dispose();
-        _handler.Dispose();
-    }
+    public void Dispose() => _client.DisposeAsync().AsTask().GetAwaiter().GetResult();
 
-    private static CallOptions Brief(Metadata headers, CancellationToken cancellationToken) =>
-        new(headers, TimeProvider.System.GetUtcNow().UtcDateTime + Patience, cancellationToken);
+    private static EtcdMemberInfo Describe(ClusterMember member) =>
+        new() { Id = member.Id, Name = member.Name, PeerUrls = member.PeerUrls, ClientUrls = member.ClientUrls, IsLearner = member.IsLearner };
 
-    private async Task<T> CallAsync<T>(Func<Metadata, Task<T>> call)
+    private async Task<T> CallAsync<T>(Func<Task<T>> call)
     {
         try
         {
-            return await call(await _login.Value.ConfigureAwait(false)).ConfigureAwait(false);
+            return await call().ConfigureAwait(false);
         }
-        catch (RpcException e) when (e.StatusCode != StatusCode.Cancelled)
+        catch (Exception e) when (e is RaftKvException or InvalidRequestException or InvalidDataException)
         {
-            throw new IOException($"{Url} answered: {e.Status.Detail}", e);
+            RpcException? refusal = e.InnerException as RpcException;
+            throw new IOException($"{Url} answered: {refusal?.Status.Detail ?? e.Message}", refusal ?? e);
         }
-    }
-
-    private async Task<Metadata> LogInAsync()
-    {
-        if (_credentials.User is not { } user)
-            return [];
-        AuthenticateRequest request = new() { Name = user, Password = _credentials.Password };
-        AuthenticateResponse answer = await new Auth.AuthClient(_channel).AuthenticateAsync(request, Brief([], default)).ConfigureAwait(false);
-        return new Metadata { { "token", answer.Token } };
     }
 }

@@ -68,6 +68,9 @@ internal sealed class MaintenanceService(
         return response;
     }
 
+    public async Task<FactsResponse> CollectFacts(FactsRequest request, ServerCallContext context) =>
+        new() { Json = await store.Diagnostics.CollectAsync(request.WithHashes, context.CancellationToken).ConfigureAwait(false) };
+
     /// <summary>Space is given back while the store runs; there is nothing that would have to wait for this call.</summary>
     public override Task<DefragmentResponse> Defragment(DefragmentRequest request, ServerCallContext context) =>
         Task.FromResult(new DefragmentResponse());

@@ -68,6 +68,7 @@ internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, stri
             CheckpointBytes = options.CheckpointBytes,
             StoreBytesMax = options.StoreBytesMax,
             AlarmsStay = options.AlarmsStay,
+            ServesOperators = options.ServesOperators,
             HistoryRevisionsMax = options.HistoryRevisionsMax,
             HistoryBytesMax = options.HistoryBytesMax,
             CompactionInterval = options.CompactionInterval,

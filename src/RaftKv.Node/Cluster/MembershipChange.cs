@@ -19,6 +19,9 @@ public sealed class MembershipChange
     // A promotion that is refused while the learner is behind.
     private const byte PromoteIfCaughtUpKind = 8;
 
+    // No change of the configuration, but it takes the same way to the leader: another member is to lead.
+    private const MemberChangeKind HandOverKind = (MemberChangeKind)9;
+
     private const byte ForcedFlag = 0x80;
 
     private readonly NodeId _node;
@@ -100,6 +103,10 @@ public sealed class MembershipChange
     /// <summary>Asks who is reached at an address; changes nothing.</summary>
     internal static MembershipChange Lookup(EndPoint address) => new(LookupKind, NodeId.None, MemberEndPoint.Format(address));
 
+    internal static MembershipChange HandOver(NodeId node) => new(HandOverKind, node);
+
+    internal bool IsHandOver => _kind == HandOverKind;
+
     internal bool IsLookup => _kind == LookupKind;
 
     internal bool IsForced { get; private init; }
@@ -138,7 +145,7 @@ public sealed class MembershipChange
         {
             MemberChangeKind.AddLearner or MemberChangeKind.Join => true,
             MemberChangeKind.AddWitness or MemberChangeKind.Readdress => address is not null,
-            MemberChangeKind.Remove => address is null,
+            MemberChangeKind.Remove or HandOverKind => address is null,
             _ => false,
         };
         bool replaces = replaced != NodeId.None;
@@ -156,6 +163,8 @@ public sealed class MembershipChange
     {
         if (IsActivation)
             return "ActivateFormat";
+        if (IsHandOver)
+            return $"HandOver {_node}";
         string place = (_address is null ? "" : $" at {_address}") + (IsForced ? " by force" : "");
         return _replaced == NodeId.None ? $"{_kind} {_node}{place}" : $"{_kind} {_node}{place} in the place of {_replaced}";
     }

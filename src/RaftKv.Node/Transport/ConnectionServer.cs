@@ -15,6 +15,7 @@ internal sealed class ConnectionServer(
     : IConnectionServer
 {
     private readonly MembershipServer _membership = new(options);
+    private readonly OperatorServer _operators = new(options);
 
     public string Serve(Connection connection, ConnectionPurpose purpose, NodeId from, string remote, CancellationToken stopping)
     {
@@ -24,6 +25,8 @@ internal sealed class ConnectionServer(
                 return _membership.Serve(connection, from, isPeer(from), stopping);
             case ConnectionPurpose.Discovery:
                 return probes.Serve(connection);
+            case ConnectionPurpose.Operator:
+                return _operators.Serve(connection, remote, stopping);
             case ConnectionPurpose.Snapshot:
                 return snapshots.Serve(connection, from, stopping);
             default:

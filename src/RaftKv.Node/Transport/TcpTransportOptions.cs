@@ -68,6 +68,10 @@ public sealed class TcpTransportOptions
     /// <value>Default null: whoever asks is refused.</value>
     internal IMembershipDesk? Membership { get; init; }
 
+    /// <summary>Finds who serves operators at present.</summary>
+    /// <value>Default null: they are refused.</value>
+    internal Func<OperatorHandler?>? Operators { get; init; }
+
     /// <summary>Who answers probes. Set exactly where membership is automatic; numbers are drawn there, so certificates name none.</summary>
     /// <value>Default null: whoever probes is refused.</value>
     internal IProbeReceiver? Discovery { get; init; }

@@ -112,12 +112,7 @@ internal sealed class GroupParts : ICarriedGroup, IAsyncDisposable
 
     public void MakeRoom() => _machine.MakeRoom();
 
-    public Task ChangeAsync(MembershipChange change)
-    {
-        MembershipTask wish = new(change);
-        Post(wish, isAlone: true);
-        return wish.Task;
-    }
+    public Task ChangeAsync(MembershipChange change) => MembershipTask.RunAsync(change, Status.Raft, request => Post(request, isAlone: true));
 
     public Task<ISnapshotReader?> OpenSnapshotAsync(LogPosition atLeast) => _machine.OpenSnapshotAsync(atLeast);
 

@@ -89,6 +89,9 @@ internal sealed class HostParts : IObservedHost
 
     public ILogger Logger => Services.Logger;
 
+    /// <summary>Serves operators; null while nobody does.</summary>
+    public OperatorHandler? Operators { get; set; }
+
     public NodeMetrics Metrics => Services.Metrics;
 
     public WriteAheadLog Log { get; }
@@ -349,6 +352,7 @@ internal sealed class HostParts : IObservedHost
             AlternativeAddresses = options.AlternativeAddresses,
             Snapshots = new HostSnapshots(WorkThreads, Find),
             Membership = new HostMembership(Find),
+            Operators = () => Operators,
             Register = Register,
             Discovery = Discovery,
             Address = Discovery?.Address ?? "",

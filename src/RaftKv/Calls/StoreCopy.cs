@@ -39,7 +39,7 @@ internal sealed class StoreCopy : IDisposable
     public void Dispose() => _backup.Dispose();
 
     // Between two pieces the store may be replaced or closed.
-    private void Read(long offset, Memory<byte> piece) => _reader.Use(store =>
+    public void Read(long offset, Memory<byte> piece) => _reader.Use(store =>
     {
         if (store != _store)
         {

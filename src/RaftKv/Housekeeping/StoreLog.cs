@@ -24,4 +24,7 @@ internal static partial class StoreLog
 
     [LoggerMessage(64, LogLevel.Warning, "Node {Node}: {Warning}")]
     public static partial void HistoryLarge(ILogger logger, NodeId node, string warning);
+
+    [LoggerMessage(220, LogLevel.Information, "Node {Node}: an operator at {Remote} asks for {Operation}")]
+    public static partial void OperatorAsks(ILogger logger, NodeId node, string remote, string operation);
 }

@@ -23,4 +23,7 @@ internal enum ConnectionPurpose : byte
 
     /// <summary>A probe: each side says what it is. Neither need be a member, nor know whom it has reached.</summary>
     Discovery = 8,
+
+    /// <summary>Requests of an operator, who is no member and need not know whom he has reached, and their responses.</summary>
+    Operator = 9,
 }

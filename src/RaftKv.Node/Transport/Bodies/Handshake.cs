@@ -38,7 +38,7 @@ internal sealed class Handshake
     public required NodeId From { get; init; }
 
     /// <summary>
-    /// The member that is looked for; nobody for any, which only a probe and a question about membership may.
+    /// The member that is looked for; nobody for any, which only a probe, an operator and a question about membership may.
     /// </summary>
     public required NodeId To { get; init; }
 
@@ -88,7 +88,8 @@ internal sealed class Handshake
         long from = BinaryPrimitives.ReadInt64LittleEndian(bytes);
         long to = BinaryPrimitives.ReadInt64LittleEndian(bytes.AsSpan(8));
         int nameBytes = bytes[20];
-        bool isForAnybody = to == 0 && (ConnectionPurpose)bytes[19] is ConnectionPurpose.Membership or ConnectionPurpose.Discovery;
+        bool isForAnybody = to == 0
+            && (ConnectionPurpose)bytes[19] is ConnectionPurpose.Membership or ConnectionPurpose.Discovery or ConnectionPurpose.Operator;
         if (nameBytes > bytes.Length - FixedBytes || from < 1 || (to < 1 && !isForAnybody) || bytes[16] > bytes[17])
             return null;
         ReadOnlySpan<byte> rest = bytes.AsSpan(FixedBytes + nameBytes);

@@ -12,6 +12,7 @@ namespace RaftKv.Node.Transport;
 /// The kinds are those of the configuration's changes: 1 learner, 2 remove, 3 witness, 4 join, 5 move; and 6
 /// to activate the newest log format, without a member; and 7 to ask who is reached at the address, which the answer names as the leader.
 /// Where both sides judge changes: 8 to promote a learner that has caught up, and 0x80 added to force a change.
+/// 9 makes the member the leader.
 /// </remarks>
 internal sealed record MembershipRequest(GroupId Group, MembershipChange Change)
 {

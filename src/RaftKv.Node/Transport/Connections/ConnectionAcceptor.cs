@@ -133,7 +133,9 @@ internal sealed class ConnectionAcceptor(
     private string Serve(Connection connection, (Handshake?, string?) heard, string remote, CancellationToken stopping)
     {
         (Handshake? hello, string? refused) = heard;
-        string? misnamed = hello is null ? null : TlsHandshake.JudgeNames(connection, options, hello.From);
+        string? misnamed = hello is null
+            ? null
+            : TlsHandshake.JudgeNames(connection, options, hello.Purpose == ConnectionPurpose.Operator ? NodeId.None : hello.From);
         refused ??= misnamed ?? HelloReader.Judge(hello!, options, isPeer);
         refused ??= twins.Judge(hello!, remote, stopping);
         if (connection.CanSend)
@@ -149,7 +151,7 @@ internal sealed class ConnectionAcceptor(
             return "";
         }
         // Whoever asks for a change may be no member yet, and asks once.
-        if (hello.Purpose is ConnectionPurpose.Membership or ConnectionPurpose.Discovery)
+        if (hello.Purpose is ConnectionPurpose.Membership or ConnectionPurpose.Discovery or ConnectionPurpose.Operator)
             return server.Serve(connection, hello.Purpose, peer, remote, stopping);
         Establish(peer, hello.Purpose, connection);
         try

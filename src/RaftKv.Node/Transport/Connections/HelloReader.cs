@@ -35,8 +35,9 @@ internal static class HelloReader
     /// <summary>Where a node of this cluster that is no peer says it is reached; null for all others.</summary>
     public static EndPoint? KnocksFrom(Handshake hello, TcpTransportOptions options, Func<NodeId, bool> isPeer)
     {
-        bool knocks = hello.Purpose != ConnectionPurpose.Membership && hello.ClusterId == options.ClusterId && hello.To == options.Self
-            && hello.From != options.Self && !isPeer(hello.From) && options.Register?.Judge(hello.From, hello.Statement) is null;
+        bool knocks = hello.Purpose is not (ConnectionPurpose.Membership or ConnectionPurpose.Operator) && hello.ClusterId == options.ClusterId
+            && hello.To == options.Self && hello.From != options.Self
+            && !isPeer(hello.From) && options.Register?.Judge(hello.From, hello.Statement) is null;
         return knocks && MemberEndPoint.TryParse(hello.Address, out EndPoint? address) ? address : null;
     }
 
@@ -52,6 +53,9 @@ internal static class HelloReader
         }
         if (hello.Purpose == ConnectionPurpose.Discovery)
             return options.Discovery is null ? "it looks for peers, and this member is set up without Peers" : null;
+        // An operator is no member. Whether he is let in depends on how the connection is secured, and is told after the welcome.
+        if (hello.Purpose == ConnectionPurpose.Operator)
+            return null;
         if (!hello.Formats.Overlaps(options.Formats))
             return $"its build speaks log format {hello.Formats}, this member's {options.Formats}";
         bool asksForMembership = hello.Purpose == ConnectionPurpose.Membership;

@@ -16,6 +16,9 @@ internal sealed class SecretHandshake(TcpTransportOptions options)
     /// <summary>Why a proof is refused. Whoever is told so may try his previous secret.</summary>
     public const string Another = "it has another shared secret";
 
+    public const string NotShown = "it did not show that it knows the shared secret";
+    public const string NotAsked = "it does not ask for the shared secret";
+
     private const int PartBytes = 32;
 
     // The present one first.
@@ -37,7 +40,7 @@ internal sealed class SecretHandshake(TcpTransportOptions options)
         if (_keys.Length == 0)
             return null;
         if (!TryTake(connection, out byte[] theirs))
-            return RefusalOr(connection, "it did not show that it knows the shared secret", waits: false);
+            return RefusalOr(connection, NotShown, waits: false);
         byte[] own = RandomNumberGenerator.GetBytes(PartBytes);
         Send(connection, own);
         byte[] covered = [.. theirs, .. own, .. connection.ChannelBinding];
@@ -56,11 +59,11 @@ internal sealed class SecretHandshake(TcpTransportOptions options)
         byte[] own = RandomNumberGenerator.GetBytes(PartBytes);
         Send(connection, own);
         if (!TryTake(connection, out byte[] theirs))
-            return RefusalOr(connection, "it does not ask for the shared secret", waits: true);
+            return RefusalOr(connection, NotAsked, waits: true);
         byte[] covered = [.. own, .. theirs, .. connection.ChannelBinding];
         Send(connection, Prove(key, Connecting, covered));
         if (!TryTake(connection, out byte[] proof))
-            return RefusalOr(connection, "it did not show that it knows the shared secret", waits: true);
+            return RefusalOr(connection, NotShown, waits: true);
         return Proves(proof, key, Accepting, covered) ? null : Another;
     }
 

@@ -18,6 +18,9 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
     /// <summary>Why a plain connection is refused. Whoever is told so may try again with TLS.</summary>
     public const string Missing = "it does not speak TLS";
 
+    /// <summary>How the reason begins when TLS itself did not come about.</summary>
+    public const string Failed = "the TLS handshake failed";
+
     private const byte HandshakeRecord = 22;
 
     // Where the platform lacks TLS 1.3, asking for it fails every connection. Two members that have it agree on it.
@@ -126,7 +129,7 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
         }
         catch (AuthenticationException e)
         {
-            return $"the TLS handshake failed: {e.InnerException?.Message ?? e.Message}";
+            return $"{Failed}: {e.InnerException?.Message ?? e.Message}";
         }
     }
 

@@ -59,4 +59,7 @@ internal enum FrameKind : byte
 
     /// <summary>What a node says of itself in a probe.</summary>
     PeerReport = 24,
+
+    /// <summary>A message between an operator and the layer above a node. The first one is the node's, is empty, and admits the operator.</summary>
+    Operation = 25,
 }

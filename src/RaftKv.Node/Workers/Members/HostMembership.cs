@@ -24,7 +24,7 @@ internal sealed class HostMembership(Func<GroupId, ICarriedGroup?> find) : IMemb
             {
                 _ when e.Outcome == WriteOutcome.Unknown => MembershipVerdict.Unknown,
                 RaftKvError.NotLeader => MembershipVerdict.NotLeader,
-                RaftKvError.MembershipRefused => MembershipVerdict.Refused,
+                RaftKvError.MembershipRefused or RaftKvError.InvalidTarget => MembershipVerdict.Refused,
                 RaftKvError.UnhealthyCluster => MembershipVerdict.Unhealthy,
                 RaftKvError.LearnerNotReady => MembershipVerdict.LearnerNotReady,
                 _ => MembershipVerdict.NotDone,

@@ -55,8 +55,10 @@ internal sealed class MembershipRoute(ICarriedGroup group, ITransport transport,
             // It is done all the same.
         }
 
-        bool IsShown(RaftNodeStatus status) => status.StopReason is not null || change.IsReached(status.Raft.Configuration, options.Formats.Max)
-            || (status.Raft.ConfigurationIndex > before && !status.Raft.Configuration.IsJoint);
+        bool IsShown(RaftNodeStatus status) => status.StopReason is not null || (change.IsHandOver
+            ? status.Raft.Leader == change.Node
+            : change.IsReached(status.Raft.Configuration, options.Formats.Max)
+                || (status.Raft.ConfigurationIndex > before && !status.Raft.Configuration.IsJoint));
     }
 
     // Null when it is done. That nobody who leads was found is the one failure that another attempt may mend.
@@ -69,7 +71,8 @@ internal sealed class MembershipRoute(ICarriedGroup group, ITransport transport,
         }
         catch (OperationCanceledException)
         {
-            return Failure(RaftKvError.Timeout, "The membership was not changed before the deadline.", WriteOutcome.Unknown, null);
+            string undone = change.IsHandOver ? "Leadership was not handed over" : "The membership was not changed";
+            return Failure(RaftKvError.Timeout, $"{undone} before the deadline.", WriteOutcome.Unknown, null);
         }
         catch (RaftKvException e)
         {
@@ -89,6 +92,8 @@ internal sealed class MembershipRoute(ICarriedGroup group, ITransport transport,
         {
             string words = reply.WasSent ? "was asked, but there is no answer" : "leads and cannot be asked";
             string message = $"Member {leader} {words}: {reply.Reason}.";
+            if (change.IsHandOver && reply.WasSent)
+                message += " A leader of an older release hands over only when it is asked itself, or is restarted.";
             return reply.WasSent
                 ? Failure(RaftKvError.Timeout, message, WriteOutcome.Unknown, leader)
                 : Failure(RaftKvError.NotLeader, message, WriteOutcome.NotApplied, leader);

@@ -1,4 +1,5 @@
 using RaftKv.Node.Driver;
+using RaftKv.Raft;
 
 namespace RaftKv.Node.Workers;
 
@@ -12,4 +13,23 @@ internal sealed class MembershipTask(MembershipChange change) : MembershipInput(
     protected internal override void Succeed() => _over.SetResult();
 
     protected internal override void Fail(RaftKvException reason) => _over.SetException(reason);
+
+    /// <summary>Asks the own driver for a change, or for a hand-over.</summary>
+    public static Task RunAsync(MembershipChange change, RaftStatus status, Action<RequestInput> post)
+    {
+        if (change.IsHandOver)
+            return status.Role == Role.Leader && status.Self == change.Node ? Task.CompletedTask : HandOverAsync(change.Node, post);
+        MembershipTask wish = new(change);
+        post(wish);
+        return wish.Task;
+    }
+
+    private static async Task HandOverAsync(NodeId target, Action<RequestInput> post)
+    {
+        TransferTask transfer = new(target);
+        post(transfer);
+        NodeId leader = await transfer.Task.InPlace();
+        if (leader != target)
+            throw new RaftKvException($"Member {leader} was elected instead.", WriteOutcome.NotApplied, leader) { Error = RaftKvError.NotLeader };
+    }
 }

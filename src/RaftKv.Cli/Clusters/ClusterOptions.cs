@@ -1,0 +1,116 @@
+using System.Collections;
+using System.CommandLine;
+using System.Net;
+using RaftKv.Cli.Tools;
+using RaftKv.Etcd.Clients;
+using RaftKv.Node;
+using RaftKv.Node.Transport;
+using Command = System.CommandLine.Command;
+
+namespace RaftKv.Cli.Clusters;
+
+/// <summary>
+/// The options by which a command finds a running cluster: that of an application by its peers, that of servers by their endpoints. Each has a
+/// variable of its name, such as RAFTKV_CLUSTER_ID, which counts where the option is not given.
+/// </summary>
+internal sealed class ClusterOptions
+{
+    private readonly IDictionary _variables;
+    private readonly ServerOptions _server;
+    private readonly Option<string> _format = ToolOutput.Format();
+
+    private readonly Option<string?> _peers = new("--peers")
+    {
+        Description = "applications: where members reach each other, host:port, separated by commas; one is enough",
+    };
+
+    private readonly Option<string?> _clusterId = new("--cluster-id") { Description = "applications: their ClusterId, if they set one" };
+    private readonly Option<string?> _secretFile = new("--secret-file") { Description = "applications: a file with their SharedSecret" };
+    private readonly Option<string?> _secret = new("--secret") { Description = "the same as text, which others may see; prefer RAFTKV_SECRET" };
+
+    public ClusterOptions(IDictionary variables)
+    {
+        _variables = variables;
+        _server = new ServerOptions { Otherwise = VariableOf };
+    }
+
+    /// <summary>What a command does with a cluster: it gets the command line and the format of its output, and returns its exit code.</summary>
+    public delegate Task<int> Judge(IOperatedCluster cluster, ParseResult parsed, string format, CancellationToken cancellationToken);
+
+    /// <summary>The same for one that succeeds unless it throws.</summary>
+    public delegate Task Act(IOperatedCluster cluster, ParseResult parsed, string format, CancellationToken cancellationToken);
+
+    /// <summary>Gives a command these options, the one for JSON, and its action.</summary>
+    public Command Bind(Command command, Act act) => BindWithExitCode(command, async (cluster, parsed, format, cancellationToken) =>
+    {
+        await act(cluster, parsed, format, cancellationToken).ConfigureAwait(false);
+        return 0;
+    });
+
+    /// <inheritdoc cref="Bind"/>
+    public Command BindWithExitCode(Command command, Judge judge)
+    {
+        foreach (Option option in (Option[])[_format, _peers, _clusterId, _secretFile, _secret])
+            command.Options.Add(option);
+        _server.AddTo(command);
+        command.SetAction(async (parsed, cancellationToken) =>
+        {
+            await using IOperatedCluster cluster = Connect(parsed);
+            return await judge(cluster, parsed, parsed.GetValue(_format)!, cancellationToken).ConfigureAwait(false);
+        });
+        return command;
+    }
+
+    private IOperatedCluster Connect(ParseResult parsed)
+    {
+        if (_server.AreNamed(parsed) && parsed.GetValue(_peers) is not null)
+            throw new IOException("Give --peers for an application or --endpoints for servers, not both.");
+        if (_server.AreNamed(parsed) || Read(parsed, _peers) is not { } peers)
+            return new ServerCluster(_server.Urls(parsed), _server.Credentials(parsed));
+        EndPoint[] addresses = [.. peers.Split([',', ';'], StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries).Select(Address)];
+        OperatorAccess access = new()
+        {
+            ClusterId = Read(parsed, _clusterId) ?? Variable("RaftKv__ClusterId") ?? new KeyValueStoreOptions().ClusterId,
+            SharedSecret = Secret(parsed),
+            Certificates = Certificates(_server.Credentials(parsed)),
+        };
+        if (access is { SharedSecret: null, Certificates: null })
+        {
+            throw new IOException("Members let in only who has their secret or a certificate of their cluster: give RAFTKV_SECRET, --secret-file, "
+                + "or --cert with --key and --cacert. A cluster that has neither cannot be operated from outside.");
+        }
+        return addresses.Length > 0 ? new EmbeddedCluster(addresses, access) : throw new IOException("--peers names no member; write host:port.");
+    }
+
+    // The command line counts before all variables. The last one is the application's own, for a shell in its container.
+    private string? Secret(ParseResult parsed) => parsed.GetValue(_secret) ?? SecretIn(parsed.GetValue(_secretFile))
+        ?? VariableOf(_secret) ?? SecretIn(VariableOf(_secretFile)) ?? Variable("RaftKv__SharedSecret");
+
+    private static string? SecretIn(string? file) => file is null ? null
+        : File.ReadAllText(file).TrimEnd('\r', '\n') is { Length: > 0 } secret ? secret
+        : throw new IOException($"{file} is empty, but has to hold the members' SharedSecret.");
+
+    private static PemCertificateSource? Certificates(EtcdCredentials files) => files switch
+    {
+        { CertificateFile: null, TrustedRootsFile: null } => null,
+        // Whether a member's certificate must name it is for the members to say; one that names another cluster is refused all the same.
+        { CertificateFile: { } own, TrustedRootsFile: { } roots } => new(own, files.KeyFile ?? own, roots) { AcceptsUnnamed = true },
+        _ => throw new IOException("--cert and --cacert belong together: members and operator each check the other's certificate."),
+    };
+
+    // The settings Peers and Members of an application are both taken as they are.
+    private static EndPoint Address(string peer)
+    {
+        string place = peer[(peer.IndexOf('=', StringComparison.Ordinal) + 1)..].Trim();
+        return MemberEndPoint.TryParse(place, out EndPoint? address)
+            && (address is not DnsEndPoint name || Uri.CheckHostName(name.Host) == UriHostNameType.Dns)
+                ? address
+                : throw new IOException($"'{peer}' in --peers is no address of a member; write host:port. Servers are named by --endpoints.");
+    }
+
+    private string? Read(ParseResult parsed, Option<string?> option) => parsed.GetValue(option) ?? VariableOf(option);
+
+    private string? VariableOf(Option option) => Variable($"RAFTKV_{option.Name.TrimStart('-').Replace('-', '_').ToUpperInvariant()}");
+
+    private string? Variable(string name) => _variables[name] is string { Length: > 0 } value ? value : null;
+}

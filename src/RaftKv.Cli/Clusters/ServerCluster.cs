@@ -1,0 +1,194 @@
+using System.Globalization;
+using RaftKv.Client;
+using RaftKv.Client.Administration;
+using RaftKv.Etcd.Clients;
+using RaftKv.Operations;
+using MemberKind = RaftKv.Node.MemberKind;
+
+namespace RaftKv.Cli.Clusters;
+
+/// <summary>Servers, of this program or of etcd, reached as any client reaches them: their users and rights count.</summary>
+internal sealed class ServerCluster(string[] named, EtcdCredentials credentials) : IOperatedCluster
+{
+    private static readonly TimeSpan StatusPatience = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan FactsPatience = TimeSpan.FromMinutes(1);
+
+    // By URL.
+    private readonly Dictionary<string, RaftKvClient> _members = [];
+    private RaftKvClient? _any;
+
+    private RaftKvClient Any => _any ??= Connect(string.Join(',', named), new RaftKvClientOptions().RequestTimeout);
+
+    public async Task<IReadOnlyList<MemberView>> PollAsync(CancellationToken cancellationToken) =>
+        await Task.WhenAll(named.Select(url => AskAsync(url, cancellationToken))).ConfigureAwait(false);
+
+    public async Task<IReadOnlyList<MemberView>> SurveyAsync(CancellationToken cancellationToken)
+    {
+        IReadOnlyList<MemberView> asked = await PollAsync(cancellationToken).ConfigureAwait(false);
+        if (asked.Where(view => view.Failure is null).MaxBy(view => (view.Role != "learner", view.Term, view.Leads)) is not { } best)
+            return asked;
+        IReadOnlyList<ClusterMember> members =
+            await Member(best.Address).Administration.ListMembersAsync(serializable: true, cancellationToken).ConfigureAwait(false);
+        MemberView[] all = await Task.WhenAll(members.Select(member => FindAsync(member, asked, cancellationToken))).ConfigureAwait(false);
+        long? newest = all.Where(view => view.Leads).MaxBy(view => view.Term)?.Applied;
+        return
+        [
+            .. all.Select(view => view.Failure is null && newest is { } applied ? view with { Lag = Math.Max(0, applied - view.Applied) } : view),
+            .. asked.Where(view => view.Failure is null && all.All(member => member.Id != view.Id)).Select(view => view with { Role = "no member" }),
+        ];
+    }
+
+    public async Task<IReadOnlyList<MemberInfo>> ListMembersAsync(CancellationToken cancellationToken) =>
+        [.. (await Any.Administration.ListMembersAsync(serializable: true, cancellationToken).ConfigureAwait(false)).Select(Describe)];
+
+    public async Task<string> GetFactsAsync(MemberView member, bool withHashes, CancellationToken cancellationToken)
+    {
+        await using RaftKvClient patient = Connect(member.Address, FactsPatience);
+        return await patient.Administration.CollectFactsAsync(withHashes, cancellationToken).ConfigureAwait(false);
+    }
+
+    public async Task<(string Id, string Next)?> ChangeMembersAsync(MembershipOrder order, CancellationToken cancellationToken)
+    {
+        ulong member = unchecked((ulong)order.Member);
+        switch (order.Action)
+        {
+            case MembershipAction.Add or MembershipAction.AddLearner when order.Member != 0:
+                throw new IOException("Servers draw the ids of their members themselves; leave --id out.");
+            case MembershipAction.Add or MembershipAction.AddLearner:
+                return await AddAsync(PeerUrl(order), order.Action == MembershipAction.AddLearner, cancellationToken).ConfigureAwait(false);
+            case MembershipAction.Remove when order.Force:
+                throw new IOException("Servers take no --force; they are started with --strict-reconfig-check=false for that.");
+            case MembershipAction.Remove:
+                await Any.Administration.RemoveMemberAsync(member, cancellationToken).ConfigureAwait(false);
+                return null;
+            case MembershipAction.Promote:
+                await Any.Administration.PromoteMemberAsync(member, cancellationToken).ConfigureAwait(false);
+                return null;
+            case MembershipAction.Move:
+                await Any.Administration.MoveMemberAsync(member, PeerUrl(order), cancellationToken).ConfigureAwait(false);
+                return null;
+            case MembershipAction.ActivateFormat:
+                throw new IOException("Servers activate a new format by themselves once all of them speak it.");
+            default:
+                throw new IOException("The etcd API has no such change. Remove the member, then add one.");
+        }
+    }
+
+    public async Task MoveLeaderAsync(MemberInfo member, CancellationToken cancellationToken)
+    {
+        IReadOnlyList<MemberView> all = await SurveyAsync(cancellationToken).ConfigureAwait(false);
+        MemberView leader = all.Where(view => view.Leads).MaxBy(view => view.Term)
+            ?? throw new IOException("No leader answers, and only it can hand over. If there is one, name it in --endpoints.");
+        await Member(leader.Address).Administration.MoveLeaderAsync(unchecked((ulong)member.Number), cancellationToken).ConfigureAwait(false);
+    }
+
+    public async Task ReadAsync(KeyRange range, RangeOptions options, Action<KeyValue> take, CancellationToken cancellationToken)
+    {
+        await foreach (KeyValue pair in Any.EnumerateAsync(range, options, cancellationToken).ConfigureAwait(false))
+            take(pair);
+    }
+
+    public Task<long> CountAsync(KeyRange range, CancellationToken cancellationToken) => Any.CountAsync(range, null, cancellationToken).AsTask();
+
+    public Task<PutResult> PutAsync(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, CancellationToken cancellationToken) =>
+        Any.PutAsync(key, value, null, cancellationToken).AsTask();
+
+    public Task<DeleteResult> DeleteAsync(KeyRange range, CancellationToken cancellationToken) =>
+        Any.DeleteAsync(range, null, cancellationToken).AsTask();
+
+    public Task CompactAsync(long revision, CancellationToken cancellationToken) => Any.CompactAsync(revision, cancellationToken).AsTask();
+
+    public Task<IReadOnlyList<string>> DisarmAsync(CancellationToken cancellationToken) => Any.Administration.DisarmAsync(cancellationToken);
+
+    public Task BackupAsync(Stream destination, bool serializable, Action<long, long> progress, CancellationToken cancellationToken) =>
+        named is [var url]
+            ? Member(url).Administration.BackupWithProgressAsync(destination, progress, cancellationToken)
+            : throw new IOException(ServerOptions.OneMember);
+
+    public async ValueTask DisposeAsync()
+    {
+        foreach (RaftKvClient client in _members.Values)
+            await client.DisposeAsync().ConfigureAwait(false);
+        if (_any is not null)
+            await _any.DisposeAsync().ConfigureAwait(false);
+    }
+
+    private async Task<(string Id, string Next)> AddAsync(string url, bool isLearner, CancellationToken cancellationToken)
+    {
+        // Before the change: afterwards an etcd may have no majority until the new member runs.
+        IReadOnlyList<ClusterMember> others = await Any.Administration.ListMembersAsync(cancellationToken).ConfigureAwait(false);
+        ClusterMember added = await Any.Administration.AddMemberAsync(url, isLearner, cancellationToken).ConfigureAwait(false);
+        IEnumerable<string> places = others.SelectMany(
+            other => other.PeerUrls.Select(place => $"{(other.Name.Length > 0 ? other.Name : Id(other.Id))}={place}"));
+        return (Id(added.Id), "Start it with an empty directory, a NAME of its own and --name=NAME --initial-cluster-state=existing "
+            + $"--initial-advertise-peer-urls={url} --initial-cluster={string.Join(',', places)},NAME={url}");
+    }
+
+    private async Task<MemberView> FindAsync(ClusterMember member, IReadOnlyList<MemberView> asked, CancellationToken cancellationToken)
+    {
+        MemberInfo info = Describe(member);
+        // Whoever came with TLS does not have his password sent without it.
+        bool needsTls = named.Any(IsSecure);
+        MemberView? view = asked.FirstOrDefault(view => view.Id == info.Id);
+        foreach (string url in member.ClientUrls.Where(url => IsSecure(url) || (!needsTls && url.StartsWith("http://", StringComparison.Ordinal))))
+        {
+            if (view is { Failure: null })
+                break;
+            view = asked.FirstOrDefault(view => view.Address == url) ?? await AskAsync(url, cancellationToken).ConfigureAwait(false);
+            if (view.Failure is null && view.Id != info.Id)
+                view = Silent(url, $"Member {view.Id} answers at the URL that it advertises; name its own in --endpoints.");
+        }
+        view ??= Silent("", member.ClientUrls.Count == 0 ? "It has not started." : "It advertises no URL like those in --endpoints; name it there.");
+        return view with { Info = info };
+    }
+
+    private async Task<MemberView> AskAsync(string url, CancellationToken cancellationToken)
+    {
+        EndPointStatus status = (await Member(url).Administration.GetStatusAsync(waits: false, cancellationToken).ConfigureAwait(false))[0];
+        return status.Failure is not null ? new MemberView(url) { Failure = status.Failure } : new MemberView(url)
+        {
+            Id = Id(status.MemberId),
+            Cluster = Id(status.ClusterId),
+            Role = status.LeaderId == status.MemberId ? "leader" : status.IsLearner ? "learner" : "follower",
+            Leader = status.LeaderId == 0 ? null : Id(status.LeaderId),
+            Term = (long)status.Term,
+            Applied = (long)status.Applied,
+            Revision = status.Revision,
+            StoreBytes = status.StoreBytes,
+            IsReady = status.LeaderId != 0,
+            Errors = status.Errors,
+        };
+    }
+
+    private RaftKvClient Member(string url)
+    {
+        lock (_members)
+            return _members.TryGetValue(url, out RaftKvClient? known) ? known : _members[url] = Connect(url, StatusPatience);
+    }
+
+    private RaftKvClient Connect(string urls, TimeSpan patience) => new(new RaftKvClientOptions
+    {
+        EndPoints = urls,
+        TrustedCaFile = credentials.TrustedRootsFile,
+        CertificateFile = credentials.CertificateFile,
+        KeyFile = credentials.CertificateFile is { } certificate ? credentials.KeyFile ?? certificate : null,
+        User = credentials.User,
+        Password = credentials.User is null ? null : credentials.Password,
+        RequestTimeout = patience,
+        ConnectTimeout = StatusPatience,
+    });
+
+    private static MemberView Silent(string url, string reason) => new(url) { Failure = new RaftKvException(reason, WriteOutcome.NotApplied) };
+
+    private static MemberInfo Describe(ClusterMember member) => new(
+        unchecked((long)member.Id), Id(member.Id), member.IsLearner ? MemberKind.Learner : MemberKind.Voter, string.Join(',', member.PeerUrls),
+        member.Name);
+
+    private static string PeerUrl(MembershipOrder order) => order.Address!.Contains("://", StringComparison.Ordinal)
+        ? order.Address
+        : throw new IOException($"A server's address for its peers is a URL, such as http://{order.Address}.");
+
+    private static bool IsSecure(string url) => url.StartsWith("https://", StringComparison.Ordinal);
+
+    private static string Id(ulong id) => id.ToString("x", CultureInfo.InvariantCulture);
+}

@@ -1,0 +1,70 @@
+using System.CommandLine;
+using RaftKv.Etcd.Clients;
+
+namespace RaftKv.Cli.Clusters;
+
+/// <summary>The options by which a command finds a running server, named as those of etcd's own client.</summary>
+internal sealed class ServerOptions
+{
+    public const string OneMember = "--endpoints must name one member, whose state is then taken.";
+
+    private const string DefaultEndpoint = "127.0.0.1:2379";
+
+    private readonly Option<string?> _endpoints = new("--endpoints")
+    {
+        Description = $"servers: where the members serve clients, separated by commas; {DefaultEndpoint} if nothing is named",
+    };
+
+    private readonly Option<string?> _roots = new("--cacert") { Description = "a file with the roots that signed the members' certificates" };
+    private readonly Option<string?> _certificate = new("--cert") { Description = "a file with the certificate that is shown to them" };
+    private readonly Option<string?> _key = new("--key") { Description = "a file with its private key" };
+    private readonly Option<string?> _user = new("--user") { Description = "servers: a user with its password, name:password" };
+
+    /// <summary>Stands in for an option that is not on the command line.</summary>
+    public Func<Option, string?> Otherwise { get; init; } = static _ => null;
+
+    public void AddTo(Command command)
+    {
+        foreach (Option option in (Option[])[_endpoints, _roots, _certificate, _key, _user])
+            command.Options.Add(option);
+    }
+
+    /// <summary>Whether the command line names servers.</summary>
+    public bool AreNamed(ParseResult parsed) => parsed.GetValue(_endpoints) is not null;
+
+    public EtcdCredentials Credentials(ParseResult parsed)
+    {
+        string[] user = (Read(parsed, _user) ?? "").Split(':', 2);
+        return new EtcdCredentials
+        {
+            TrustedRootsFile = Read(parsed, _roots),
+            CertificateFile = Read(parsed, _certificate),
+            KeyFile = Read(parsed, _key),
+            User = user[0].Length > 0 ? user[0] : null,
+            Password = user.Length > 1 ? user[1] : "",
+        };
+    }
+
+    /// <summary>The members that were named, each with a scheme.</summary>
+    public string[] Urls(ParseResult parsed)
+    {
+        string scheme = Credentials(parsed) is { TrustedRootsFile: null, CertificateFile: null } ? "http" : "https";
+        string[] urls =
+        [
+            .. (Read(parsed, _endpoints) ?? DefaultEndpoint).Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries)
+                .Select(endpoint => endpoint.Contains("://", StringComparison.Ordinal) ? endpoint : $"{scheme}://{endpoint}"),
+        ];
+        return urls.Length > 0 && urls.All(url => Uri.TryCreate(url, UriKind.Absolute, out Uri? place) && place.Scheme is "http" or "https")
+            ? urls
+            : throw new IOException("--endpoints takes host:port, http://host:port or https://host:port, separated by commas.");
+    }
+
+    /// <summary>Connects to each member that was named.</summary>
+    public IReadOnlyList<EtcdConnection> Connect(ParseResult parsed) => [.. Urls(parsed).Select(url => new EtcdConnection(url, Credentials(parsed)))];
+
+    /// <summary>Connects to the one member that was named.</summary>
+    public EtcdConnection ConnectToOne(ParseResult parsed) =>
+        Urls(parsed) is [var url] ? new EtcdConnection(url, Credentials(parsed)) : throw new IOException(OneMember);
+
+    private string? Read(ParseResult parsed, Option<string?> option) => parsed.GetValue(option) ?? Otherwise(option);
+}

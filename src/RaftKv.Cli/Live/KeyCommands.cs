@@ -1,0 +1,146 @@
+using System.CommandLine;
+using System.Text;
+using System.Text.Json.Nodes;
+using System.Text.Unicode;
+using RaftKv.Cli.Clusters;
+using RaftKv.Cli.Tools;
+
+namespace RaftKv.Cli.Live;
+
+/// <summary><c>raftkv get</c>, <c>list</c>, <c>put</c> and <c>delete</c>: the keys of a running cluster.</summary>
+internal static class KeyCommands
+{
+    // A server's answer has to hold a page of the largest values.
+    private const int PageWithValues = 100;
+
+    public static IReadOnlyList<string> Names { get; } = ["get", "list", "put", "delete"];
+
+    public static Command Get(ToolOutput output, ClusterOptions options)
+    {
+        (Argument<string> key, Option<bool> isHex, Option<long> revision, Option<bool> isStale) = (Key(), Hex(), Revision(), Serializable());
+        Option<string?> file = new("--file") { Description = "write the value into this file, byte for byte" };
+        Command command = new("get", "read the value of a key; fails if there is none") { key, file, revision, isStale, isHex };
+        return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
+        {
+            byte[] name = KeyText.Parse(parsed.GetValue(key)!, parsed.GetValue(isHex));
+            RangeOptions read = new() { Revision = parsed.GetValue(revision), Serializable = parsed.GetValue(isStale) };
+            KeyValue? found = null;
+            await cluster.ReadAsync(KeyRange.Single(name), read, pair => found = pair, cancellationToken).ConfigureAwait(false);
+            ReadOnlyMemory<byte> value = found?.Value ?? throw new IOException($"There is no key '{KeyText.Show(name)}'.");
+            if (parsed.GetValue(file) is { } path)
+            {
+                await WholeFile.WriteAsync(path, part => part.WriteAsync(value, cancellationToken).AsTask()).ConfigureAwait(false);
+                output.Report(format, KeyText.Describe(found, hasValue: false), $"Wrote {value.Length} bytes to {path}");
+            }
+            else if (format == "json")
+                output.Write(format, KeyText.Describe(found, hasValue: true));
+            else if (output.IsScreen)
+                output.WriteLine(KeyText.Show(value.Span, keepsLines: true));
+            else
+                output.WriteLine(Utf8.IsValid(value.Span) ? found.ValueText : throw new IOException("The value is no text; use --file or -o json."));
+        });
+    }
+
+    public static Command List(ToolOutput output, ClusterOptions options)
+    {
+        (Option<bool> isHex, Option<long> revision, Option<bool> isStale) = (Hex(), Revision(), Serializable());
+        Argument<string> prefix = new("prefix") { Description = "what the keys begin with", DefaultValueFactory = _ => "" };
+        Option<bool> hasValues = new("--values") { Description = "each key with its value, after a tab" };
+        Option<int> limit = new("--limit") { Description = "at most this many" };
+        Command command = new("list", "list keys, as of one revision") { prefix, hasValues, limit, revision, isStale, isHex };
+        return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
+        {
+            (bool values, bool hex, bool isJson, bool isFirst) = (parsed.GetValue(hasValues), parsed.GetValue(isHex), format == "json", true);
+            RangeOptions read = new()
+            {
+                KeysOnly = !values,
+                Limit = parsed.GetValue(limit),
+                Revision = parsed.GetValue(revision),
+                Serializable = parsed.GetValue(isStale),
+                PageSize = values ? PageWithValues : new RangeOptions().PageSize,
+            };
+            // Written as it comes, for there may be millions.
+            void Take(KeyValue pair)
+            {
+                if (isJson)
+                    output.Write((isFirst ? "{\"keys\":[" : ",") + ToolOutput.Json(KeyText.Describe(pair, values)));
+                else
+                    output.WriteLine(Show(pair.Key.Span, hex) + (values ? $"\t{KeyText.Show(pair.Value.Span)}" : ""));
+                isFirst = false;
+            }
+            await cluster.ReadAsync(KeyRange.Prefix(KeyText.Parse(parsed.GetValue(prefix)!, hex)), read, Take, cancellationToken).ConfigureAwait(false);
+            if (isJson)
+                output.WriteLine(isFirst ? "{\"keys\":[]}" : "]}");
+        });
+    }
+
+    public static Command Put(ToolOutput output, ClusterOptions options)
+    {
+        (Argument<string> key, Option<bool> isHex) = (Key(), Hex());
+        Argument<string?> text = new("value") { Description = "the value as text", Arity = ArgumentArity.ZeroOrOne };
+        Option<string?> file = new("--file") { Description = "a file with the value, byte for byte" };
+        Command command = new("put", "store a value under a key") { key, text, file, isHex };
+        return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
+        {
+            byte[] value = (parsed.GetValue(text), parsed.GetValue(file)) switch
+            {
+                ({ } given, null) => Encoding.UTF8.GetBytes(given),
+                (null, { } path) => await ReadValueAsync(path, cancellationToken).ConfigureAwait(false),
+                _ => throw new IOException("Give the value either after the key or by --file."),
+            };
+            byte[] name = KeyText.Parse(parsed.GetValue(key)!, parsed.GetValue(isHex));
+            long revision = (await cluster.PutAsync(name, value, cancellationToken).ConfigureAwait(false)).Revision;
+            output.Report(format, new JsonObject { ["revision"] = revision }, $"Put at revision {revision}.");
+        });
+    }
+
+    public static Command Delete(ToolOutput output, ClusterOptions options)
+    {
+        (Argument<string> key, Option<bool> isHex, Option<bool> isSure) = (Key(), Hex(), ToolOutput.Yes());
+        Option<bool> isPrefix = new("--prefix") { Description = "all keys that begin with it" };
+        Command command = new("delete", "delete a key, or all with a prefix") { key, isPrefix, isSure, isHex };
+        return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
+        {
+            byte[] name = KeyText.Parse(parsed.GetValue(key)!, parsed.GetValue(isHex));
+            // A variable of a script that was never set must not empty the store.
+            if (name.Length == 0)
+                throw new IOException("The key is empty. To delete all keys, delete each of their prefixes.");
+            KeyRange range = parsed.GetValue(isPrefix) ? KeyRange.Prefix(name) : KeyRange.Single(name);
+            if (!parsed.GetValue(isSure))
+            {
+                long count = await cluster.CountAsync(range, cancellationToken).ConfigureAwait(false);
+                output.Confirm(isSure: false, $"This deletes {Keys(count)} {(range.IsSingle ? "named" : "beginning with")} '{KeyText.Show(name)}'.");
+            }
+            DeleteResult done = await cluster.DeleteAsync(range, cancellationToken).ConfigureAwait(false);
+            JsonObject deleted = new() { ["deleted"] = done.Deleted, ["revision"] = done.Revision };
+            output.Report(format, deleted, $"Deleted {Keys(done.Deleted)} at revision {done.Revision}.");
+        });
+    }
+
+    // A pipe has no length, and a device may have no end.
+    private static async Task<byte[]> ReadValueAsync(string path, CancellationToken cancellationToken)
+    {
+        await using FileStream file = File.OpenRead(path);
+        using MemoryStream value = new();
+        byte[] piece = new byte[64 * 1024];
+        for (int count; (count = await file.ReadAsync(piece, cancellationToken).ConfigureAwait(false)) > 0;)
+        {
+            value.Write(piece, 0, count);
+            if (value.Length > StoreLimits.RequestBytesMax)
+                throw new IOException($"{path} has more than {StoreLimits.RequestBytesMax} bytes, which no cluster takes as one value.");
+        }
+        return value.ToArray();
+    }
+
+    private static string Show(ReadOnlySpan<byte> key, bool isHex) => isHex ? Convert.ToHexStringLower(key) : KeyText.Show(key);
+
+    private static string Keys(long count) => count == 1 ? "1 key" : $"{count} keys";
+
+    private static Argument<string> Key() => new("key") { Description = "the key" };
+
+    private static Option<bool> Hex() => new("--hex") { Description = "keys are written in hexadecimal digits" };
+
+    private static Option<long> Revision() => new("--revision") { Description = "as it was at this revision" };
+
+    private static Option<bool> Serializable() => new("--serializable") { Description = "what one member has, even without a leader; may be old" };
+}

@@ -1,0 +1,67 @@
+using System.Globalization;
+using System.Text;
+using System.Text.Json.Nodes;
+using System.Text.Unicode;
+
+namespace RaftKv.Cli.Live;
+
+/// <summary>Keys and values are any bytes; this is how they are typed and shown.</summary>
+internal static class KeyText
+{
+    /// <summary>The bytes of a key on the command line.</summary>
+    public static byte[] Parse(string text, bool isHex)
+    {
+        try
+        {
+            return isHex ? Convert.FromHexString(text) : Encoding.UTF8.GetBytes(text);
+        }
+        catch (FormatException)
+        {
+            throw new IOException($"With --hex a key is pairs of hexadecimal digits, and '{text}' is not.");
+        }
+    }
+
+    /// <summary>Text as it is, but nothing that would steer a terminal or begin a line: such bytes are written as <c>\x1b</c>.</summary>
+    /// <param name="bytes">What is shown.</param>
+    /// <param name="keepsLines">Whether line feeds and tabs stay.</param>
+    public static string Show(ReadOnlySpan<byte> bytes, bool keepsLines = false)
+    {
+        StringBuilder shown = new();
+        while (!bytes.IsEmpty)
+        {
+            bool isText = Rune.DecodeFromUtf8(bytes, out Rune letter, out int length) == System.Buffers.OperationStatus.Done;
+            if (isText && (!Rune.IsControl(letter) || (keepsLines && letter.Value is '\n' or '\t')))
+            {
+                shown.Append(letter.ToString());
+            }
+            else
+            {
+                foreach (byte part in bytes[..length])
+                    shown.Append(CultureInfo.InvariantCulture, $"\\x{part:x2}");
+            }
+            bytes = bytes[length..];
+        }
+        return shown.ToString();
+    }
+
+    /// <summary>A pair with all that is known of it. Text stays text; other bytes are in Base64, under another name.</summary>
+    public static JsonObject Describe(KeyValue pair, bool hasValue)
+    {
+        JsonObject described = [];
+        Add(described, "key", pair.Key.Span);
+        if (hasValue)
+            Add(described, "value", pair.Value.Span);
+        (described["createRevision"], described["modRevision"], described["version"]) = (pair.CreateRevision, pair.ModRevision, pair.Version);
+        if (pair.Lease != 0)
+            described["lease"] = pair.Lease.ToString("x", CultureInfo.InvariantCulture);
+        return described;
+    }
+
+    private static void Add(JsonObject to, string name, ReadOnlySpan<byte> bytes)
+    {
+        if (Utf8.IsValid(bytes))
+            to[name] = Encoding.UTF8.GetString(bytes);
+        else
+            to[$"{name}Base64"] = Convert.ToBase64String(bytes);
+    }
+}

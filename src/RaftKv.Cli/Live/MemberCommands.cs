@@ -1,0 +1,147 @@
+using System.CommandLine;
+using System.Text.Json.Nodes;
+using RaftKv.Cli.Clusters;
+using RaftKv.Cli.Tools;
+using RaftKv.Operations;
+
+namespace RaftKv.Cli.Live;
+
+/// <summary><c>raftkv member</c> and <c>raftkv move-leader</c>: who belongs to a running cluster, and who leads it.</summary>
+internal static class MemberCommands
+{
+    public static Command Create(ToolOutput output, ClusterOptions options) => new("member", "list and change the members of a running cluster")
+    {
+        List(output, options),
+        Add(output, options),
+        Remove(output, options),
+        Replace(output, options),
+        Change(output, options, new("promote", "give a learner a vote"), MembershipAction.Promote, "votes once it has caught up"),
+        Change(output, options, new("demote", "applications: make a voter a learner"), MembershipAction.Demote, "is a learner"),
+        Move(output, options),
+    };
+
+    public static Command MoveLeader(ToolOutput output, ClusterOptions options)
+    {
+        Argument<string> named = Member();
+        Command command = new("move-leader", "make another voter the leader") { named };
+        return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
+        {
+            MemberInfo member = await FindAsync(cluster, parsed.GetValue(named)!, cancellationToken).ConfigureAwait(false);
+            await cluster.MoveLeaderAsync(member, cancellationToken).ConfigureAwait(false);
+            output.Report(format, Describe(member), $"Member {member} leads.");
+        });
+    }
+
+    private static Command List(ToolOutput output, ClusterOptions options) =>
+        options.Bind(new Command("list", "list the members, also without a leader"), async (cluster, _, format, cancellationToken) =>
+        {
+            IReadOnlyList<MemberInfo> members = await cluster.ListMembersAsync(cancellationToken).ConfigureAwait(false);
+            JsonObject[] rows = [.. members.OrderBy(member => member.Address, StringComparer.Ordinal).Select(Describe)];
+            if (format == "json")
+                output.Write(format, new JsonObject { ["members"] = new JsonArray(rows) });
+            else
+                output.Table(rows, ["address", "kind", "id", "name"]);
+        });
+
+    private static Command Add(ToolOutput output, ClusterOptions options)
+    {
+        (Argument<string> address, Option<long> id) = (Address(), NewId());
+        Option<bool> isLearner = new("--learner") { Description = "it gets no vote until it is promoted" };
+        Command command = new("add", "add a member, which is started afterwards") { address, id, isLearner };
+        return options.Bind(command, (cluster, parsed, format, cancellationToken) => AddAsync(
+            output, cluster, format,
+            new MembershipOrder
+            {
+                Action = parsed.GetValue(isLearner) ? MembershipAction.AddLearner : MembershipAction.Add,
+                Member = parsed.GetValue(id),
+                Address = parsed.GetValue(address),
+            },
+            cancellationToken));
+    }
+
+    private static Command Remove(ToolOutput output, ClusterOptions options)
+    {
+        (Argument<string> named, Option<bool> isSure) = (Member(), ToolOutput.Yes());
+        Option<bool> insists = new("--force") { Description = "applications: even if those that answer are no majority afterwards" };
+        Command command = new("remove", "remove a member for good") { named, insists, isSure };
+        return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
+        {
+            MemberInfo member = await FindAsync(cluster, parsed.GetValue(named)!, cancellationToken).ConfigureAwait(false);
+            output.Confirm(parsed.GetValue(isSure), Leaves(member));
+            MembershipOrder order = new() { Action = MembershipAction.Remove, Member = member.Number, Force = parsed.GetValue(insists) };
+            await cluster.ChangeMembersAsync(order, cancellationToken).ConfigureAwait(false);
+            output.Report(format, Describe(member), $"Member {member} was removed.");
+        });
+    }
+
+    private static Command Replace(ToolOutput output, ClusterOptions options)
+    {
+        (Argument<string> named, Argument<string> address, Option<long> id, Option<bool> isSure) = (Member(), Address(), NewId(), ToolOutput.Yes());
+        Command command = new("replace", "applications: put a new member in the place of another, in one step") { named, address, id, isSure };
+        return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
+        {
+            MemberInfo member = await FindAsync(cluster, parsed.GetValue(named)!, cancellationToken).ConfigureAwait(false);
+            output.Confirm(parsed.GetValue(isSure), Leaves(member));
+            MembershipOrder order =
+                new() { Action = MembershipAction.Replace, Replaced = member.Number, Member = parsed.GetValue(id), Address = parsed.GetValue(address) };
+            await AddAsync(output, cluster, format, order, cancellationToken).ConfigureAwait(false);
+        });
+    }
+
+    private static Command Move(ToolOutput output, ClusterOptions options)
+    {
+        (Argument<string> named, Argument<string> address) = (Member(), Address());
+        Command command = new("move", "tell the cluster that a member is reached elsewhere") { named, address };
+        return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
+        {
+            MemberInfo member = await FindAsync(cluster, parsed.GetValue(named)!, cancellationToken).ConfigureAwait(false);
+            MembershipOrder order = new() { Action = MembershipAction.Move, Member = member.Number, Address = parsed.GetValue(address) };
+            await cluster.ChangeMembersAsync(order, cancellationToken).ConfigureAwait(false);
+            output.Report(format, Describe(member with { Address = order.Address! }), $"Member {member.Id} is reached at {order.Address}.");
+        });
+    }
+
+    private static Command Change(ToolOutput output, ClusterOptions options, Command command, MembershipAction action, string result)
+    {
+        Argument<string> named = Member();
+        command.Arguments.Add(named);
+        return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
+        {
+            MemberInfo member = await FindAsync(cluster, parsed.GetValue(named)!, cancellationToken).ConfigureAwait(false);
+            await cluster.ChangeMembersAsync(new() { Action = action, Member = member.Number }, cancellationToken).ConfigureAwait(false);
+            output.Report(format, new JsonObject { ["id"] = member.Id, ["address"] = member.Address }, $"Member {member} {result}.");
+        });
+    }
+
+    private static async Task AddAsync(ToolOutput output, IOperatedCluster cluster, string format, MembershipOrder order, CancellationToken token)
+    {
+        (string id, string next) = (await cluster.ChangeMembersAsync(order, token).ConfigureAwait(false))!.Value;
+        JsonObject added = new() { ["id"] = id, ["address"] = order.Address, ["next"] = next };
+        output.Report(format, added, $"Member {id} at {order.Address} was added.", next);
+    }
+
+    private static async Task<MemberInfo> FindAsync(IOperatedCluster cluster, string named, CancellationToken cancellationToken)
+    {
+        IReadOnlyList<MemberInfo> members = await cluster.ListMembersAsync(cancellationToken).ConfigureAwait(false);
+        MemberInfo[] found = [.. members.Where(member => member.Id == named)];
+        if (found.Length == 0 && named.Length > 0)
+            found = [.. members.Where(member => member.Name == named || member.Address.Split(',').Contains(named))];
+        return found switch
+        {
+            [var member] => member,
+            [] => throw new IOException($"The cluster has no member '{named}'. Its members are {string.Join(", ", members)}."),
+            _ => throw new IOException($"'{named}' may be {string.Join(" or ", found.AsEnumerable())}; name it by its id."),
+        };
+    }
+
+    private static JsonObject Describe(MemberInfo member) =>
+        new() { ["id"] = member.Id, ["name"] = member.Name, ["address"] = member.Address, ["kind"] = member.KindText };
+
+    private static string Leaves(MemberInfo member) => $"Member {member} leaves the cluster for good, and its data is of no use afterwards.";
+
+    private static Argument<string> Member() => new("member") { Description = "its id, its address for other members, or a server's name" };
+
+    private static Argument<string> Address() => new("address") { Description = "where the other members reach it: host:port, or a server's URL" };
+
+    private static Option<long> NewId() => new("--id") { Description = "applications: the NodeId of the new member, which was never used" };
+}

@@ -1,0 +1,70 @@
+using System.Net.Sockets;
+
+namespace RaftKv.Node.Transport;
+
+/// <summary>Either end of an operator's connection: one message a frame, and a deadline for each.</summary>
+internal sealed class OperatorConnection : IOperatorConnection
+{
+    // Holds the largest value of a store in Base64.
+    private const int MessageBytesMax = 32 * 1024 * 1024;
+
+    private readonly Connection _connection;
+    private readonly FrameBuffer _frames;
+    private readonly Deadline _deadline;
+    private readonly CancellationTokenRegistration _cancellation;
+
+    public OperatorConnection(Connection connection, string remote, TimeProvider time, TimeSpan patience, CancellationToken cancellationToken)
+    {
+        (_connection, Remote, _frames) = (connection, remote, new FrameBuffer(connection.Format));
+        _deadline = new Deadline(time, connection, patience, "it did not answer in time");
+        _cancellation = cancellationToken.UnsafeRegister(static open => ((Connection)open!).Close("it was given up"), connection);
+    }
+
+    public string Remote { get; }
+
+    public void Send(ReadOnlySpan<byte> message)
+    {
+        if (message.Length > MessageBytesMax)
+            throw new IOException($"a message has at most {MessageBytesMax} bytes");
+        _frames.Clear();
+        _frames.Add(FrameKind.Operation, message);
+        InTime(() =>
+        {
+            _connection.Send(_frames.Written.Span);
+            return [];
+        });
+    }
+
+    public byte[] Receive() => InTime(() =>
+        (FrameReader.Read(_connection, _connection.Format, MessageBytesMax, out FrameKind kind, out byte[] body), kind) switch
+        {
+            (FrameStatus.Done, FrameKind.Operation) => body,
+            (FrameStatus.Done, FrameKind.Refusal) => throw new IOException(Refusal.Read(body)),
+            (FrameStatus.Done, _) => throw new IOException(FrameReader.Describe(FrameStatus.Malformed)),
+            (var status, _) => throw new IOException(FrameReader.Describe(status)),
+        });
+
+    public void Dispose()
+    {
+        _cancellation.Dispose();
+        _deadline.Dispose();
+        _connection.Dispose();
+    }
+
+    private byte[] InTime(Func<byte[]> transfer)
+    {
+        _deadline.Start();
+        try
+        {
+            return transfer();
+        }
+        catch (Exception e) when (e is SocketException or ObjectDisposedException)
+        {
+            throw new IOException(_connection.CloseReason ?? e.Message, e);
+        }
+        finally
+        {
+            _deadline.Stop();
+        }
+    }
+}

@@ -1,0 +1,48 @@
+namespace RaftKv.Node.Transport;
+
+/// <summary>Lets in operators who have shown what a member shows, and hands them to the layer above the node.</summary>
+internal sealed class OperatorServer(TcpTransportOptions options)
+{
+    public const string NotServed = "it serves no operators on this port";
+    public const string Unsecured = "its cluster has neither a shared secret nor certificates, so it serves no operators";
+
+    // Each takes a thread.
+    private const int AtOnceMax = 16;
+
+    // A backup that nobody reads keeps the store from giving space back.
+    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
+
+    private int _atOnce;
+
+    /// <summary>Serves one connection; returns why it was closed, in words, empty when it ended well.</summary>
+    public string Serve(Connection connection, string remote, CancellationToken stopping)
+    {
+        try
+        {
+            OperatorHandler? handler = options.Operators?.Invoke();
+            string? refused = Interlocked.Increment(ref _atOnce) > AtOnceMax ? "it serves too many operators at a time"
+                : handler is null ? NotServed
+                : Distrust(connection);
+            if (refused is not null)
+            {
+                Refusal.Send(connection, connection.Format, refused);
+                return refused;
+            }
+            using OperatorConnection admitted = new(connection, remote, options.Clock, Patience, stopping);
+            admitted.Send([]);
+            handler!(admitted, stopping);
+            return "";
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _atOnce);
+        }
+    }
+
+    // The handshakes have checked the secret if there is one, and the certificate if there is TLS. Without TLS the proof of the secret
+    // would not cover the requests that follow it.
+    private string? Distrust(Connection connection) =>
+        options.SharedSecret is null && options.Certificates is not { TrustsAnybody: false } ? Unsecured
+        : connection.HasTls ? null
+        : "it serves operators over TLS only";
+}

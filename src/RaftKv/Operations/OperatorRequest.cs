@@ -1,0 +1,47 @@
+namespace RaftKv.Operations;
+
+/// <summary>The one message that an operator sends on a connection, as JSON. Fields that a member does not know are passed over.</summary>
+internal sealed record OperatorRequest(string Operation)
+{
+    public const string Status = "status";
+    public const string ChangeMembers = "change-members";
+    public const string MoveLeader = "move-leader";
+    public const string Disarm = "disarm";
+    public const string Read = "read";
+    public const string Count = "count";
+    public const string Put = "put";
+    public const string Delete = "delete";
+    public const string Compact = "compact";
+    public const string Backup = "backup";
+    public const string Diagnose = "diagnose";
+
+    public MembershipOrder? Order { get; init; }
+
+    public long Member { get; init; }
+
+    /// <summary>The key, or the first of a range.</summary>
+    public ReadOnlyMemory<byte> Key { get; init; }
+
+    /// <summary>Whether it is about the keys from <see cref="Key"/> up to <see cref="End"/>.</summary>
+    public bool IsRange { get; init; }
+
+    /// <summary>The first key after the range; null for none.</summary>
+    public byte[]? End { get; init; }
+
+    public ReadOnlyMemory<byte> Value { get; init; }
+
+    public long Revision { get; init; }
+
+    public int Limit { get; init; }
+
+    public bool KeysOnly { get; init; }
+
+    public bool Serializable { get; init; }
+
+    public bool WithHashes { get; init; }
+
+    public static OperatorRequest About(string operation, KeyRange range) =>
+        new(operation) { Key = range.Start, IsRange = !range.IsSingle, End = range.IsSingle ? null : range.End?.ToArray() };
+
+    public KeyRange ToRange() => !IsRange ? KeyRange.Single(Key) : End is null ? KeyRange.From(Key) : KeyRange.Between(Key, End);
+}

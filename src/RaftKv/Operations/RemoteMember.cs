@@ -1,0 +1,171 @@
+using System.Net;
+using System.Text.Json;
+using RaftKv.Housekeeping;
+using RaftKv.Node;
+using RaftKv.Node.Transport;
+
+namespace RaftKv.Operations;
+
+/// <summary>A member inside another process, operated through its port for members. This is how <c>raftkv</c> reaches an application.</summary>
+/// <remarks>
+/// Each call has a connection and a thread of its own, so it is for tools and not for an application's traffic. Calls fail with
+/// <see cref="RaftKvException"/>: as <see cref="OperatorAccess.Connect"/> does, or with what the member said. A write is never sent twice.
+/// </remarks>
+/// <param name="address">Where other members reach it.</param>
+/// <param name="access">What it is shown.</param>
+public sealed class RemoteMember(EndPoint address, OperatorAccess access)
+{
+    private static readonly TimeSpan StatusPatience = TimeSpan.FromSeconds(5);
+
+    // Longer than members take to give a request up.
+    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
+
+    /// <summary>Where it is reached.</summary>
+    public EndPoint Address => address;
+
+    /// <inheritdoc cref="StoreOperations.GetStatus"/>
+    public async Task<MemberStatus> GetStatusAsync(CancellationToken cancellationToken = default) =>
+        (await ReadAsync(new(OperatorRequest.Status), cancellationToken).ConfigureAwait(false)).Status!;
+
+    /// <inheritdoc cref="StoreOperations.ChangeMembersAsync"/>
+    public Task ChangeMembersAsync(MembershipOrder order, CancellationToken cancellationToken = default) =>
+        WriteAsync(new(OperatorRequest.ChangeMembers) { Order = order }, cancellationToken);
+
+    /// <inheritdoc cref="StoreOperations.MoveLeaderAsync"/>
+    public Task MoveLeaderAsync(long member, CancellationToken cancellationToken = default) =>
+        WriteAsync(new(OperatorRequest.MoveLeader) { Member = member }, cancellationToken);
+
+    /// <inheritdoc cref="StoreOperations.DisarmAsync"/>
+    public async Task<IReadOnlyList<AlarmKind>> DisarmAsync(CancellationToken cancellationToken = default) =>
+        (await WriteAsync(new(OperatorRequest.Disarm), cancellationToken).ConfigureAwait(false)).Alarms!;
+
+    /// <summary>Has the member collect facts about all members: <c>KeyValueStore.Diagnostics</c>.</summary>
+    /// <param name="withHashes">Whether each hashes its store, which takes time.</param>
+    /// <param name="cancellationToken">Gives up.</param>
+    public async Task<string> CollectFactsAsync(bool withHashes, CancellationToken cancellationToken = default) =>
+        (await ReadAsync(new(OperatorRequest.Diagnose) { WithHashes = withHashes }, cancellationToken).ConfigureAwait(false)).Facts!;
+
+    /// <summary>Stores a value under a key.</summary>
+    public async Task<PutResult> PutAsync(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, CancellationToken cancellationToken = default)
+    {
+        OperatorResponse done = await WriteAsync(new(OperatorRequest.Put) { Key = key, Value = value }, cancellationToken).ConfigureAwait(false);
+        return new PutResult { Revision = done.Revision };
+    }
+
+    /// <summary>Deletes every key of a range, at one revision.</summary>
+    public async Task<DeleteResult> DeleteAsync(KeyRange range, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(range);
+        OperatorResponse done = await WriteAsync(OperatorRequest.About(OperatorRequest.Delete, range), cancellationToken).ConfigureAwait(false);
+        return new DeleteResult { Revision = done.Revision, Deleted = done.Count };
+    }
+
+    /// <summary>Counts the keys of a range.</summary>
+    public async Task<long> CountAsync(KeyRange range, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(range);
+        return (await ReadAsync(OperatorRequest.About(OperatorRequest.Count, range), cancellationToken).ConfigureAwait(false)).Count;
+    }
+
+    /// <summary>Reads a range of any size, as of one moment and in the order of its keys.</summary>
+    /// <param name="range">The keys.</param>
+    /// <param name="options">Its revision, its limit, whether it is serializable and whether keys are enough count; the rest does not.</param>
+    /// <param name="take">Takes each pair. The member gives up if it waits for a minute.</param>
+    /// <param name="cancellationToken">Gives up.</param>
+    public Task ReadAsync(KeyRange range, RangeOptions options, Action<KeyValue> take, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(range);
+        ArgumentNullException.ThrowIfNull(options);
+        ArgumentNullException.ThrowIfNull(take);
+        OperatorRequest request = OperatorRequest.About(OperatorRequest.Read, range) with
+        {
+            Revision = options.Revision,
+            Limit = options.Limit,
+            KeysOnly = options.KeysOnly,
+            Serializable = options.Serializable,
+        };
+        void TakePage(OperatorResponse page)
+        {
+            foreach (OperatorPair pair in page.Pairs!)
+                take(pair.ToKeyValue());
+        }
+        return RunAsync(request, WriteOutcome.NotApplied, TakePage, takePiece: null, cancellationToken);
+    }
+
+    /// <summary>Gives up the history before a revision, on all members.</summary>
+    public Task CompactAsync(long revision, CancellationToken cancellationToken = default) =>
+        WriteAsync(new(OperatorRequest.Compact) { Revision = revision }, cancellationToken);
+
+    /// <summary>Writes what the member's own <c>BackupAsync</c> writes.</summary>
+    /// <param name="destination">Takes it. What was written before an exception is no backup.</param>
+    /// <param name="serializable">Whether it is of what this member has, possibly stale, even without a leader.</param>
+    /// <param name="progress">Hears how many bytes of how many have come; null for none.</param>
+    /// <param name="cancellationToken">Gives up.</param>
+    public async Task<BackupResult> BackupAsync(
+        Stream destination, bool serializable = false, Action<long, long>? progress = null, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(destination);
+        (long done, long total) = (0, 0);
+        void TakePiece(ReadOnlyMemory<byte> piece)
+        {
+            destination.Write(piece.Span);
+            done += piece.Length;
+            progress?.Invoke(done, total);
+        }
+        OperatorRequest request = new(OperatorRequest.Backup) { Serializable = serializable };
+        OperatorResponse end =
+            await RunAsync(request, WriteOutcome.NotApplied, head => total = head.Count, TakePiece, cancellationToken).ConfigureAwait(false);
+        return new BackupResult { Revision = end.Revision, Bytes = done };
+    }
+
+    private Task<OperatorResponse> ReadAsync(OperatorRequest request, CancellationToken cancellationToken) =>
+        RunAsync(request, WriteOutcome.NotApplied, takePage: null, takePiece: null, cancellationToken);
+
+    private Task<OperatorResponse> WriteAsync(OperatorRequest request, CancellationToken cancellationToken) =>
+        RunAsync(request, WriteOutcome.Unknown, takePage: null, takePiece: null, cancellationToken);
+
+    private Task<OperatorResponse> RunAsync(
+        OperatorRequest request, WriteOutcome ifBroken, Action<OperatorResponse>? takePage, Action<ReadOnlyMemory<byte>>? takePiece,
+        CancellationToken cancellationToken)
+    {
+        return Task.Factory.StartNew(Run, cancellationToken, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+
+        OperatorResponse Run()
+        {
+            TimeSpan patience = request.Operation == OperatorRequest.Status ? StatusPatience : Patience;
+            using IOperatorConnection connection = access.Connect(address, patience, cancellationToken);
+            byte[] message = Exchange(connection, JsonSerializer.SerializeToUtf8Bytes(request, OperatorJson.Default.OperatorRequest));
+            for (; ; message = Exchange(connection, null))
+            {
+                if (message is [OperatorResponse.PieceMark, ..])
+                {
+                    takePiece?.Invoke(message.AsMemory(1));
+                    continue;
+                }
+                OperatorResponse response = JsonSerializer.Deserialize(message, OperatorJson.Default.OperatorResponse)!;
+                if (response.Failure is { } failure)
+                    throw new RaftKvException(failure.Message, failure.Outcome) { Error = failure.Error };
+                if (!response.More)
+                    return response;
+                takePage?.Invoke(response);
+            }
+        }
+
+        // Apart from the callbacks, whose failures are not the member's.
+        byte[] Exchange(IOperatorConnection connection, byte[]? sent)
+        {
+            try
+            {
+                if (sent is not null)
+                    connection.Send(sent);
+                return connection.Receive();
+            }
+            catch (IOException broken)
+            {
+                cancellationToken.ThrowIfCancellationRequested();
+                string message = $"The connection to the member at {connection.Remote} broke: {broken.Message.TrimEnd('.')}.";
+                throw new RaftKvException(message, ifBroken, null, broken) { Error = RaftKvError.Timeout };
+            }
+        }
+    }
+}

@@ -1,0 +1,111 @@
+using System.Text.Json;
+using Microsoft.Extensions.Logging;
+using RaftKv.Calls;
+using RaftKv.Housekeeping;
+using RaftKv.Node.Transport;
+using RaftKv.Operations;
+
+namespace RaftKv;
+
+/// <summary>Answers a <see cref="RemoteMember"/>. It waits on the connection's own thread, so it works while the pool is blocked.</summary>
+/// <param name="store">The store.</param>
+/// <param name="beginCopy">Opens it for a backup.</param>
+/// <param name="logger">Hears who asks for what. Keys and values stay out of it.</param>
+internal sealed class OperatorService(KeyValueStore store, Func<StoreCopy> beginCopy, ILogger logger)
+{
+    private const int PageBytes = 256 * 1024;
+
+    public void Serve(IOperatorConnection connection, CancellationToken stopping)
+    {
+        OperatorRequest request = JsonSerializer.Deserialize(connection.Receive(), OperatorJson.Default.OperatorRequest)
+            ?? throw new JsonException("The request is empty.");
+        if (request.Operation != OperatorRequest.Status)
+            StoreLog.OperatorAsks(logger, store.Status.NodeId, connection.Remote, request.Operation);
+        OperatorResponse response;
+        try
+        {
+            response = Respond(request, connection, stopping);
+        }
+        catch (RaftKvException failure)
+        {
+            response = new OperatorResponse { Failure = new(failure.Message, failure.Error, failure.Outcome) };
+        }
+        catch (Exception mistake) when (mistake is InvalidRequestException or CompactedException or FutureRevisionException)
+        {
+            response = new OperatorResponse { Failure = new(mistake.Message, RaftKvError.Unspecified, WriteOutcome.NotApplied) };
+        }
+        catch (Storage.StorageException damage)
+        {
+            response = new OperatorResponse { Failure = new(damage.Message, RaftKvError.Storage, WriteOutcome.NotApplied) };
+        }
+        Send(connection, response);
+    }
+
+    private OperatorResponse Respond(OperatorRequest request, IOperatorConnection connection, CancellationToken stopping)
+    {
+        switch (request.Operation)
+        {
+            case OperatorRequest.Status:
+                return new OperatorResponse { Status = store.Operations.GetStatus() };
+            case OperatorRequest.ChangeMembers when request.Order is { } order:
+                store.Operations.ChangeMembersAsync(order, stopping).GetAwaiter().GetResult();
+                return new OperatorResponse();
+            case OperatorRequest.MoveLeader:
+                store.Operations.MoveLeaderAsync(request.Member, stopping).GetAwaiter().GetResult();
+                return new OperatorResponse();
+            case OperatorRequest.Disarm:
+                return new OperatorResponse { Alarms = store.Operations.DisarmAsync(stopping).GetAwaiter().GetResult() };
+            case OperatorRequest.Diagnose:
+                return new OperatorResponse { Facts = store.Diagnostics.CollectAsync(request.WithHashes, stopping).GetAwaiter().GetResult() };
+            case OperatorRequest.Put:
+                return new OperatorResponse { Revision = Wait(store.PutAsync(request.Key, request.Value, null, stopping)).Revision };
+            case OperatorRequest.Delete:
+                DeleteResult deleted = Wait(store.DeleteAsync(request.ToRange(), null, stopping));
+                return new OperatorResponse { Revision = deleted.Revision, Count = deleted.Deleted };
+            case OperatorRequest.Count:
+                return new OperatorResponse { Count = Wait(store.CountAsync(request.ToRange(), null, stopping)) };
+            case OperatorRequest.Compact:
+                store.CompactAsync(request.Revision, stopping).AsTask().GetAwaiter().GetResult();
+                return new OperatorResponse();
+            case OperatorRequest.Read:
+                return Read(request, connection, stopping);
+            case OperatorRequest.Backup:
+                return BackUp(request, connection, stopping);
+            default:
+                string unknown = $"Member {store.Status.NodeId} runs an older release, which does not know the operation {request.Operation}.";
+                throw new RaftKvException(unknown, WriteOutcome.NotApplied) { Error = RaftKvError.FormatNotSpoken };
+        }
+    }
+
+    private OperatorResponse Read(OperatorRequest request, IOperatorConnection connection, CancellationToken stopping)
+    {
+        RangeOptions options =
+            new() { Revision = request.Revision, Limit = request.Limit, KeysOnly = request.KeysOnly, Serializable = request.Serializable };
+        using RangeReader reader = Wait(store.OpenRangeAsync(request.ToRange(), options, stopping));
+        while (!reader.IsDone)
+            Send(connection, new OperatorResponse { More = true, Pairs = [.. reader.Read(PageBytes).Select(OperatorPair.Of)] });
+        return new OperatorResponse { Revision = reader.Revision };
+    }
+
+    private OperatorResponse BackUp(OperatorRequest request, IOperatorConnection connection, CancellationToken stopping)
+    {
+        if (!request.Serializable)
+            Wait(store.ReadBarrierAsync(stopping));
+        using StoreCopy copy = beginCopy();
+        Send(connection, new OperatorResponse { More = true, Count = copy.Length });
+        byte[] message = new byte[1 + PageBytes];
+        message[0] = OperatorResponse.PieceMark;
+        for (long offset = 0; offset < copy.Length; offset += PageBytes)
+        {
+            int count = (int)Math.Min(PageBytes, copy.Length - offset);
+            copy.Read(offset, message.AsMemory(1, count));
+            connection.Send(message.AsSpan(0, 1 + count));
+        }
+        return new OperatorResponse { Revision = copy.Revision };
+    }
+
+    private static T Wait<T>(ValueTask<T> call) => call.AsTask().GetAwaiter().GetResult();
+
+    private static void Send(IOperatorConnection connection, OperatorResponse response) =>
+        connection.Send(JsonSerializer.SerializeToUtf8Bytes(response, OperatorJson.Default.OperatorResponse));
+}

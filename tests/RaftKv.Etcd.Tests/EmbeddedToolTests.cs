@@ -1,0 +1,159 @@
+using System.Net;
+using System.Text.Json.Nodes;
+using RaftKv.Etcd.Tests.Support;
+using RaftKv.Housekeeping;
+using RaftKv.Node;
+using RaftKv.Node.Tests.Support;
+using RaftKv.Node.Transport;
+using RaftKv.Operations;
+using RaftKv.Raft;
+
+namespace RaftKv.Etcd.Tests;
+
+/// <summary><c>raftkv</c> on the members inside an application, through their port for members.</summary>
+public sealed class EmbeddedToolTests
+{
+    private static CancellationToken Cancel => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task One_address_is_enough_to_see_all_members_move_the_leader_and_change_who_belongs()
+    {
+        await using EmbeddedMembers cluster = await new EmbeddedMembers().StartAsync(3);
+        JsonNode status = JsonNode.Parse(await cluster.SucceedAsync("status", "--voters=3", "-o", "json"))!;
+        Assert.Equal(("raftkv", 3, 1), ((string?)status["cluster"], status["members"]!.AsArray().Count, (int?)status["failuresTolerated"]));
+
+        // The first member is asked each time: as leader, and as follower.
+        foreach (int next in (int[])[1, 2, 2, 3])
+        {
+            Assert.Equal($"Member {next} at {cluster.AddressOf(next)} leads.", await cluster.SucceedAsync("move-leader", cluster.AddressOf(next)));
+            await Until.True(() => cluster.Stores[next - 1].Status.Role == Role.Leader, $"member {next} leads");
+        }
+
+        IPEndPoint fourth = new(IPAddress.Loopback, TestServer.FreePort());
+        await cluster.FailAsync("needs --id", "member", "add", $"{fourth}");
+        await cluster.FailAsync("is no address of a member", "member", "add", $"http://{fourth}", "--id=4");
+        await cluster.SucceedAsync("member", "add", $"{fourth}", "--id=4", "--learner");
+        await cluster.FailAsync("is no voter", "move-leader", "4");
+        await cluster.OpenAsync(4, fourth);
+        await cluster.SucceedAsync("member", "promote", "4");
+        await cluster.SucceedAsync("status", "--voters=4");
+        await cluster.SucceedAsync("member", "demote", "2");
+        await cluster.FailAsync("has no member '9'", "member", "remove", "9", "--yes");
+        await cluster.FailAsync("Say --yes", "member", "remove", "1");
+        Assert.Equal(4, cluster.Stores[2].Members.List().Count);
+        await cluster.SucceedAsync("member", "remove", "1", "--yes");
+
+        JsonArray left = JsonNode.Parse(await cluster.SucceedAsync("member", "list", $"--peers={fourth}", "-o", "json"))!["members"]!.AsArray();
+        Assert.Contains(left, member => (string?)member!["id"] == "2" && (string?)member["kind"] == "learner");
+        Assert.Equal([2, 3, 4], cluster.Stores[2].Members.List().Select(member => member.NodeId.Value));
+    }
+
+    [Fact]
+    public async Task A_member_without_a_majority_tells_how_it_is_and_gives_what_it_has()
+    {
+        await using EmbeddedMembers cluster = await new EmbeddedMembers().StartAsync(2);
+        await cluster.SucceedAsync("put", "kept", "1");
+        await cluster.Stores[1].DisposeAsync();
+        await Until.True(() => cluster.Stores[0].Leader is null, "no leader is known");
+
+        (int exitCode, string status) = await cluster.RunAsync("status");
+        Assert.Equal(1, exitCode);
+        Assert.StartsWith("Cluster raftkv has 2 voters, and no leader.", status, StringComparison.Ordinal);
+        Assert.Matches($"{cluster.AddressOf(2)} +unreachable", status);
+        Assert.Contains("Waited in vain for 0 s", (await cluster.RunAsync("status", "--wait", "--timeout=0")).Output, StringComparison.Ordinal);
+        Assert.Equal("1", await cluster.SucceedAsync("get", "kept", "--serializable"));
+        string file = Path.Combine(cluster.Folder, "last.backup");
+        await cluster.SucceedAsync("snapshot", "save", file, "--serializable");
+        Assert.Contains("revision: 2", await cluster.SucceedAsync("snapshot", "status", file), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Keys_of_any_bytes_are_put_read_listed_and_deleted()
+    {
+        await using EmbeddedMembers cluster = await new EmbeddedMembers().StartAsync(1);
+        await KeyCommandSteps.FollowAsync(cluster.RunAsync, cluster.Folder);
+        Assert.Equal("@no-file", (await cluster.Stores[0].GetAsync("a/2", null, Cancel))?.ValueText);
+    }
+
+    [Fact]
+    public async Task A_backup_and_a_list_of_many_messages_arrive_whole()
+    {
+        await using EmbeddedMembers cluster = await new EmbeddedMembers().StartAsync(1);
+        KeyValueStore store = cluster.Stores[0];
+        string value = new('v', 30_000);
+        await Task.WhenAll(Enumerable.Range(0, 50).Select(at => store.PutAsync($"k{at:00}", value, null, Cancel).AsTask()));
+
+        Assert.Equal(Enumerable.Range(0, 50).Select(at => $"k{at:00}\t{value}"), (await cluster.SucceedAsync("list", "--values")).Split('\n'));
+        string file = Path.Combine(cluster.Folder, "all.backup");
+        await cluster.SucceedAsync("snapshot", "save", file);
+        JsonNode saved = JsonNode.Parse(await cluster.SucceedAsync("snapshot", "status", file, "-o", "json"))!;
+        Assert.Equal(("raftkv", 51, 50), ((string?)saved["format"], (int?)saved["revision"], (int?)saved["totalKey"]));
+
+        await store.Alarms.RaiseAsync(AlarmKind.NoSpace, null, Cancel);
+        JsonNode watched = JsonNode.Parse(await cluster.SucceedAsync("top", "--once", "-o", "json"))!["members"]![0]!;
+        Assert.Equal(("leader", "The alarm NoSpace is on."), ((string?)watched["role"], (string?)watched["errors"]));
+        Assert.Equal("""{"ended":["NoSpace"]}""", await cluster.SucceedAsync("disarm", "-o", "json"));
+        Assert.Empty(store.Alarms.Current);
+
+        Assert.True(MemberEndPoint.TryParse(cluster.AddressOf(1), out EndPoint? address));
+        RemoteMember member = new(address, new OperatorAccess { ClusterId = "raftkv", SharedSecret = EmbeddedMembers.Secret });
+        Assert.NotNull(JsonNode.Parse(await member.CollectFactsAsync(withHashes: true, Cancel)));
+    }
+
+    [Fact]
+    public async Task The_secret_comes_from_a_file_or_a_variable_and_each_mistake_is_named()
+    {
+        await using EmbeddedMembers cluster = await new EmbeddedMembers().StartAsync(1);
+        string file = Path.Combine(cluster.Folder, "secret");
+        await File.WriteAllTextAsync(file, EmbeddedMembers.Secret + "\n", Cancel);
+
+        await cluster.FailAsync("has another shared secret", "put", "a", "1", "--secret=a typing error");
+        await cluster.FailAsync("is not of cluster orders", "status", "--cluster-id=orders");
+        await cluster.FailAsync("cannot be reached", "status", $"--peers=127.0.0.1:{TestServer.FreePort()}");
+        await cluster.FailAsync("is no address of a member", "status", $"--peers=http://{cluster.AddressOf(1)}");
+        cluster.Variables.Remove("RAFTKV_SECRET");
+        await cluster.FailAsync("give RAFTKV_SECRET", "put", "a", "1");
+        Assert.Equal(1, cluster.Stores[0].Status.Revision);
+
+        await cluster.SucceedAsync("status", $"--secret-file={file}");
+        cluster.Variables["RaftKv__SharedSecret"] = EmbeddedMembers.Secret;
+        await cluster.SucceedAsync("status");
+    }
+
+    [Fact]
+    public async Task A_cluster_without_secret_or_certificates_lets_no_operator_in()
+    {
+        await using EmbeddedMembers cluster = await new EmbeddedMembers { SharedSecret = null }.StartAsync(1);
+        await cluster.FailAsync("neither a shared secret nor certificates", "put", "a", "1");
+        Assert.Equal(RaftKvError.AccessDenied, (await WithoutCredentialsAsync(cluster)).Error);
+    }
+
+    [Fact]
+    public async Task An_application_may_keep_operators_out()
+    {
+        await using EmbeddedMembers cluster = await new EmbeddedMembers { ServesOperators = false }.StartAsync(1);
+        await cluster.FailAsync("serves no operators on this port", "status");
+    }
+
+    [Fact]
+    public async Task A_certificate_of_the_clusters_root_lets_an_operator_in_and_another_does_not()
+    {
+        using CertificateFolder own = new(), other = new();
+        PemCertificateSource Members(int member) => new(own["peer.crt"], own["peer.key"], own["ca.crt"]) { AcceptsUnnamed = true };
+        await using EmbeddedMembers cluster = await new EmbeddedMembers { SharedSecret = null, Certificates = Members }.StartAsync(1);
+        await cluster.FailAsync("certificate", "status");
+        cluster.Variables.Remove("RAFTKV_SECRET");
+
+        string roots = $"--cacert={own["ca.crt"]}";
+        await cluster.SucceedAsync("put", "a", "1", roots, $"--cert={own["client.crt"]}", $"--key={own["client.key"]}");
+        await cluster.FailAsync("certificate", "put", "a", "2", roots, $"--cert={other["client.crt"]}", $"--key={other["client.key"]}");
+        Assert.Equal(RaftKvError.AccessDenied, (await WithoutCredentialsAsync(cluster)).Error);
+        Assert.Equal(2, cluster.Stores[0].Status.Revision);
+    }
+
+    private static Task<RaftKvException> WithoutCredentialsAsync(EmbeddedMembers cluster)
+    {
+        RemoteMember member = new(IPEndPoint.Parse(cluster.AddressOf(1)), new OperatorAccess { ClusterId = "raftkv" });
+        return Assert.ThrowsAsync<RaftKvException>(() => member.GetStatusAsync(Cancel));
+    }
+}
