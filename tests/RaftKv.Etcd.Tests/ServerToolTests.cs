@@ -96,8 +96,8 @@ public sealed partial class ServerToolTests
         string? released = Environment.GetEnvironmentVariable("RAFTKV_LAST_RELEASE");
         Assert.SkipWhen(released is null, "RAFTKV_LAST_RELEASE names no build of the last release.");
         string peer = $"127.0.0.1:{TestServer.FreePort()}";
-        await using TestServer server = await TestServer.StartReleasedAsync(
-            released, $"--listen-peer-urls=http://{peer}", $"--initial-advertise-peer-urls=http://{peer}", $"--initial-cluster=default=http://{peer}");
+        await using TestServer server = await TestServer.StartReleasedAsync(released,
+            $"--listen-peer-urls=http://{peer}", $"--initial-advertise-peer-urls=http://{peer}", $"--initial-cluster=default=http://{peer}");
 
         (int exitCode, string output) = await Tool.RunAsync("status", $"--peers={peer}", "--cluster-id=etcd", "--secret=any");
         Assert.Equal((1, $"The member at {peer} runs an older release, which serves no operators. Upgrade it."), (exitCode, output.TrimEnd()));

@@ -68,7 +68,8 @@ internal static class KeyCommands
                     output.WriteLine(Show(pair.Key.Span, hex) + (values ? $"\t{KeyText.Show(pair.Value.Span)}" : ""));
                 isFirst = false;
             }
-            await cluster.ReadAsync(KeyRange.Prefix(KeyText.Parse(parsed.GetValue(prefix)!, hex)), read, Take, cancellationToken).ConfigureAwait(false);
+            KeyRange range = KeyRange.Prefix(KeyText.Parse(parsed.GetValue(prefix)!, hex));
+            await cluster.ReadAsync(range, read, Take, cancellationToken).ConfigureAwait(false);
             if (isJson)
                 output.WriteLine(isFirst ? "{\"keys\":[]}" : "]}");
         });

@@ -82,8 +82,13 @@ internal static class MemberCommands
         {
             MemberInfo member = await FindAsync(cluster, parsed.GetValue(named)!, cancellationToken).ConfigureAwait(false);
             output.Confirm(parsed.GetValue(isSure), Leaves(member));
-            MembershipOrder order =
-                new() { Action = MembershipAction.Replace, Replaced = member.Number, Member = parsed.GetValue(id), Address = parsed.GetValue(address) };
+            MembershipOrder order = new()
+            {
+                Action = MembershipAction.Replace,
+                Replaced = member.Number,
+                Member = parsed.GetValue(id),
+                Address = parsed.GetValue(address),
+            };
             await AddAsync(output, cluster, format, order, cancellationToken).ConfigureAwait(false);
         });
     }

@@ -26,7 +26,8 @@ internal static class StatusCommand
                 : (await cluster.SurveyAsync(cancellationToken).ConfigureAwait(false), null);
             if (members.All(member => member.Failure is not null))
                 throw Unanswered.Reason(members.Select(member => member.Failure!));
-            MemberView best = members.Where(member => member.Failure is null).MaxBy(member => (member.Leader is not null, member.Term, member.Leads))!;
+            MemberView best = members.Where(member => member.Failure is null)
+                .MaxBy(member => (member.Leader is not null, member.Term, member.Leads))!;
             Write(output, format, best, members);
             return missing is not null ? throw new IOException($"Waited in vain for {parsed.GetValue(seconds)} s: {missing}")
                 : best.Leader is null ? 1 : 0;
