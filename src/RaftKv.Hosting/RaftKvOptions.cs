@@ -192,6 +192,9 @@ public sealed class RaftKvOptions
     /// <inheritdoc cref="KeyValueStoreOptions.OpenTransport"/>
     public Func<TransportSetup, ITransport>? OpenTransport { get; set; }
 
+    /// <inheritdoc cref="KeyValueStoreOptions.Connections"/>
+    public IConnectionProvider? Connections { get; set; }
+
     /// <inheritdoc cref="KeyValueStoreOptions.TimeProvider"/>
     public TimeProvider TimeProvider { get; set; } = TimeProvider.System;
 

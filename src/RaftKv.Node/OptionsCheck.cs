@@ -86,7 +86,12 @@ internal static class OptionsCheck
             yield return mistake;
         if (options.Listen is not null && options.ListenSocket is not null)
             yield return "Set at most one of Listen and ListenSocket.";
-        bool isReached = options.Listen is not null || options.ListenSocket is not null || options.OpenTransport is not null;
+        bool hasOtherWay = options.Listen is not null || options.ListenSocket is not null || options.OpenTransport is not null;
+        bool isReached = hasOtherWay || options.Connections is not null;
+        if (options.Connections is not null && (hasOtherWay || options.AlternativeAddresses is not null))
+            yield return "Connections are given, in place of TCP: leave Listen, ListenSocket, AlternativeAddresses and OpenTransport out.";
+        if (options.Connections is not null && options.JoinThrough is not null && options.Address is null)
+            yield return "A node that joins a cluster over given connections needs Address, or nobody knows where it is reached.";
         if (options.OpenTransport is not null && (options.Listen is not null || options.ListenSocket is not null))
             yield return "Set OpenTransport, or Listen or ListenSocket: a transport of one's own opens its own sockets.";
         if (options.OpenTransport is not null && options.JoinThrough is not null)
@@ -142,10 +147,11 @@ internal static class OptionsCheck
             yield return $"{name} finds the members and their numbers by itself, over TCP: leave {other} out.";
 
         IPEndPoint? listens = options.Listen ?? ListensAt(options);
-        bool isLocal = (listens is null || IPAddress.IsLoopback(listens.Address)) && options.PeerList?.IsLoopback != false;
+        bool isLocal = options.Connections is null && (listens is null || IPAddress.IsLoopback(listens.Address))
+            && options.PeerList?.IsLoopback != false;
         if (options.Peers is not null && options.PeerList is null)
             yield return $"Peers is '{options.Peers}', but must be names or addresses with ports, such as orders.shop.svc:7001 or [fd00::1]:7001.";
-        else if (options.Peers is null && listens is null)
+        else if (options.Peers is null && listens is null && options.Connections is null)
             yield return "PeerSource needs Listen or ListenSocket, or nobody can reach this replica.";
         else if (!isLocal && options.SharedSecret is null && options.Certificates is null)
             yield return $"{name} reaches beyond loopback, and whoever joins is given all data: set SharedSecret or certificates.";

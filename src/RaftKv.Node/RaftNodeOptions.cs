@@ -330,6 +330,14 @@ public sealed class RaftNodeOptions
     /// </remarks>
     public Func<TransportSetup, ITransport>? OpenTransport { get; init; }
 
+    /// <summary>Gives the streams over which members talk, in place of TCP at <see cref="Listen"/>. All else works as over TCP.</summary>
+    /// <value>Default null: TCP. The node does not dispose of it. With <see cref="JoinThrough"/> it needs <see cref="Address"/>.</value>
+    /// <remarks>
+    /// A <see cref="SharedSecret"/> brings TLS within the streams. With neither that nor <see cref="Certificates"/>, whoever the provider accepts
+    /// can act as a member. The streams are used on the thread pool: while that is blocked, this member is not heard.
+    /// </remarks>
+    public IConnectionProvider? Connections { get; init; }
+
     /// <summary>The oldest format of commands that the machines of this build read.</summary>
     /// <value>
     /// 1 to 65,535; default 1. A cluster is founded with one build: its members write in this format until a newer one is active. A member

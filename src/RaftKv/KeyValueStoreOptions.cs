@@ -227,6 +227,9 @@ public sealed class KeyValueStoreOptions
     /// <inheritdoc cref="RaftNodeOptions.OpenTransport"/>
     public Func<TransportSetup, ITransport>? OpenTransport { get; init; }
 
+    /// <inheritdoc cref="RaftNodeOptions.Connections"/>
+    public IConnectionProvider? Connections { get; init; }
+
     /// <summary>Whether this member, when it leads, activates a newer log format as soon as every member's build speaks it.</summary>
     /// <value>
     /// Default true. When false it waits for <see cref="ClusterMembers.ActivateFormatAsync"/>, and the build before can still be put back. Set
@@ -326,6 +329,7 @@ public sealed class KeyValueStoreOptions
     /// elections that a test could want to pace.
     /// </summary>
     internal TimeProvider MemberTime => Listen is null && ListenSocket is null && OpenTransport is null && Peers is null && PeerSource is null
+        && Connections is null
         ? TimeProvider.System
         : TimeProvider;
 
@@ -361,6 +365,7 @@ public sealed class KeyValueStoreOptions
         LogBytesKeptMax = LogBytesKeptMax,
         LogSegmentBytes = LogSegmentBytes,
         OpenTransport = OpenTransport,
+        Connections = Connections,
         PayloadBytesMax = RequestBytesMax,
         MemoryBytesMax = DivideMemory().NodeBytes,
         FormatMin = MachineFormat.First,

@@ -54,6 +54,7 @@ internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, stri
             PreviousSharedSecret = options.PreviousSharedSecret,
             Certificates = options.Certificates ?? ReadCertificates(logs),
             OpenTransport = options.OpenTransport,
+            Connections = options.Connections,
             TickInterval = options.TickInterval,
             ElectionDelayTicks = options.ElectionDelayTicks,
             RequestTimeout = options.RequestTimeout,
@@ -146,7 +147,7 @@ internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, stri
             _mistakes.Add($"{Key(nameof(options.Listen))} is '{text}', but must be an IP address of this machine with a port, such as 0.0.0.0:7001.");
             return null;
         }
-        if (!isNeeded || options.OpenTransport is not null || own is null)
+        if (!isNeeded || options.OpenTransport is not null || options.Connections is not null || own is null)
             return null;
         return Local(own) ?? new IPEndPoint(IPAddress.Any, ((DnsEndPoint)own).Port);
     }

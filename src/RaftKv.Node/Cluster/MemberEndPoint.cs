@@ -16,9 +16,9 @@ public static class MemberEndPoint
     /// It is neither an <see cref="IPEndPoint"/> nor a <see cref="DnsEndPoint"/>, or has no such text.
     /// </exception>
     public static string Format(EndPoint address) =>
-        IsValid(address) ? Text(address)! : throw new ArgumentException($"'{address}' is no address of a member.", nameof(address));
+        IsValid(address) ? Text(address) : throw new ArgumentException($"'{address}' is no address of a member.", nameof(address));
 
-    internal static bool IsValid(EndPoint address) => MemberAddress.IsValid(Text(address));
+    internal static bool IsValid(EndPoint address) => address is IPEndPoint or DnsEndPoint && MemberAddress.IsValid(Text(address));
 
     /// <summary>Reads a text back; false when it is none.</summary>
     public static bool TryParse(string text, [NotNullWhen(true)] out EndPoint? address)
@@ -61,10 +61,7 @@ public static class MemberEndPoint
         return members;
     }
 
-    private static string? Text(EndPoint address) => address switch
-    {
-        IPEndPoint ip => ip.ToString(),
-        DnsEndPoint dns => string.Create(CultureInfo.InvariantCulture, $"{dns.Host}:{dns.Port}"),
-        _ => null,
-    };
+    /// <summary>Any address as people write it: the platform puts a name's family before it.</summary>
+    internal static string Text(EndPoint address) =>
+        address is DnsEndPoint name ? string.Create(CultureInfo.InvariantCulture, $"{name.Host}:{name.Port}") : $"{address}";
 }

@@ -24,14 +24,14 @@ internal sealed class ConnectionJournal(ILogger logger, NodeId self, TimeProvide
 
     public void PeerConnected(NodeId peer, EndPoint address)
     {
-        string place = TextOf(address);
+        string place = MemberEndPoint.Text(address);
         if (MayTell($"it sends to member {peer} at {place}"))
             NodeLog.PeerConnected(logger, self, peer, place);
     }
 
     public void PeerLost(NodeId peer, EndPoint address, string reason)
     {
-        string place = TextOf(address);
+        string place = MemberEndPoint.Text(address);
         if (MayTell($"it cannot send to member {peer} at {place}: {reason}"))
             NodeLog.PeerLost(logger, self, peer, place, reason);
     }
@@ -46,6 +46,12 @@ internal sealed class ConnectionJournal(ILogger logger, NodeId self, TimeProvide
     {
         if (MayTell($"it closed the connection from {HostOf(remote)}: {reason}"))
             NodeLog.ConnectionRefused(logger, self, remote, reason);
+    }
+
+    public void AcceptFailed(string reason)
+    {
+        if (MayTell($"it cannot accept a connection: {reason}"))
+            NodeLog.AcceptFailed(logger, self, reason);
     }
 
     /// <summary>Another process uses this member's number.</summary>
@@ -102,9 +108,6 @@ internal sealed class ConnectionJournal(ILogger logger, NodeId self, TimeProvide
         foreach ((string line, (_, int leftOut)) in repeated)
             NodeLog.ConnectionRepeated(logger, self, line, leftOut, (int)Interval.TotalSeconds);
     }
-
-    /// <summary>An address as people write it: the platform puts a name's family before it.</summary>
-    public static string TextOf(EndPoint address) => address is DnsEndPoint name ? $"{name.Host}:{name.Port}" : $"{address}";
 
     /// <summary>An address without its port, for each connection comes from another one: texts with ports would never be repetitions.</summary>
     public static string HostOf(string remote) => IPEndPoint.TryParse(remote, out IPEndPoint? address) ? address.Address.ToString() : remote;

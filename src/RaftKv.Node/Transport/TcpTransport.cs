@@ -45,7 +45,7 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(options);
         ArgumentNullException.ThrowIfNull(receiver);
-        ArgumentOutOfRangeException.ThrowIfLessThan(options.SilenceTimeout, 2 * SocketStream.WaitMax);
+        ArgumentOutOfRangeException.ThrowIfLessThan(options.SilenceTimeout, 2 * ConnectionStream.WaitMax);
         _options = options;
         _receiver = receiver;
         _stopped = _stopping.Token;
@@ -76,16 +76,19 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
 
     /// <summary>Which peers cannot be reached and why, in sentences; empty when all can.</summary>
     internal string Outages() => string.Join(' ', _senders.Where(pair => pair.Value.Outage is not null)
-        .Select(pair => $"Member {pair.Key} at {ConnectionJournal.TextOf(pair.Value.Address)} cannot be reached: "
+        .Select(pair => $"Member {pair.Key} at {MemberEndPoint.Text(pair.Value.Address)} cannot be reached: "
             + $"{pair.Value.Outage?.TrimEnd('.')}."));
 
     /// <summary>Begins to accept and to connect. Called once.</summary>
     /// <exception cref="InvalidOperationException"><see cref="TcpTransportOptions.Listener"/> is not bound to an address.</exception>
     public void Start()
     {
-        if (!_options.Listener.IsBound)
-            throw new InvalidOperationException("The Listener of a TcpTransport must be bound to an address before the transport starts.");
-        _options.Listener.Listen(ConnectionAcceptor.Backlog);
+        foreach (Socket listener in _options.Listeners)
+        {
+            if (!listener.IsBound)
+                throw new InvalidOperationException("The Listener of a TcpTransport must be bound to an address before the transport starts.");
+            listener.Listen(ConnectionAcceptor.Backlog);
+        }
         lock (_lock)
         {
             _started = true;
@@ -229,8 +232,7 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
         }
         // Whoever waits for a socket is woken by its closing.
         _stopping.Cancel();
-        _options.Listener.Dispose();
-        foreach (Socket listener in _options.OtherListeners)
+        foreach (Socket listener in _options.Listeners)
             listener.Dispose();
         _fetches.Dispose();
         foreach (PeerSender sender in _senders.Values)

@@ -54,6 +54,15 @@ public sealed class TcpTransportOptions
     /// <summary>More sockets that listen already; the transport closes them.</summary>
     internal IReadOnlyList<Socket> OtherListeners { get; init; } = [];
 
+    /// <summary>Gives the connections in place of sockets. <see cref="Listener"/> is then null.</summary>
+    internal IConnectionProvider? Connections { get; init; }
+
+    /// <summary>All sockets that the transport listens on.</summary>
+    internal IReadOnlyList<Socket> Listeners => Listener is null ? [] : [Listener, .. OtherListeners];
+
+    /// <summary>The port of <see cref="Listener"/>; 0 without one.</summary>
+    internal int Port => (Listener?.LocalEndPoint as IPEndPoint)?.Port ?? 0;
+
     /// <inheritdoc cref="RaftNodeOptions.AlternativeAddresses"/>
     internal Func<EndPoint, IEnumerable<EndPoint>>? AlternativeAddresses { get; init; }
 

@@ -63,7 +63,7 @@ internal sealed class HostParts : IObservedHost
         long since = IdentityFile.WrittenAt(directory.Root);
         _conflicts = new ClusterConflicts(options.NodeId, logger, _time, () => History(since));
         Register = new MemberRegister(options.NodeId, options.ClusterId, RandomNumber.Next() | 1, _conflicts);
-        Discovery = options.FindsPeers ? new DiscoveryWorker(options, directory.Root, listener!, Services) : null;
+        Discovery = options.FindsPeers ? new DiscoveryWorker(options, directory.Root, listener, Services) : null;
         Transport = OpenTransport(options, listener, others);
         ReadThreads = new WorkerPool($"{name} read", Environment.ProcessorCount) { Failed = Fail };
         _diskThread = new WorkerPool($"{name} log", 1) { Failed = Fail };
@@ -330,21 +330,22 @@ internal sealed class HostParts : IObservedHost
                 Time = _time,
             });
         }
-        return listener is null ? NoPeers.Instance : OpenTcp(options, listener, others, receiver);
+        return listener is null && options.Connections is null ? NoPeers.Instance : OpenTcp(options, listener, others, receiver);
     }
 
-    private TcpTransport OpenTcp(RaftNodeOptions options, Socket listener, List<Socket> others, LoopReceiver receiver) => new(
+    private TcpTransport OpenTcp(RaftNodeOptions options, Socket? listener, List<Socket> others, LoopReceiver receiver) => new(
         new TcpTransportOptions
         {
             Self = options.NodeId,
             ClusterId = options.ClusterId,
             Peers = options.Members,
             Formats = options.Formats,
-            Listener = listener,
+            Listener = listener!,
+            Connections = options.Connections,
             Certificates = options.Certificates,
             SharedSecret = options.SharedSecret,
             PreviousSharedSecret = options.PreviousSharedSecret,
-            EncryptsBySecret = options.FindsPeers && options.SharedSecret is not null,
+            EncryptsBySecret = (options.FindsPeers || options.Connections is not null) && options.SharedSecret is not null,
             OtherListeners = others,
             AlternativeAddresses = options.AlternativeAddresses,
             Snapshots = new HostSnapshots(WorkThreads, Find),

@@ -16,6 +16,8 @@ internal static class Listener
     /// <exception cref="RaftKvException">The address is taken or cannot be bound.</exception>
     public static Socket? Open(RaftNodeOptions options)
     {
+        if (options.Connections is not null)
+            return null;
         if (options.ListenSocket is not null || options.Listen is not null)
             return Open(options.ListenSocket, options.Listen, options.FindsPeers);
         IPEndPoint[] places = [.. options.PeerList?.PlacesToListen(Socket.OSSupportsIPv6 ? IPAddress.IPv6Any : IPAddress.Any) ?? []];

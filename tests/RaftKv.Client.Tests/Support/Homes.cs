@@ -1,5 +1,6 @@
 using RaftKv.Client.Tests.Support;
 using RaftKv.Etcd.Tests.Support;
+using RaftKv.Hosting.Tests;
 using RaftKv.SqliteLog.Tests.Support;
 
 [assembly: AssemblyFixture(typeof(Homes))]
@@ -16,6 +17,9 @@ public enum Home
 
     /// <summary>In this process, the member of three over SQLite logs that joined last, by state transfer.</summary>
     SqliteLogs,
+
+    /// <summary>In this process, the member of three over their applications' HTTP ports that joined last, by state transfer.</summary>
+    HttpPort,
 
     /// <summary>Behind <c>raftkv serve</c>.</summary>
     Server,
@@ -34,7 +38,7 @@ public sealed class Homes : IAsyncDisposable
     private readonly Dictionary<Home, Uri> _addresses = [];
     private readonly List<IAsyncDisposable> _open = [];
 
-    public static TheoryData<Home> All { get; } = [Home.Embedded, Home.SqliteLogs, Home.Server, Home.Etcd];
+    public static TheoryData<Home> All { get; } = [Home.Embedded, Home.SqliteLogs, Home.HttpPort, Home.Server, Home.Etcd];
 
     public static TheoryData<Home> Remote { get; } = [Home.Server, Home.Etcd];
 
@@ -47,6 +51,13 @@ public sealed class Homes : IAsyncDisposable
         {
             SqliteCluster cluster = await SqliteCluster.GrowAsync();
             _open.Add(cluster);
+            return _stores[home] = cluster[3];
+        }
+        if (home == Home.HttpPort)
+        {
+            HttpCluster cluster = new();
+            _open.Add(cluster);
+            await cluster.GrowAsync();
             return _stores[home] = cluster[3];
         }
         if (home == Home.Embedded)

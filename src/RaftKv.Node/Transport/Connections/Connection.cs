@@ -10,17 +10,18 @@ namespace RaftKv.Node.Transport;
 /// call: the completions of asynchronous sockets need the process's pool.
 /// </summary>
 /// <remarks>What the network or the other side does ends a call with an <see cref="IOException"/> or a <see cref="SocketException"/>.</remarks>
-internal sealed class Connection(Socket socket) : IDisposable
+internal sealed class Connection(ConnectionStream plain, EndPoint? remote, EndPoint? own) : IDisposable
 {
-    private readonly SocketStream _plain = new(socket);
+    private readonly ConnectionStream _plain = plain;
     private readonly ArrivedBytes _arrived = new();
     private SslStream? _tls;
+    private string? _closeReason;
 
-    /// <summary>Where the other side is; null when that cannot be told any more.</summary>
-    public EndPoint? Remote { get; } = socket.RemoteEndPoint;
+    /// <summary>Where the other side is; null when that cannot be told.</summary>
+    public EndPoint? Remote => remote;
 
-    /// <summary>Where this side is.</summary>
-    public IPEndPoint Local => (IPEndPoint)socket.LocalEndPoint!;
+    /// <summary>At which address the other side can dial this member; null when that cannot be told.</summary>
+    public EndPoint? Own => own;
 
     /// <summary>How frames look once the handshake has ended.</summary>
     public WireFormat Format { get; set; }
@@ -37,8 +38,8 @@ internal sealed class Connection(Socket socket) : IDisposable
     /// <summary>What proofs of the secret cover, so that they hold on this connection alone; empty without <see cref="SecretTls"/>.</summary>
     public byte[] ChannelBinding { get; set; } = [];
 
-    /// <summary>Why this side broke the connection, in words; null when it did not.</summary>
-    public string? CloseReason { get; private set; }
+    /// <summary>Why this side or its stream broke the connection, in words; null when they did not.</summary>
+    public string? CloseReason => _closeReason ?? _plain.Failure;
 
     /// <summary>What has come and was not taken.</summary>
     public ArrivedBytes Arrived => _arrived;
@@ -48,13 +49,22 @@ internal sealed class Connection(Socket socket) : IDisposable
 
     public bool HasTls => _tls is { IsAuthenticated: true };
 
-    /// <inheritdoc cref="SocketStream.Silence"/>
+    /// <inheritdoc cref="ConnectionStream.Silence"/>
     public TimeSpan Silence => _plain.Silence;
 
     /// <summary>Whether bytes that <see cref="TrySend"/> took still wait here. <see cref="Send"/> sends them first.</summary>
     public bool HasUnsent => _plain.HasUnsent;
 
     private Stream Stream => _tls ?? (Stream)_plain;
+
+    /// <summary>A connection over a socket, of a member that listens on a port; 0 if it does not.</summary>
+    public static Connection Over(Socket socket, int port)
+    {
+        // Who listens on all addresses of its machine is reached at the one that this connection uses.
+        IPAddress? local = (socket.LocalEndPoint as IPEndPoint)?.Address;
+        IPEndPoint? own = local is null ? null : new(local.IsIPv4MappedToIPv6 ? local.MapToIPv4() : local, port);
+        return new Connection(new SocketStream(socket), socket.RemoteEndPoint, own);
+    }
 
     /// <summary>From now on everything goes through TLS, which the caller establishes. Before the first use of the connection.</summary>
     public SslStream BeginTls() => _tls = new SslStream(_plain, leaveInnerStreamOpen: false);
@@ -63,7 +73,7 @@ internal sealed class Connection(Socket socket) : IDisposable
     public void WhileReceiving(Action act) => _plain.Waited = act;
 
     /// <summary>Has the kernel break the connection when the other machine is silent. That does not notice a process that stands still.</summary>
-    public void ProbeByKernel(TimeSpan silenceMax) => TcpKeepalive.Enable(socket, silenceMax);
+    public void ProbeByKernel(TimeSpan silenceMax) => _plain.ProbeByKernel(silenceMax);
 
     /// <summary>Waits for the first byte and leaves it where it is; null when the other side closed instead.</summary>
     public byte? Peek()
@@ -133,8 +143,8 @@ internal sealed class Connection(Socket socket) : IDisposable
     /// <summary>Breaks the connection; whoever uses it notices. May be called from any thread.</summary>
     public void Close(string reason)
     {
-        CloseReason ??= reason;
-        socket.Dispose();
+        _closeReason ??= _plain.Failure ?? reason;
+        _plain.Break();
     }
 
     /// <summary>Closes the connection; called by its owner when nobody uses it any more.</summary>
@@ -142,7 +152,7 @@ internal sealed class Connection(Socket socket) : IDisposable
     {
         _tls?.Dispose();
         _plain.Dispose();
-        socket.Dispose();
+        _plain.Break();
     }
 
     // A socket that this side closed looks as if the other side had.

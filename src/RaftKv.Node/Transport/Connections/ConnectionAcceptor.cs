@@ -41,19 +41,25 @@ internal sealed class ConnectionAcceptor(
         {
             try
             {
+                if (options.Connections is { } provider)
+                {
+                    Connection given = ProvidedConnections.Accept(provider, stopping);
+                    Admit(given, given.Own ?? new IPEndPoint(IPAddress.Any, 0), stopping);
+                    continue;
+                }
                 // Closing a socket does not end an accept on every system, but this wait ends by itself.
-                List<Socket> ready = [options.Listener, .. options.OtherListeners];
+                List<Socket> ready = [.. options.Listeners];
                 Socket.Select(ready, null, null, LookInterval);
                 foreach (Socket listener in ready)
                     Accept(listener, stopping);
             }
-            catch (Exception e) when (e is SocketException or ObjectDisposedException)
+            catch (Exception e) when (e is SocketException or ObjectDisposedException or IOException or OperationCanceledException)
             {
                 if (stopping.IsCancellationRequested || e is ObjectDisposedException)
                     return;
                 // One connection failed before it was accepted, or the process has no handles left: the next accept tells. Without
                 // a pause the latter would fail again at once, as often as a core can count.
-                NodeLog.AcceptFailed(options.Logger, options.Self, e.Message);
+                options.Journal.AcceptFailed(e.Message);
                 Pause.For(AcceptPause, options.Clock, stopping);
             }
         }
@@ -90,20 +96,25 @@ internal sealed class ConnectionAcceptor(
         }
     }
 
-    // Counted before it gets a thread, or a flood would hold any number of descriptors while the threads start.
     private void Accept(Socket listener, CancellationToken stopping)
     {
         (EndPoint at, Socket socket) = (listener.LocalEndPoint!, listener.Accept());
         try
         {
-            LinkedListNode<Connection> place = AddHalfOpen(new Connection(socket));
-            threads.Add(() => Serve(place, at, stopping));
+            Admit(Connection.Over(socket, options.Port), at, stopping);
         }
         catch
         {
             socket.Dispose();
             throw;
         }
+    }
+
+    // Counted before it gets a thread, or a flood would hold any number of descriptors while the threads start.
+    private void Admit(Connection connection, EndPoint listener, CancellationToken stopping)
+    {
+        LinkedListNode<Connection> place = AddHalfOpen(connection);
+        threads.Add(() => Serve(place, listener, stopping));
     }
 
     private void Serve(LinkedListNode<Connection> place, EndPoint listener, CancellationToken stopping)

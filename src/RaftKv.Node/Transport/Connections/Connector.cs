@@ -65,9 +65,7 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
         {
             using CancellationTokenSource patience = new(options.HandshakeTimeout, options.Clock);
             using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(patience.Token, token);
-            EndPoint[] addresses = [address, .. options.AlternativeAddresses?.Invoke(address) ?? []];
-            (Socket socket, EndPoint dialed) = _dialer.Dial([.. addresses.Distinct()], either.Token);
-            connection = new Connection(socket);
+            (connection, EndPoint dialed) = Dial(address, either.Token);
             using CancellationTokenRegistration end = either.Token.UnsafeRegister(static late => ((Connection)late!).Close(Silent), connection);
             string? refused = Secure(connection, dialed, greeting) ?? _secret.Connect(connection, greeting.UsesPreviousSecret)
                 ?? Introduce(connection, greeting.Peer, greeting.Purpose, greeting.About);
@@ -88,6 +86,15 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
             token.ThrowIfCancellationRequested();
             return (null, connection?.CloseReason ?? (e is OperationCanceledException ? Silent : e.GetBaseException().Message));
         }
+    }
+
+    private (Connection Connection, EndPoint Dialed) Dial(EndPoint address, CancellationToken token)
+    {
+        if (options.Connections is { } provider)
+            return (ProvidedConnections.Dial(provider, address, token), address);
+        EndPoint[] addresses = [address, .. options.AlternativeAddresses?.Invoke(address) ?? []];
+        (Socket socket, EndPoint dialed) = _dialer.Dial([.. addresses.Distinct()], token);
+        return (Connection.Over(socket, options.Port), dialed);
     }
 
     private string? Secure(Connection connection, EndPoint dialed, Greeting greeting)

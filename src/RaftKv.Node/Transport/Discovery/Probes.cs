@@ -65,13 +65,7 @@ internal sealed class Probes(TcpTransportOptions options, Connector connector)
         };
     }
 
-    // Who listens on all addresses of its machine is reached at the one that this connection uses.
-    private string OwnAddress(Connection connection)
-    {
-        if (options.Address.Length > 0)
-            return options.Address;
-        IPAddress local = connection.Local.Address;
-        int port = ((IPEndPoint)options.Listener.LocalEndPoint!).Port;
-        return MemberEndPoint.Format(new IPEndPoint(local.IsIPv4MappedToIPv6 ? local.MapToIPv4() : local, port));
-    }
+    private string OwnAddress(Connection connection) => options.Address.Length > 0 ? options.Address
+        : connection.Own is { } own && MemberEndPoint.IsValid(own) ? MemberEndPoint.Format(own)
+        : throw new IOException("this replica does not know where it is reached: set Address, or OwnAddress of its connections");
 }

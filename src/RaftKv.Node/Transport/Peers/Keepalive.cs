@@ -11,7 +11,7 @@ namespace RaftKv.Node.Transport;
 internal sealed class Keepalive(Connection connection, TimeSpan silenceMax, Action send)
 {
     // A little less than one wait, so that each wait in which nothing comes is followed by a sign.
-    private static readonly TimeSpan Interval = 0.8 * SocketStream.WaitMax;
+    private static readonly TimeSpan Interval = 0.8 * ConnectionStream.WaitMax;
 
     private long _sentAt = ThreadTime.Instance.GetTimestamp();
 

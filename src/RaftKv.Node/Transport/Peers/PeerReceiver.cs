@@ -58,7 +58,7 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Con
     private void Deliver(List<Message> messages, Keepalive? keepalive, CancellationToken stopping)
     {
         Task room = receiver.ReceiveAsync(messages, stopping).AsTask();
-        while (keepalive is not null && !room.IsCompleted && Task.WaitAny([room], SocketStream.WaitMax) < 0)
+        while (keepalive is not null && !room.IsCompleted && Task.WaitAny([room], ConnectionStream.WaitMax) < 0)
             keepalive.SendIfDue();
         room.GetAwaiter().GetResult();
     }

@@ -30,13 +30,14 @@ internal sealed class DiscoveryWorker : IPeerPort, IProbeReceiver
     private int _isTicking;
 
     /// <exception cref="Storage.StorageCorruptException">The node's binding to a founding is damaged.</exception>
-    public DiscoveryWorker(RaftNodeOptions options, IStorageDirectory directory, Socket listener, HostServices host)
+    public DiscoveryWorker(RaftNodeOptions options, IStorageDirectory directory, Socket? listener, HostServices host)
     {
         (_options, _directory, _host) = (options, directory, host);
-        IPEndPoint listens = (IPEndPoint)listener.LocalEndPoint!;
-        bool isDual = listens.Address.Equals(IPAddress.IPv6Any) && listener.DualMode;
-        Address = (options.Address ?? (PeerList.IsAny(listens.Address) ? null : listens)) is { } own ? MemberEndPoint.Format(own) : "";
-        _lookUp = new PeerLookUp(options.PeerSource ?? options.PeerList!, isDual ? null : listens.AddressFamily, host.Time);
+        IPEndPoint? listens = (IPEndPoint?)listener?.LocalEndPoint;
+        bool isDual = listener is { AddressFamily: AddressFamily.InterNetworkV6, DualMode: true } && listens!.Address.Equals(IPAddress.IPv6Any);
+        EndPoint? own = options.Address ?? (listens is null || PeerList.IsAny(listens.Address) ? null : listens);
+        Address = own is null ? "" : MemberEndPoint.Format(own);
+        _lookUp = new PeerLookUp(options.PeerSource ?? options.PeerList!, isDual ? null : listens?.AddressFamily, host.Time);
         _threads = new WorkerPool($"RaftKv {options.ClusterId}/{options.NodeId} discovery", Contacts.CountMax) { IdleMax = 0 };
         _bound = BindingFile.Read(directory);
     }

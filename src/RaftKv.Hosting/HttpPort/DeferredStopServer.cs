@@ -1,0 +1,47 @@
+using Microsoft.AspNetCore.Hosting.Server;
+using Microsoft.AspNetCore.Http.Features;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.Extensions.DependencyInjection;
+
+namespace RaftKv.Hosting.HttpPort;
+
+/// <summary>Kestrel, whose stop the application waits for only until its own requests have ended.</summary>
+/// <remarks>
+/// Kestrel is the first service to stop, and waits for all connections. The store is the last, and needs the members' connections until then: for
+/// the requests and services that still use it, and to hand leadership and votes over. So Kestrel stops listening as always, and ends its stop
+/// beside the others, when the store has closed those connections.
+/// </remarks>
+internal sealed class DeferredStopServer(IServer kestrel, PeerEndpoint endpoint) : IServer
+{
+    public IFeatureCollection Features => kestrel.Features;
+
+    /// <summary>Puts this around the application's server, if that is Kestrel.</summary>
+    public static void Decorate(IServiceCollection services)
+    {
+        ServiceDescriptor? server = services.LastOrDefault(static service => service.ServiceType == typeof(IServer) && !service.IsKeyedService);
+        if (server?.ImplementationType is not { } type || type.Assembly != typeof(KestrelServer).Assembly)
+            return;
+        object key = typeof(DeferredStopServer);
+        services.Add(ServiceDescriptor.KeyedSingleton(typeof(IServer), key, type));
+        services[services.IndexOf(server)] = ServiceDescriptor.Singleton<IServer>(
+            provider => new DeferredStopServer(provider.GetRequiredKeyedService<IServer>(key), provider.GetRequiredService<PeerEndpoint>()));
+    }
+
+    public async Task StartAsync<TContext>(IHttpApplication<TContext> application, CancellationToken cancellationToken)
+        where TContext : notnull
+    {
+        await kestrel.StartAsync(application, cancellationToken).ConfigureAwait(false);
+        endpoint.NoteListening();
+    }
+
+    public Task StopAsync(CancellationToken cancellationToken)
+    {
+        Task stopped = kestrel.StopAsync(cancellationToken);
+        return endpoint.HasMembers ? Task.WhenAny(stopped, endpoint.DrainAsync()).Unwrap() : stopped;
+    }
+
+    // The services dispose of Kestrel, which waits for the end of its stop.
+    public void Dispose()
+    {
+    }
+}

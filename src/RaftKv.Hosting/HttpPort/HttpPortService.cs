@@ -1,0 +1,38 @@
+using Microsoft.AspNetCore.Hosting.Server;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+
+namespace RaftKv.Hosting.HttpPort;
+
+/// <summary>Ties a store's connections over the HTTP port to the lives of the store and of the web server.</summary>
+internal sealed class HttpPortService(KeyValueStore store, RaftKvOptions options, IServiceProvider services) : IHostedLifecycleService
+{
+    private bool _closesFirst;
+
+    public Task StartingAsync(CancellationToken cancellationToken)
+    {
+        // A store in memory has none.
+        if (options.Connections is not HttpConnections connections)
+            return Task.CompletedTask;
+        IServer server = services.GetService<IServer>()
+            ?? throw new InvalidOperationException("UseHttpPort needs a web application, and this one has no server: leave it out, and use TCP.");
+        _closesFirst = server is not DeferredStopServer;
+        PeerEndpoint endpoint = services.GetRequiredService<PeerEndpoint>();
+        endpoint.Add(connections);
+        services.GetRequiredService<IHostApplicationLifetime>().ApplicationStarted.Register(endpoint.NoteListening);
+        _ = store.Completion.ContinueWith(_ => connections.Dispose(), CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
+        return Task.CompletedTask;
+    }
+
+    /// <inheritdoc/>
+    /// <remarks>A server that was set after <c>UseHttpPort</c> would wait for the members' connections, and leave none to hand over by.</remarks>
+    public Task StoppingAsync(CancellationToken cancellationToken) => _closesFirst ? store.DisposeAsync().AsTask() : Task.CompletedTask;
+
+    public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+}

@@ -1,0 +1,47 @@
+using System.Net;
+
+namespace RaftKv.Node.Transport;
+
+/// <summary>Waits for the application's <see cref="IConnectionProvider"/>, and no longer than it is told to, whatever that does.</summary>
+internal static class ProvidedConnections
+{
+    /// <exception cref="OperationCanceledException">It was given up.</exception>
+    /// <exception cref="IOException">The provider failed.</exception>
+    public static Connection Dial(IConnectionProvider provider, EndPoint address, CancellationToken token) =>
+        Wait(() => provider.DialAsync(address, token), address, token);
+
+    /// <inheritdoc cref="Dial"/>
+    public static Connection Accept(IConnectionProvider provider, CancellationToken token) => Wait(() => provider.AcceptAsync(token), null, token);
+
+    private static Connection Wait(Func<ValueTask<MemberConnection>> open, EndPoint? dialed, CancellationToken token)
+    {
+        Task<Connection> opening = Task.Run(
+            async () =>
+            {
+                MemberConnection given = await open().ConfigureAwait(false) ?? throw new IOException("The provider of connections returned null.");
+                return new Connection(new ProvidedStream(given.Stream), given.RemoteAddress ?? dialed, given.OwnAddress);
+            },
+            CancellationToken.None);
+        try
+        {
+            opening.Wait(token);
+            return opening.Result;
+        }
+        catch (AggregateException e)
+        {
+            token.ThrowIfCancellationRequested();
+            throw new IOException(e.InnerException!.Message, e.InnerException);
+        }
+        catch (OperationCanceledException)
+        {
+            opening.ContinueWith(Discard, CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
+            throw;
+        }
+    }
+
+    private static void Discard(Task<Connection> late)
+    {
+        if (late.Exception is null && !late.IsCanceled)
+            late.Result.Dispose();
+    }
+}

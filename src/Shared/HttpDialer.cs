@@ -1,0 +1,125 @@
+using System.Collections.Concurrent;
+using System.Diagnostics.CodeAnalysis;
+using System.Net;
+using System.Net.Sockets;
+using RaftKv.Node;
+
+namespace RaftKv;
+
+/// <summary>Opens a duplex stream to a member that is reached over its application's HTTP port. Bytes: docs/internals/wire.md.</summary>
+/// <remarks>An address does not say whether its port speaks TLS, or HTTP/2 alone. So each way is tried, and the one that worked is kept.</remarks>
+internal sealed class HttpDialer(string clusterId)
+{
+    private const int AddressesMax = 256;
+
+    private static readonly Way[] Ways =
+    [
+        new(Uri.UriSchemeHttp, HttpVersion.Version11), new(Uri.UriSchemeHttps, HttpVersion.Version11),
+        new(Uri.UriSchemeHttp, HttpVersion.Version20), new(Uri.UriSchemeHttps, HttpVersion.Version20),
+    ];
+
+    private readonly ConcurrentDictionary<EndPoint, Way> _known = [];
+
+    /// <returns>The stream, and the address of this machine that it uses.</returns>
+    /// <exception cref="SocketException">The port cannot be reached.</exception>
+    /// <exception cref="IOException">No member is behind it.</exception>
+    public async Task<(Stream Stream, IPAddress Local)> DialAsync(EndPoint address, CancellationToken token)
+    {
+        Way? known = _known.GetValueOrDefault(address);
+        foreach (Way way in Ways.OrderBy(way => way != known))
+        {
+            if (await TryAsync(address, way, token).ConfigureAwait(false) is not { } opened)
+                continue;
+            if (_known.Count >= AddressesMax)
+                _known.Clear();
+            _known[address] = way;
+            return opened;
+        }
+        throw new IOException("its port answers neither HTTP nor HTTPS, or asks for a client certificate");
+    }
+
+    // Null when the port does not speak this way. Each stream has a socket of its own, so that a dead one is never used again.
+    private async Task<(Stream, IPAddress)?> TryAsync(EndPoint address, Way way, CancellationToken token)
+    {
+        Socket socket = new(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+        HttpMessageInvoker client = ClientOver(socket);
+        HttpResponseMessage? response = null;
+        HttpTunnel? tunnel = null;
+        try
+        {
+            await socket.ConnectAsync(address, token).ConfigureAwait(false);
+            IPAddress local = ((IPEndPoint)socket.LocalEndPoint!).Address;
+            using HttpRequestMessage request = Request(address, way);
+            response = await client.SendAsync(request, token).ConfigureAwait(false);
+            // What Kestrel answers HTTP/1.1 with on a port for HTTP/2, and other servers on a port for TLS.
+            if (response.StatusCode == HttpStatusCode.BadRequest)
+                return null;
+            if (response.StatusCode != (way.Version == HttpVersion.Version11 ? HttpStatusCode.SwitchingProtocols : HttpStatusCode.OK))
+                throw new IOException(Describe(response.StatusCode));
+            tunnel = new HttpTunnel(await response.Content.ReadAsStreamAsync(token).ConfigureAwait(false), Release);
+            return (tunnel, local);
+        }
+        catch (HttpRequestException)
+        {
+            return null;
+        }
+        finally
+        {
+            if (tunnel is null)
+                Release();
+        }
+
+        void Release()
+        {
+            response?.Dispose();
+            client.Dispose();
+            socket.Dispose();
+        }
+    }
+
+    [SuppressMessage("Security", "CA5359", Justification = "Members authenticate each other within the stream, by TLS of their own.")]
+    private static HttpMessageInvoker ClientOver(Socket socket)
+    {
+        int uses = 0;
+        return new HttpMessageInvoker(new SocketsHttpHandler
+        {
+            ConnectCallback = (_, _) => Interlocked.Increment(ref uses) == 1
+                ? ValueTask.FromResult<Stream>(new NetworkStream(socket))
+                : throw new IOException("The connection was closed."),
+            UseProxy = false,
+            UseCookies = false,
+            AllowAutoRedirect = false,
+            ActivityHeadersPropagator = null,
+            // The port's certificate names the application, and not the address of one replica.
+            SslOptions = { RemoteCertificateValidationCallback = static (_, _, _, _) => true },
+        });
+    }
+
+    private HttpRequestMessage Request(EndPoint address, Way way)
+    {
+        bool upgrades = way.Version == HttpVersion.Version11;
+        string url = $"{way.Scheme}://{MemberEndPoint.Format(address)}{HttpTunnel.Path}";
+        HttpRequestMessage request = new(upgrades ? HttpMethod.Get : HttpMethod.Connect, url)
+        {
+            Version = way.Version,
+            VersionPolicy = HttpVersionPolicy.RequestVersionExact,
+        };
+        request.Headers.TryAddWithoutValidation(HttpTunnel.ClusterHeader, clusterId);
+        if (upgrades)
+        {
+            request.Headers.Connection.Add("Upgrade");
+            request.Headers.Upgrade.ParseAdd(HttpTunnel.Protocol);
+        }
+        else
+        {
+            request.Headers.Protocol = HttpTunnel.Protocol;
+        }
+        return request;
+    }
+
+    private static string Describe(HttpStatusCode status) => status == HttpStatusCode.ServiceUnavailable
+        ? "its application runs, but its store has stopped"
+        : $"its port answers {HttpTunnel.Path} with HTTP status {(int)status}: the application there must call UseHttpPort";
+
+    private sealed record Way(string Scheme, Version Version);
+}

@@ -1,0 +1,115 @@
+using System.Diagnostics.CodeAnalysis;
+
+namespace RaftKv;
+
+/// <summary>
+/// One end of an HTTP request that was turned into a duplex stream. It tells when it is disposed of and no call uses the stream any more: a
+/// server gives the request's objects to the next request.
+/// </summary>
+[SuppressMessage("Usage", "CA2213", Justification = "The source has no timer, and calls under way hold its token.")]
+internal sealed class HttpTunnel(Stream inner, Action released) : Stream
+{
+    /// <summary>Where members are reached.</summary>
+    public const string Path = "/raftkv-peer";
+
+    /// <summary>What a request is upgraded to.</summary>
+    public const string Protocol = "raftkv";
+
+    /// <summary>The header that names the cluster, for applications with several stores.</summary>
+    public const string ClusterHeader = "RaftKv-Cluster";
+
+    private readonly CancellationTokenSource _closing = new();
+    private readonly Lock _lock = new();
+    private int _calls;
+    private bool _isClosed;
+
+    public override bool CanRead => true;
+
+    public override bool CanWrite => true;
+
+    public override bool CanSeek => false;
+
+    public override long Length => throw new NotSupportedException();
+
+    public override long Position { get => throw new NotSupportedException(); set => throw new NotSupportedException(); }
+
+    public override async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
+    {
+        using Call call = Begin(cancellationToken);
+        try
+        {
+            return await inner.ReadAsync(buffer, _closing.Token).ConfigureAwait(false);
+        }
+        catch (IOException)
+        {
+            // In HTTP/2 a side that leaves resets the stream. Frames tell whether they are whole.
+            return 0;
+        }
+    }
+
+    public override async ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
+    {
+        using Call call = Begin(cancellationToken);
+        await inner.WriteAsync(buffer, _closing.Token).ConfigureAwait(false);
+    }
+
+    public override async Task FlushAsync(CancellationToken cancellationToken)
+    {
+        using Call call = Begin(cancellationToken);
+        await inner.FlushAsync(_closing.Token).ConfigureAwait(false);
+    }
+
+    public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();
+
+    public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
+
+    public override void Flush() => throw new NotSupportedException();
+
+    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
+
+    public override void SetLength(long value) => throw new NotSupportedException();
+
+    protected override void Dispose(bool disposing)
+    {
+        base.Dispose(disposing);
+        lock (_lock)
+        {
+            if (_isClosed)
+                return;
+            _isClosed = true;
+            _calls++;
+        }
+        _closing.Cancel();
+        End();
+    }
+
+    // What a cancelled call has transferred is unknown, so it ends the tunnel.
+    private Call Begin(CancellationToken token)
+    {
+        lock (_lock)
+        {
+            ObjectDisposedException.ThrowIf(_isClosed, this);
+            _calls++;
+        }
+        return new Call(this, token.UnsafeRegister(static tunnel => ((HttpTunnel)tunnel!).Dispose(), this));
+    }
+
+    private void End()
+    {
+        lock (_lock)
+        {
+            if (--_calls > 0 || !_isClosed)
+                return;
+        }
+        released();
+    }
+
+    private readonly struct Call(HttpTunnel tunnel, CancellationTokenRegistration cancellation) : IDisposable
+    {
+        public void Dispose()
+        {
+            cancellation.Unregister();
+            tunnel.End();
+        }
+    }
+}

@@ -1,0 +1,122 @@
+using System.Net;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using RaftKv.Node;
+using RaftKv.Node.Tests.Support;
+using RaftKv.Samples.Cluster.Processes;
+using RaftKv.Tests.Support;
+
+namespace RaftKv.Hosting.Tests;
+
+/// <summary>Web applications in one process whose members talk over their HTTP ports. They let nobody in, and limit all they can.</summary>
+internal sealed class HttpCluster(HttpProtocols protocols = HttpProtocols.Http1AndHttp2, bool isHttps = false) : IAsyncDisposable
+{
+    public const string Secret = "a secret of all replicas";
+
+    private readonly TemporaryFolder _folder = new();
+    private readonly Dictionary<int, WebApplication> _running = [];
+
+    public IReadOnlyList<IPEndPoint> Addresses { get; } = FreePorts.Pick(4);
+
+    public LineLogger Log { get; } = new();
+
+    /// <summary>Changes each application before it is built.</summary>
+    public Action<int, WebApplicationBuilder>? Configure { get; init; }
+
+    /// <summary>What each application answers, in place of letting nobody in.</summary>
+    public Action<WebApplication>? Map { get; init; }
+
+    public KeyValueStore this[int member] => _running[member].Services.GetRequiredService<KeyValueStore>();
+
+    /// <summary>Starts two members, and a third that joins when they have released their logs, and gets the state.</summary>
+    public async Task GrowAsync()
+    {
+        await StartFoundersAsync(2);
+        await this[1].PutAsync("filler", "first");
+        long last = this[1].Status.Committed.Value;
+        await Until.True(
+            async () =>
+            {
+                string value = RandomNumberGenerator.GetHexString(20_000);
+                await Task.WhenAll(Enumerable.Range(0, 20).Select(i => this[1].PutAsync($"filler/{i}", value).AsTask()));
+                return this[1].Status.Raft.FirstIndex.Value > last + 1 && this[2].Status.Raft.FirstIndex.Value > last + 1;
+            },
+            "the members release their logs");
+        await StartAsync(3, options => (options.NodeId, options.JoinThrough, options.Address) = (3, $"{Addresses[0]}", $"{Addresses[2]}"));
+        await UntilSaidAsync("Node 3, group 0 took the state");
+        await UntilThreeVoteAsync();
+    }
+
+    public async Task StartFoundersAsync(int count)
+    {
+        string members = string.Join(',', Enumerable.Range(1, count).Select(id => $"{id}={Addresses[id - 1]}"));
+        foreach (int member in Enumerable.Range(1, count))
+            await StartAsync(member, options => (options.NodeId, options.Members) = (member, members));
+    }
+
+    public async Task StartAsync(int member, Action<RaftKvOptions> configure)
+    {
+        WebApplicationBuilder builder = WebApplication.CreateSlimBuilder(new WebApplicationOptions { ContentRootPath = _folder.Path });
+        builder.Services.AddSingleton<ILoggerFactory>(Log);
+        builder.WebHost.ConfigureKestrel(kestrel => Listen(kestrel, Addresses[member - 1]));
+        builder.AddRaftKv(options =>
+        {
+            (options.DataDirectory, options.SharedSecret, options.RequestTimeout) = ($"{member}", Secret, Until.Patience);
+            (options.CheckpointBytes, options.LogSegmentBytes, options.LogBytesKeptMax) = (64 * 1024, 64 * 1024, 0);
+            configure(options);
+        }).UseHttpPort();
+        if (Map is null)
+        {
+            builder.Configuration["AllowedHosts"] = "shop.example";
+            builder.Services.AddAuthentication().AddCookie();
+            builder.Services.AddAuthorizationBuilder().AddFallbackPolicy("users", static policy => policy.RequireAuthenticatedUser());
+        }
+        Configure?.Invoke(member, builder);
+        WebApplication application = _running[member] = builder.Build();
+        Map?.Invoke(application);
+        await application.StartAsync();
+        await this[member].StartAsync();
+    }
+
+    public async Task StopAsync(int member)
+    {
+        _running.Remove(member, out WebApplication? application);
+        if (application!.Lifetime.ApplicationStarted.IsCancellationRequested)
+            await application.StopAsync();
+        await application.DisposeAsync();
+    }
+
+    public Task UntilThreeVoteAsync() => Until.True(
+        () => _running.Keys.All(id => this[id].Members.List().Count(member => member.Kind == MemberKind.Voter) == 3), "three vote");
+
+    public bool Said(string words) => Log.Lines.Any(line => line.Contains(words, StringComparison.Ordinal));
+
+    public Task UntilSaidAsync(string words) => Until.True(() => Said(words), $"the log says '{words}'");
+
+    public async ValueTask DisposeAsync()
+    {
+        await Task.WhenAll(_running.Keys.ToList().Select(StopAsync));
+        _folder.Dispose();
+    }
+
+    private void Listen(KestrelServerOptions kestrel, IPEndPoint address)
+    {
+        kestrel.Limits.MaxRequestBodySize = 100;
+        kestrel.Limits.MinRequestBodyDataRate = kestrel.Limits.MinResponseDataRate = new MinDataRate(1e12, TimeSpan.FromSeconds(1.001));
+        kestrel.Listen(address, port =>
+        {
+            port.Protocols = protocols;
+            if (!isHttps)
+                return;
+            using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+            using X509Certificate2 made = new CertificateRequest("CN=shop.example", key, HashAlgorithmName.SHA256)
+                .CreateSelfSigned(DateTimeOffset.UnixEpoch, DateTimeOffset.UnixEpoch.AddYears(1000));
+            port.UseHttps(X509CertificateLoader.LoadPkcs12(made.Export(X509ContentType.Pkcs12), null));
+        });
+    }
+}

@@ -1,0 +1,179 @@
+using System.Net;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Options;
+using RaftKv.Node;
+using RaftKv.Node.Tests.Support;
+using RaftKv.Raft;
+using RaftKv.Tests.Support;
+
+namespace RaftKv.Hosting.Tests;
+
+/// <summary>Source: <see cref="HttpPortExtensions.UseHttpPort"/>.</summary>
+public sealed class HttpPortTests
+{
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    [Theory]
+    [InlineData(HttpProtocols.Http1AndHttp2, false)]
+    [InlineData(HttpProtocols.Http1AndHttp2, true)]
+    [InlineData(HttpProtocols.Http2, false)]
+    [InlineData(HttpProtocols.Http2, true)]
+    public async Task A_member_joins_and_gets_the_state_past_the_applications_authorization_and_limits(HttpProtocols protocols, bool isHttps)
+    {
+        await using HttpCluster cluster = new(protocols, isHttps);
+
+        await cluster.GrowAsync();
+
+        long revision = (await cluster[3].PutAsync("k", "v", cancellationToken: Token)).Revision;
+        await cluster[1].ReadBarrierAsync(Token);
+        Assert.Equal(cluster[1].Hash(revision), cluster[3].Hash(revision));
+    }
+
+    [Theory]
+    [InlineData(HttpProtocols.Http1)]
+    [InlineData(HttpProtocols.Http2)]
+    public async Task A_leader_that_stops_serves_its_last_requests_and_services_and_then_hands_over(HttpProtocols protocols)
+    {
+        TaskCompletionSource arrived = new();
+        int leader = 0;
+        await using HttpCluster cluster = new(protocols)
+        {
+            Configure = (member, builder) =>
+            {
+                WaitForEver(builder);
+                builder.Services.AddHostedService(provider => new LastWrite(provider.GetRequiredService<IKeyValueStore>(), () => member == leader));
+            },
+            Map = application => application.MapGet("/", async (IKeyValueStore store, IHostApplicationLifetime lifetime) =>
+            {
+                arrived.SetResult();
+                await Until.True(() => lifetime.ApplicationStopping.IsCancellationRequested, "the application stops");
+                await store.PutAsync("request", "v");
+            }),
+        };
+        await cluster.StartFoundersAsync(3);
+        await cluster.UntilThreeVoteAsync();
+        leader = (int)(await cluster[1].WaitForLeaderAsync(Token)).Value;
+        using HttpClient client = new();
+        client.DefaultRequestVersion = protocols == HttpProtocols.Http2 ? HttpVersion.Version20 : HttpVersion.Version11;
+        client.DefaultVersionPolicy = HttpVersionPolicy.RequestVersionExact;
+        Task<string> answer = client.GetStringAsync(new Uri($"http://{cluster.Addresses[leader - 1]}/"), Token);
+        await arrived.Task.WaitAsync(Until.Patience, Token);
+        KeyValueStore stopped = cluster[leader];
+
+        await cluster.StopAsync(leader).WaitAsync(Until.Patience, Token);
+
+        await answer;
+        Assert.NotEqual(new NodeId(leader), stopped.Status.Raft.Leader);
+        Assert.NotNull(await cluster[(leader % 3) + 1].GetAsync("request", cancellationToken: Token));
+        Assert.NotNull(await cluster[(leader % 3) + 1].GetAsync("service", cancellationToken: Token));
+    }
+
+    [Fact]
+    public async Task A_server_that_is_set_later_does_not_wait_for_the_members_either()
+    {
+        await using HttpCluster cluster = new()
+        {
+            Configure = static (_, builder) =>
+            {
+                WaitForEver(builder);
+                builder.WebHost.UseKestrel();
+            },
+        };
+        await cluster.StartFoundersAsync(3);
+        await cluster.UntilThreeVoteAsync();
+        int leader = (int)(await cluster[1].WaitForLeaderAsync(Token)).Value;
+        KeyValueStore stopped = cluster[leader];
+
+        await cluster.StopAsync(leader).WaitAsync(Until.Patience, Token);
+
+        Assert.NotEqual(new NodeId(leader), stopped.Status.Raft.Leader);
+    }
+
+    [Fact]
+    public async Task Replicas_find_each_other_by_Peers_and_one_that_stops_hands_its_vote_over()
+    {
+        await using HttpCluster cluster = new();
+        string peers = string.Join(',', cluster.Addresses);
+        for (int member = 1; member <= 4; member++)
+        {
+            await cluster.StartAsync(member, options => (options.Peers, options.ReplaceVoterAfter, options.StopTimeout) =
+                (peers, TimeSpan.FromHours(1), TimeSpan.FromMinutes(1)));
+            if (member >= 3)
+                await cluster.UntilThreeVoteAsync();
+        }
+        await cluster[4].PutAsync("k", "v", cancellationToken: Token);
+
+        await cluster.StopAsync(1);
+
+        await Until.True(
+            () => cluster[4].Members.List().Any(member => member.Id == cluster[4].Status.NodeId && member.Kind == MemberKind.Voter), "it votes");
+    }
+
+    [Fact]
+    public async Task A_member_with_another_secret_is_refused()
+    {
+        await using HttpCluster cluster = new()
+        {
+            Configure = static (member, builder) => builder.Services.Configure<RaftKvOptions>(options => options.SharedSecret += member),
+        };
+
+        await cluster.StartFoundersAsync(2);
+
+        await cluster.UntilSaidAsync("it has another shared secret");
+        Assert.False(cluster.Said("hears member"));
+    }
+
+    [Fact]
+    public async Task An_application_without_the_line_is_named()
+    {
+        await using HttpCluster cluster = new()
+        {
+            Configure = static (member, builder) => builder.Services.Configure<RaftKvOptions>(options => options.InMemory = member == 2),
+            Map = static _ => { },
+        };
+
+        await cluster.StartFoundersAsync(2);
+
+        await cluster.UntilSaidAsync("HTTP status 404: the application there must call UseHttpPort");
+        await cluster[2].PutAsync("in", "memory", cancellationToken: Token);
+    }
+
+    [Fact]
+    public async Task Without_a_secret_or_certificates_the_application_does_not_start()
+    {
+        await using HttpCluster cluster = new();
+
+        OptionsValidationException refused =
+            await Assert.ThrowsAsync<OptionsValidationException>(() => cluster.StartAsync(1, static options => options.SharedSecret = null));
+
+        Assert.Contains("set SharedSecret or certificates", refused.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task An_application_without_a_web_server_does_not_start()
+    {
+        using TemporaryFolder folder = new();
+        await using TestHost host =
+            TestHost.Build(folder, new() { ["RaftKv:SharedSecret"] = HttpCluster.Secret }, static builder => builder.AddRaftKv().UseHttpPort());
+
+        InvalidOperationException refused = await Assert.ThrowsAsync<InvalidOperationException>(() => host.Host.StartAsync(Token));
+
+        Assert.StartsWith("UseHttpPort needs a web application", refused.Message, StringComparison.Ordinal);
+    }
+
+    // A stop that the members' connections hold up then never ends.
+    private static void WaitForEver(WebApplicationBuilder builder) =>
+        builder.Services.Configure<HostOptions>(static host => host.ShutdownTimeout = Timeout.InfiniteTimeSpan);
+
+    private sealed class LastWrite(IKeyValueStore store, Func<bool> writes) : IHostedService
+    {
+        public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+        public Task StopAsync(CancellationToken cancellationToken) =>
+            writes() ? store.PutAsync("service", "v", cancellationToken: cancellationToken).AsTask() : Task.CompletedTask;
+    }
+}

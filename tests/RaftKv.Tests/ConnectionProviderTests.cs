@@ -1,0 +1,195 @@
+using System.IO.Pipelines;
+using System.Net;
+using System.Threading.Channels;
+using RaftKv.Node;
+using RaftKv.Node.Tests.Support;
+using RaftKv.Node.Transport;
+using RaftKv.Raft;
+using RaftKv.Tests.Support;
+
+namespace RaftKv.Tests;
+
+/// <summary>Source: <see cref="IConnectionProvider"/>. Members over pipes in memory, which misbehave when they are told to.</summary>
+public sealed class ConnectionProviderTests
+{
+    public enum Fault
+    {
+        None,
+        StreamThrows,
+        StreamHangs,
+        StreamBlocks,
+        ProviderThrows,
+        ProviderHangs,
+    }
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    [Theory]
+    [InlineData(Fault.StreamThrows, "its stream failed: the cable is cut")]
+    [InlineData(Fault.StreamHangs, "nothing has come from it")]
+    [InlineData(Fault.StreamBlocks, "nothing has come from it")]
+    public async Task A_leader_whose_streams_fail_says_why_and_nothing_acknowledged_is_lost(Fault fault, string words)
+    {
+        await using Cluster cluster = await Cluster.StartAsync();
+        await cluster.Stores[0].PutAsync("before", "v", cancellationToken: Token);
+        int leader = (int)(await cluster.Stores[0].WaitForLeaderAsync(Token)).Value - 1;
+
+        cluster.Providers[leader].Fault = fault;
+        await cluster.UntilSaidAsync(words);
+        long revision = (await cluster.Stores[(leader + 1) % 3].PutAsync("meanwhile", "v", cancellationToken: Token)).Revision;
+        cluster.Providers[leader].Mend();
+
+        foreach (KeyValueStore store in cluster.Stores)
+        {
+            Assert.NotNull(await store.GetAsync("before", cancellationToken: Token));
+            Assert.Equal(revision, (await store.GetAsync("meanwhile", cancellationToken: Token))?.ModRevision);
+        }
+    }
+
+    [Fact]
+    public async Task A_provider_that_throws_is_named_once_and_asked_again()
+    {
+        await using Cluster cluster = await Cluster.StartAsync(Fault.ProviderThrows);
+        await cluster.UntilSaidAsync("no line to member-2");
+        await Until.True(() => cluster.Providers[0].Accepts > 3, "it accepts again");
+
+        cluster.Providers[0].Mend();
+
+        await cluster.Stores[0].PutAsync("k", "v", cancellationToken: Token);
+        Assert.Single(cluster.Log.Lines, line => line.Contains("nobody answers the door", StringComparison.Ordinal));
+    }
+
+    [Theory]
+    [InlineData(Fault.ProviderHangs)]
+    [InlineData(Fault.StreamHangs)]
+    public async Task What_hangs_and_ignores_its_token_does_not_keep_a_member_from_stopping(Fault fault)
+    {
+        await using Cluster cluster = await Cluster.StartAsync(fault);
+        await cluster.Stores[1].PutAsync("k", "v", cancellationToken: Token);
+
+        await cluster.Stores[0].DisposeAsync().AsTask().WaitAsync(Until.Patience, Token);
+
+        Assert.True(cluster.Stores[0].Completion.IsCompletedSuccessfully);
+    }
+
+    [Fact]
+    public void Settings_that_do_not_fit_are_named()
+    {
+        Provider provider = new([]);
+        IPEndPoint place = new(IPAddress.Loopback, 7001);
+
+        string Mistake(KeyValueStoreOptions options) => Assert.Single(options.FindMistakes());
+
+        Assert.Contains("leave Listen", Mistake(new() { DataDirectory = "d", Connections = provider, Listen = place }), StringComparison.Ordinal);
+        Assert.Contains(
+            "needs Address", Mistake(new() { DataDirectory = "d", Connections = provider, JoinThrough = place }), StringComparison.Ordinal);
+        Assert.Contains(
+            "set SharedSecret", Mistake(new() { DataDirectory = "d", Connections = provider, Peers = $"{place}" }), StringComparison.Ordinal);
+    }
+
+    private sealed class Cluster : IAsyncDisposable
+    {
+        public List<Provider> Providers { get; } = [];
+
+        public List<KeyValueStore> Stores { get; } = [];
+
+        public LineLogger Log { get; } = new();
+
+        public static async Task<Cluster> StartAsync(Fault ofFirst = Fault.None)
+        {
+            Cluster cluster = new();
+            cluster.Providers.AddRange(Enumerable.Range(0, 3).Select(_ => new Provider(cluster.Providers)));
+            cluster.Providers[0].Fault = ofFirst;
+            for (int id = 1; id <= 3; id++)
+            {
+                cluster.Stores.Add(await KeyValueStore.OpenAsync(new KeyValueStoreOptions
+                {
+                    Storage = new MemoryDirectory(),
+                    NodeId = new NodeId(id),
+                    Members = MemberEndPoint.ParseMembers("1=member-1:1,2=member-2:2,3=member-3:3"),
+                    Connections = cluster.Providers[id - 1],
+                    SharedSecret = "a secret of all replicas",
+                    RequestTimeout = Until.Patience,
+                    LoggerFactory = cluster.Log,
+                }));
+            }
+            return cluster;
+        }
+
+        public Task UntilSaidAsync(string words) =>
+            Until.True(() => Log.Lines.Any(line => line.Contains(words, StringComparison.Ordinal)), $"the log says '{words}'");
+
+        public async ValueTask DisposeAsync()
+        {
+            Providers.ForEach(provider => provider.Mend());
+            await Task.WhenAll(Stores.Select(store => store.DisposeAsync().AsTask()));
+        }
+    }
+
+    private sealed class Provider(List<Provider> all) : IConnectionProvider
+    {
+        private readonly Channel<MemberConnection> _arrived = Channel.CreateUnbounded<MemberConnection>();
+        private readonly TaskCompletionSource _mended = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public Fault Fault { get; set; }
+
+        public int Accepts { get; private set; }
+
+        public void Mend()
+        {
+            Fault = Fault.None;
+            _mended.TrySetResult();
+        }
+
+        public async ValueTask<MemberConnection> DialAsync(EndPoint address, CancellationToken cancellationToken)
+        {
+            DnsEndPoint name = (DnsEndPoint)address;
+            await MisbehaveAsync($"no line to {name.Host}");
+            (Pipe there, Pipe back, Provider other) = (new Pipe(), new Pipe(), all[name.Port - 1]);
+            other._arrived.Writer.TryWrite(new MemberConnection(new PipeEnd(other, there.Reader.AsStream(), back.Writer.AsStream())));
+            return new MemberConnection(new PipeEnd(this, back.Reader.AsStream(), there.Writer.AsStream()));
+        }
+
+        public async ValueTask<MemberConnection> AcceptAsync(CancellationToken cancellationToken)
+        {
+            Accepts++;
+            await MisbehaveAsync("nobody answers the door");
+            return await _arrived.Reader.ReadAsync(cancellationToken);
+        }
+
+        public Task BeforeTransferAsync()
+        {
+            if (Fault == Fault.StreamBlocks)
+                _mended.Task.Wait(Token);
+            return Fault == Fault.StreamThrows ? throw new InvalidOperationException("the cable is cut")
+                : Fault == Fault.StreamHangs ? _mended.Task : Task.CompletedTask;
+        }
+
+        private Task MisbehaveAsync(string words) =>
+            Fault == Fault.ProviderThrows ? throw new InvalidOperationException(words)
+                : Fault == Fault.ProviderHangs ? _mended.Task : Task.CompletedTask;
+    }
+
+    private sealed class PipeEnd(Provider owner, Stream input, Stream output) : MemoryStream
+    {
+        public override async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
+        {
+            await owner.BeforeTransferAsync();
+            return await input.ReadAsync(buffer, cancellationToken);
+        }
+
+        public override async ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
+        {
+            await owner.BeforeTransferAsync();
+            await output.WriteAsync(buffer, cancellationToken);
+        }
+
+        public override async ValueTask DisposeAsync()
+        {
+            await owner.BeforeTransferAsync();
+            await output.DisposeAsync();
+            await input.DisposeAsync();
+            await base.DisposeAsync();
+        }
+    }
+}
