@@ -37,14 +37,12 @@ internal sealed class HttpCluster(HttpProtocols protocols = HttpProtocols.Http1A
     public async Task GrowAsync()
     {
         await StartFoundersAsync(2);
-        await this[1].PutAsync("filler", "first");
-        long last = this[1].Status.Committed.Value;
         await Until.True(
             async () =>
             {
                 string value = RandomNumberGenerator.GetHexString(20_000);
                 await Task.WhenAll(Enumerable.Range(0, 20).Select(i => this[1].PutAsync($"filler/{i}", value).AsTask()));
-                return this[1].Status.Raft.FirstIndex.Value > last + 1 && this[2].Status.Raft.FirstIndex.Value > last + 1;
+                return !Directory.EnumerateFiles(_folder.Path, "0000000000000000001.wal", SearchOption.AllDirectories).Any();
             },
             "the members release their logs");
         await StartAsync(3, options => (options.NodeId, options.JoinThrough, options.Address) = (3, $"{Addresses[0]}", $"{Addresses[2]}"));

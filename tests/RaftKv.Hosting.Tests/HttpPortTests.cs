@@ -67,7 +67,7 @@ public sealed class HttpPortTests
         await cluster.StopAsync(leader).WaitAsync(Until.Patience, Token);
 
         await answer;
-        Assert.NotEqual(new NodeId(leader), stopped.Status.Raft.Leader);
+        Assert.NotEqual(Role.Leader, stopped.Status.Role);
         Assert.NotNull(await cluster[(leader % 3) + 1].GetAsync("request", cancellationToken: Token));
         Assert.NotNull(await cluster[(leader % 3) + 1].GetAsync("service", cancellationToken: Token));
     }
@@ -90,7 +90,7 @@ public sealed class HttpPortTests
 
         await cluster.StopAsync(leader).WaitAsync(Until.Patience, Token);
 
-        Assert.NotEqual(new NodeId(leader), stopped.Status.Raft.Leader);
+        Assert.NotEqual(Role.Leader, stopped.Status.Role);
     }
 
     [Fact]
@@ -106,6 +106,7 @@ public sealed class HttpPortTests
                 await cluster.UntilThreeVoteAsync();
         }
         await cluster[4].PutAsync("k", "v", cancellationToken: Token);
+        Assert.False(cluster.Said("no other member here"));
 
         await cluster.StopAsync(1);
 

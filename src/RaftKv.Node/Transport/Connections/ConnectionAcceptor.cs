@@ -151,8 +151,9 @@ internal sealed class ConnectionAcceptor(
             Answer(connection, hello, refused);
         if (hello is not null && misnamed is null && HelloReader.KnocksFrom(hello, options, isPeer) is { } address)
             receiver.Knocked(hello.From, address);
+        // With Peers that is how a replica that joins first meets the others. Whoever stays refused says so in its own log.
         if (refused is not null)
-            return refused;
+            return options.Discovery is not null && hello is not null && refused == HelloReader.NoMember(hello.From) ? "" : refused;
         NodeId peer = hello!.From;
         if (hello.Purpose == ConnectionPurpose.Presence)
         {
