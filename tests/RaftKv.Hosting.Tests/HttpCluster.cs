@@ -5,6 +5,7 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using RaftKv.Node;
 using RaftKv.Node.Tests.Support;
@@ -61,17 +62,20 @@ internal sealed class HttpCluster(HttpProtocols protocols = HttpProtocols.Http1A
     {
         WebApplicationBuilder builder = WebApplication.CreateSlimBuilder(new WebApplicationOptions { ContentRootPath = _folder.Path });
         builder.Services.AddSingleton<ILoggerFactory>(Log);
+        // Signals are for the runner of the tests.
+        builder.Services.AddSingleton<IHostLifetime>(new NoSignals());
         builder.WebHost.ConfigureKestrel(kestrel => Listen(kestrel, Addresses[member - 1]));
         builder.AddRaftKv(options =>
         {
             (options.DataDirectory, options.SharedSecret, options.RequestTimeout) = ($"{member}", Secret, Until.Patience);
             (options.CheckpointBytes, options.LogSegmentBytes, options.LogBytesKeptMax) = (64 * 1024, 64 * 1024, 0);
+            // The last members have nobody to hand over to.
+            options.StopTimeout = TimeSpan.FromSeconds(0.2);
             configure(options);
         }).UseHttpPort();
         if (Map is null)
         {
             builder.Configuration["AllowedHosts"] = "shop.example";
-            builder.Services.AddAuthentication().AddCookie();
             builder.Services.AddAuthorizationBuilder().AddFallbackPolicy("users", static policy => policy.RequireAuthenticatedUser());
         }
         Configure?.Invoke(member, builder);
@@ -98,7 +102,8 @@ internal sealed class HttpCluster(HttpProtocols protocols = HttpProtocols.Http1A
 
     public async ValueTask DisposeAsync()
     {
-        await Task.WhenAll(_running.Keys.ToList().Select(StopAsync));
+        foreach (int member in _running.Keys.ToList())
+            await StopAsync(member);
         _folder.Dispose();
     }
 
@@ -116,5 +121,12 @@ internal sealed class HttpCluster(HttpProtocols protocols = HttpProtocols.Http1A
                 .CreateSelfSigned(DateTimeOffset.UnixEpoch, DateTimeOffset.UnixEpoch.AddYears(1000));
             port.UseHttps(X509CertificateLoader.LoadPkcs12(made.Export(X509ContentType.Pkcs12), null));
         });
+    }
+
+    private sealed class NoSignals : IHostLifetime
+    {
+        public Task WaitForStartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+        public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
     }
 }

@@ -97,11 +97,11 @@ public sealed class HttpPortTests
     public async Task Replicas_find_each_other_by_Peers_and_one_that_stops_hands_its_vote_over()
     {
         await using HttpCluster cluster = new();
-        string peers = string.Join(',', cluster.Addresses);
+        string peers = string.Join(',', cluster.Addresses.Take(3));
         for (int member = 1; member <= 4; member++)
         {
             await cluster.StartAsync(member, options => (options.Peers, options.ReplaceVoterAfter, options.StopTimeout) =
-                (peers, TimeSpan.FromHours(1), TimeSpan.FromMinutes(1)));
+                (peers, TimeSpan.FromHours(1), member == 1 ? Until.Patience : options.StopTimeout));
             if (member >= 3)
                 await cluster.UntilThreeVoteAsync();
         }
@@ -111,7 +111,7 @@ public sealed class HttpPortTests
         await cluster.StopAsync(1);
 
         await Until.True(
-            () => cluster[4].Members.List().Any(member => member.Id == cluster[4].Status.NodeId && member.Kind == MemberKind.Voter), "it votes");
+            () => cluster[4].Members.List().Any(member => member.NodeId == cluster[4].Status.NodeId && member.Kind == MemberKind.Voter), "it votes");
     }
 
     [Fact]
@@ -167,8 +167,9 @@ public sealed class HttpPortTests
     }
 
     // A stop that the members' connections hold up then never ends.
-    private static void WaitForEver(WebApplicationBuilder builder) =>
-        builder.Services.Configure<HostOptions>(static host => host.ShutdownTimeout = Timeout.InfiniteTimeSpan);
+    private static void WaitForEver(WebApplicationBuilder builder) => builder.Services
+        .Configure<HostOptions>(static host => host.ShutdownTimeout = Timeout.InfiniteTimeSpan)
+        .Configure<RaftKvOptions>(static options => options.StopTimeout = new RaftKvOptions().StopTimeout);
 
     private sealed class LastWrite(IKeyValueStore store, Func<bool> writes) : IHostedService
     {

@@ -110,6 +110,7 @@ public sealed class ConnectionProviderTests
                     Connections = cluster.Providers[id - 1],
                     SharedSecret = "a secret of all replicas",
                     RequestTimeout = Until.Patience,
+                    StopTimeout = TimeSpan.FromSeconds(0.2),
                     LoggerFactory = cluster.Log,
                 }));
             }
@@ -130,6 +131,7 @@ public sealed class ConnectionProviderTests
     {
         private readonly Channel<MemberConnection> _arrived = Channel.CreateUnbounded<MemberConnection>();
         private readonly TaskCompletionSource _mended = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        private int _blocked;
 
         public Fault Fault { get; set; }
 
@@ -159,7 +161,8 @@ public sealed class ConnectionProviderTests
 
         public Task BeforeTransferAsync()
         {
-            if (Fault == Fault.StreamBlocks)
+            // One call only: the pool is also that of other tests.
+            if (Fault == Fault.StreamBlocks && Interlocked.Increment(ref _blocked) == 1)
                 _mended.Task.Wait(Token);
             return Fault == Fault.StreamThrows ? throw new InvalidOperationException("the cable is cut")
                 : Fault == Fault.StreamHangs ? _mended.Task : Task.CompletedTask;
