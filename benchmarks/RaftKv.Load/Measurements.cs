@@ -1,18 +1,16 @@
 namespace RaftKv.Load;
 
-/// <summary>All there is to measure, in the order of the table.</summary>
+/// <summary>All there is to measure: every class of this program that is an <see cref="IMeasurement"/>.</summary>
 internal static class Measurements
 {
-    private static readonly IMeasurement[] All =
-    [
-        new Disk(), new Proposals(), new Allocations(), new EtcdPuts(), new Reads(), new Transfers(), new FailOver(), new CatchUp(),
-        new StateStream(), new Groups(), new AttestedPuts(), new Updates(), new LockTimes(), new LeaseTimes(), new Replicas(),
-    ];
+    private static readonly Dictionary<string, IMeasurement> All = typeof(IMeasurement).Assembly.GetTypes()
+        .Where(type => !type.IsAbstract && type.IsAssignableTo(typeof(IMeasurement)))
+        .Select(type => (IMeasurement)Activator.CreateInstance(type)!).ToDictionary(measurement => measurement.Name);
 
-    public static string Names => string.Join(", ", All.Select(measurement => measurement.Name));
+    /// <summary>What is measured if nothing is named. It takes about seven minutes.</summary>
+    public static string[] Usual { get; } = ["steady", "lone", "lists", "throughput", "embedded", "client", "h2load", "steady-tls", "throughput-tls"];
 
-    public static bool Exists(string name) => All.Any(measurement => measurement.Name == name);
+    public static string[] Names => [.. All.Keys.Order(StringComparer.Ordinal)];
 
-    public static IEnumerable<IMeasurement> Chosen(LoadOptions options) =>
-        All.Where(measurement => options.Chosen.Count == 0 || options.Chosen.Contains(measurement.Name));
+    public static IMeasurement Named(string name) => All[name];
 }
