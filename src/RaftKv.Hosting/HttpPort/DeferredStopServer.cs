@@ -2,6 +2,8 @@ using Microsoft.AspNetCore.Hosting.Server;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Options;
 
 namespace RaftKv.Hosting.HttpPort;
 
@@ -11,7 +13,7 @@ namespace RaftKv.Hosting.HttpPort;
 /// the requests and services that still use it, and to hand leadership and votes over. So Kestrel stops listening as always, and ends its stop
 /// beside the others, when the store has closed those connections.
 /// </remarks>
-internal sealed class DeferredStopServer(IServer kestrel, PeerEndpoint endpoint) : IServer
+internal sealed class DeferredStopServer(IServer kestrel, PeerEndpoint endpoint, IOptions<HostOptions> host) : IServer
 {
     public IFeatureCollection Features => kestrel.Features;
 
@@ -24,7 +26,9 @@ internal sealed class DeferredStopServer(IServer kestrel, PeerEndpoint endpoint)
         object key = typeof(DeferredStopServer);
         services.Add(ServiceDescriptor.KeyedSingleton(typeof(IServer), key, type));
         services[services.IndexOf(server)] = ServiceDescriptor.Singleton<IServer>(
-            provider => new DeferredStopServer(provider.GetRequiredKeyedService<IServer>(key), provider.GetRequiredService<PeerEndpoint>()));
+            provider => new DeferredStopServer(
+                provider.GetRequiredKeyedService<IServer>(key), provider.GetRequiredService<PeerEndpoint>(),
+                provider.GetRequiredService<IOptions<HostOptions>>()));
     }
 
     public async Task StartAsync<TContext>(IHttpApplication<TContext> application, CancellationToken cancellationToken)
@@ -34,14 +38,20 @@ internal sealed class DeferredStopServer(IServer kestrel, PeerEndpoint endpoint)
         endpoint.NoteListening();
     }
 
-    public Task StopAsync(CancellationToken cancellationToken)
-    {
-        Task stopped = kestrel.StopAsync(cancellationToken);
-        return endpoint.HasMembers ? Task.WhenAny(stopped, endpoint.DrainAsync()).Unwrap() : stopped;
-    }
+    public Task StopAsync(CancellationToken cancellationToken) => endpoint.HasMembers
+        ? Task.WhenAny(StopInTimeAsync(cancellationToken), endpoint.DrainAsync()).Unwrap()
+        : kestrel.StopAsync(cancellationToken);
 
     // The services dispose of Kestrel, which waits for the end of its stop.
     public void Dispose()
     {
+    }
+
+    // The host gives its own timer up when its stop has ended, and this one goes on beyond that.
+    private async Task StopInTimeAsync(CancellationToken cancellationToken)
+    {
+        using CancellationTokenSource patience = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        patience.CancelAfter(host.Value.ShutdownTimeout);
+        await kestrel.StopAsync(patience.Token).ConfigureAwait(false);
     }
 }
