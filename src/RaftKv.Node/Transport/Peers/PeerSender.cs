@@ -34,6 +34,8 @@ internal sealed class PeerSender : IPoolWork, IDisposable
     private readonly Signal _retryNow = new();
     private readonly Signal _drainEnded = new();
     private volatile string? _outage;
+    private long _outageSince;
+    private bool _isOutageTold;
     private bool _wasConnected;
     private readonly Demand _demand;
 
@@ -178,9 +180,7 @@ internal sealed class PeerSender : IPoolWork, IDisposable
             string reason = ConnectAndSend();
             if (_end.IsCancellationRequested || reason == Unneeded)
                 continue;
-            if (reason != _outage)
-                _options.Journal.PeerLost(_peer, Address, reason);
-            _outage = reason;
+            NoteOutage(reason);
             _queue.Clear();
             _receiver.PeerUnreachable(_peer);
             // An attempt that took its time was a pause already.
@@ -212,6 +212,20 @@ internal sealed class PeerSender : IPoolWork, IDisposable
         }
         _drainEnded.Set();
         Flush();
+    }
+
+    // With Peers a replica that joins refuses the others until it has learned of them, which is no fault unless it lasts.
+    private void NoteOutage(string reason)
+    {
+        if (reason != _outage)
+            (_outageSince, _isOutageTold) = (_options.Clock.GetTimestamp(), false);
+        _outage = reason;
+        bool isExpected = _options.Discovery is not null && reason == Refusal.Beginning + HelloReader.NoMember(_options.Self)
+            && _options.Clock.GetElapsedTime(_outageSince) < _options.HandshakeTimeout;
+        if (_isOutageTold || isExpected)
+            return;
+        _isOutageTold = true;
+        _options.Journal.PeerLost(_peer, Address, reason);
     }
 
     // Returns why the connection ended, in words for the log.
