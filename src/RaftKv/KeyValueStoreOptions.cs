@@ -156,6 +156,13 @@ public sealed class KeyValueStoreOptions
     /// <value>Default false: they end by themselves when their cause has gone.</value>
     public bool AlarmsStay { get; init; }
 
+    /// <summary>
+    /// Whether <c>raftkv</c> may operate this member on its port for members. It has to show <see cref="SharedSecret"/> or a certificate of the
+    /// cluster, and may then read and change everything. Without either nobody is let in.
+    /// </summary>
+    /// <value>Default true.</value>
+    public bool ServesOperators { get; init; } = true;
+
     /// <summary>How many revisions of history are kept. The leader gives up older ones by itself; reads and watches from there are refused.</summary>
     /// <value>Default 0: all. Up to an eighth more are there at times. With <see cref="HistoryTimeMax"/> whatever gives up more counts.</value>
     public long HistoryRevisionsMax { get; init; }
@@ -216,6 +223,9 @@ public sealed class KeyValueStoreOptions
 
     /// <inheritdoc cref="RaftNodeOptions.OpenTransport"/>
     public Func<TransportSetup, ITransport>? OpenTransport { get; init; }
+
+    /// <inheritdoc cref="RaftNodeOptions.Connections"/>
+    public IConnectionProvider? Connections { get; init; }
 
     /// <inheritdoc cref="RaftNodeOptions.ActivatesFormats"/>
     public bool ActivatesFormats { get; init; } = NodeDefaults.ActivatesFormats;
@@ -312,6 +322,7 @@ public sealed class KeyValueStoreOptions
     /// elections that a test could want to pace.
     /// </summary>
     internal TimeProvider MemberTime => Listen is null && ListenSocket is null && OpenTransport is null && Peers is null && PeerSource is null
+        && Connections is null
         ? TimeProvider.System
         : TimeProvider;
 
@@ -347,6 +358,7 @@ public sealed class KeyValueStoreOptions
         LogBytesKeptMax = LogBytesKeptMax,
         LogSegmentBytes = LogSegmentBytes,
         OpenTransport = OpenTransport,
+        Connections = Connections,
         PayloadBytesMax = RequestBytesMax,
         MemoryBytesMax = DivideMemory().NodeBytes,
         FormatMin = MachineFormat.First,

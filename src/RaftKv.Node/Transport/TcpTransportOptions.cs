@@ -54,6 +54,15 @@ public sealed class TcpTransportOptions
     /// <summary>More sockets that listen already; the transport closes them.</summary>
     internal IReadOnlyList<Socket> OtherListeners { get; init; } = [];
 
+    /// <summary>Gives the connections in place of sockets. <see cref="Listener"/> is then null.</summary>
+    internal IConnectionProvider? Connections { get; init; }
+
+    /// <summary>All sockets that the transport listens on.</summary>
+    internal IReadOnlyList<Socket> Listeners => Listener is null ? [] : [Listener, .. OtherListeners];
+
+    /// <summary>The port of <see cref="Listener"/>; 0 without one.</summary>
+    internal int Port => (Listener?.LocalEndPoint as IPEndPoint)?.Port ?? 0;
+
     /// <inheritdoc cref="RaftNodeOptions.AlternativeAddresses"/>
     internal Func<EndPoint, IEnumerable<EndPoint>>? AlternativeAddresses { get; init; }
 
@@ -67,6 +76,10 @@ public sealed class TcpTransportOptions
     /// <summary>Who takes changes of membership that others ask for.</summary>
     /// <value>Default null: whoever asks is refused.</value>
     internal IMembershipDesk? Membership { get; init; }
+
+    /// <summary>Finds who serves operators at present.</summary>
+    /// <value>Default null: they are refused.</value>
+    internal Func<OperatorHandler?>? Operators { get; init; }
 
     /// <summary>Who answers probes. Set exactly where membership is automatic; numbers are drawn there, so certificates name none.</summary>
     /// <value>Default null: whoever probes is refused.</value>

@@ -41,19 +41,25 @@ internal sealed class ConnectionAcceptor(
         {
             try
             {
+                if (options.Connections is { } provider)
+                {
+                    Connection given = ProvidedConnections.Accept(provider, stopping);
+                    Admit(given, given.Own ?? new IPEndPoint(IPAddress.Any, 0), stopping);
+                    continue;
+                }
                 // Closing a socket does not end an accept on every system, but this wait ends by itself.
-                List<Socket> ready = [options.Listener, .. options.OtherListeners];
+                List<Socket> ready = [.. options.Listeners];
                 Socket.Select(ready, null, null, LookInterval);
                 foreach (Socket listener in ready)
                     Accept(listener, stopping);
             }
-            catch (Exception e) when (e is SocketException or ObjectDisposedException)
+            catch (Exception e) when (e is SocketException or ObjectDisposedException or IOException or OperationCanceledException)
             {
                 if (stopping.IsCancellationRequested || e is ObjectDisposedException)
                     return;
                 // One connection failed before it was accepted, or the process has no handles left: the next accept tells. Without
                 // a pause the latter would fail again at once, as often as a core can count.
-                NodeLog.AcceptFailed(options.Logger, options.Self, e.Message);
+                options.Journal.AcceptFailed(e.Message);
                 Pause.For(AcceptPause, options.Clock, stopping);
             }
         }
@@ -90,20 +96,25 @@ internal sealed class ConnectionAcceptor(
         }
     }
 
-    // Counted before it gets a thread, or a flood would hold any number of descriptors while the threads start.
     private void Accept(Socket listener, CancellationToken stopping)
     {
         (EndPoint at, Socket socket) = (listener.LocalEndPoint!, listener.Accept());
         try
         {
-            LinkedListNode<Connection> place = AddHalfOpen(new Connection(socket));
-            threads.Add(() => Serve(place, at, stopping));
+            Admit(Connection.Over(socket, options.Port), at, stopping);
         }
         catch
         {
             socket.Dispose();
             throw;
         }
+    }
+
+    // Counted before it gets a thread, or a flood would hold any number of descriptors while the threads start.
+    private void Admit(Connection connection, EndPoint listener, CancellationToken stopping)
+    {
+        LinkedListNode<Connection> place = AddHalfOpen(connection);
+        threads.Add(() => Serve(place, listener, stopping));
     }
 
     private void Serve(LinkedListNode<Connection> place, EndPoint listener, CancellationToken stopping)
@@ -133,15 +144,18 @@ internal sealed class ConnectionAcceptor(
     private string Serve(Connection connection, (Handshake?, string?) heard, string remote, CancellationToken stopping)
     {
         (Handshake? hello, string? refused) = heard;
-        string? misnamed = hello is null ? null : TlsHandshake.JudgeNames(connection, options, hello.From);
+        string? misnamed = hello is null
+            ? null
+            : TlsHandshake.JudgeNames(connection, options, hello.Purpose == ConnectionPurpose.Operator ? NodeId.None : hello.From);
         refused ??= misnamed ?? HelloReader.Judge(hello!, options, isPeer);
         refused ??= twins.Judge(hello!, remote, stopping);
         if (connection.CanSend)
             Answer(connection, hello, refused);
         if (hello is not null && misnamed is null && HelloReader.KnocksFrom(hello, options, isPeer) is { } address)
             receiver.Knocked(hello.From, address);
+        // With Peers that is how a replica that joins first meets the others. Whoever stays refused says so in its own log.
         if (refused is not null)
-            return refused;
+            return options.Discovery is not null && hello is not null && refused == HelloReader.NoMember(hello.From) ? "" : refused;
         NodeId peer = hello!.From;
         if (hello.Purpose == ConnectionPurpose.Presence)
         {
@@ -149,7 +163,7 @@ internal sealed class ConnectionAcceptor(
             return "";
         }
         // Whoever asks for a change may be no member yet, and asks once.
-        if (hello.Purpose is ConnectionPurpose.Membership or ConnectionPurpose.Discovery)
+        if (hello.Purpose is ConnectionPurpose.Membership or ConnectionPurpose.Discovery or ConnectionPurpose.Operator)
             return server.Serve(connection, hello.Purpose, peer, remote, stopping);
         Establish(peer, hello.Purpose, connection);
         try
