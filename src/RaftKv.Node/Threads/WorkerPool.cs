@@ -19,7 +19,7 @@ internal sealed class WorkerPool
     private readonly TaskCompletionSource _ended = new();
 
     // What the threads that have nothing to do wait for, each for its own. It is set outside of the lock, which the thread takes next.
-    private readonly Stack<AutoResetEvent> _idle = new();
+    private readonly Stack<Signal> _idle = new();
     private int _threads;
     private bool _stopping;
 
@@ -54,7 +54,7 @@ internal sealed class WorkerPool
 
     private void Add(Job work)
     {
-        AutoResetEvent? idle;
+        Signal? idle;
         lock (_lock)
         {
             _ready.Enqueue(work);
@@ -99,7 +99,7 @@ internal sealed class WorkerPool
         lock (_lock)
         {
             _stopping = true;
-            while (_idle.TryPop(out AutoResetEvent? idle))
+            while (_idle.TryPop(out Signal? idle))
                 idle.Set();
             if (_threads > 0)
                 return _ended.Task;
@@ -130,7 +130,7 @@ internal sealed class WorkerPool
     {
         if (_home is not null)
             SynchronizationContext.SetSynchronizationContext(_home);
-        using AutoResetEvent wake = new(false);
+        Signal wake = new();
         while (Take(wake) is { } work)
         {
             try
@@ -145,7 +145,7 @@ internal sealed class WorkerPool
     }
 
     // Null when the thread is to end.
-    private Job? Take(AutoResetEvent wake)
+    private Job? Take(Signal wake)
     {
         while (true)
         {
@@ -164,7 +164,7 @@ internal sealed class WorkerPool
                 }
                 _idle.Push(wake);
             }
-            wake.WaitOne();
+            wake.Wait();
         }
         _ended.TrySetResult();
         return null;

@@ -48,14 +48,15 @@ internal sealed class HostParts : IObservedHost
         ILogger logger = options.LoggerFactory?.CreateLogger(NodeLog.Category) ?? NullLogger.Instance;
         Log = log;
         Memory = new MemoryBudget(options.MemoryBytesMax, options.PayloadBytesMax);
-        string name = $"RaftKv {options.ClusterId}/{options.NodeId}";
-        _loopThread = new WorkerPool($"{name} loop", 1) { Failed = Fail };
+        // The job comes first: Linux shows only 15 characters of a thread's name.
+        string member = $"{options.ClusterId}/{options.NodeId}";
+        _loopThread = new WorkerPool($"RaftKv loop {member}", 1) { Failed = Fail };
         Loop = new NodeLoop(_loopThread, Memory.Received, Memory.Entries);
         Services = new HostServices(
             options.NodeId,
-            ApplyThreads: new WorkerPool($"{name} apply", Environment.ProcessorCount) { Failed = Fail },
-            CheckpointThreads: new WorkerPool($"{name} checkpoint", Environment.ProcessorCount) { Failed = Fail },
-            WorkThreads: new WorkerPool($"{name} work", Environment.ProcessorCount, isHome: true) { Failed = Fail },
+            ApplyThreads: new WorkerPool($"RaftKv apply {member}", Environment.ProcessorCount) { Failed = Fail },
+            CheckpointThreads: new WorkerPool($"RaftKv checkpoint {member}", Environment.ProcessorCount) { Failed = Fail },
+            WorkThreads: new WorkerPool($"RaftKv work {member}", Environment.ProcessorCount, isHome: true) { Failed = Fail },
             _time, new NodeMetrics(options), logger);
         ReadRoom = new ReadRoom(Memory.Reads, options.PayloadBytesMax, WorkThreads);
         ListenEndPoint = listener?.LocalEndPoint as IPEndPoint;
@@ -65,8 +66,8 @@ internal sealed class HostParts : IObservedHost
         Register = new MemberRegister(options.NodeId, options.ClusterId, RandomNumber.Next() | 1, _conflicts);
         Discovery = options.FindsPeers ? new DiscoveryWorker(options, directory.Root, listener!, Services) : null;
         Transport = OpenTransport(options, listener, others);
-        ReadThreads = new WorkerPool($"{name} read", Environment.ProcessorCount) { Failed = Fail };
-        _diskThread = new WorkerPool($"{name} log", 1) { Failed = Fail };
+        ReadThreads = new WorkerPool($"RaftKv read {member}", Environment.ProcessorCount) { Failed = Fail };
+        _diskThread = new WorkerPool($"RaftKv log {member}", 1) { Failed = Fail };
         CatchUpPace pace = new(options.CatchUpBytesPerSecond, _time);
         Disk = new DiskWorker(_diskThread, log, Transport, Metrics, pace, _time, full => TellOfRoom(options.NodeId, full), Fail);
         Metrics.Observe(this);
