@@ -53,6 +53,22 @@ public sealed class TcpTransportTests : IAsyncDisposable
         Assert.Empty(_log.Lines(RefusedEvent));
     }
 
+    [Fact]
+    public async Task A_commit_index_that_waits_for_the_next_message_keeps_its_place_and_leaves_without_one()
+    {
+        TcpTransport one = Open(One, _socketOne, Two, _socketTwo, _atOne);
+        Open(Two, _socketTwo, One, _socketOne, _atTwo);
+        await ReachesAsync(one, Beat(One, Two, 1), _atTwo);
+        long[] rounds = [.. Enumerable.Range(2, 100).SelectMany(round => (long[])[round, 0])];
+        foreach (long round in rounds)
+        {
+            one.Send(Beat(One, Two, round));
+            one.Flush();
+        }
+        await Until.True(() => Rounds(_atTwo).Count(round => round != 1) == rounds.Length, "all arrived");
+        Assert.Equal(rounds, Rounds(_atTwo).Where(round => round != 1));
+    }
+
     [Theory]
     [InlineData("GET / HTTP/1.1\r\n\r\n", "it does not speak this protocol")]
     [InlineData("RK\u0009.................", "it speaks another version of this protocol")]

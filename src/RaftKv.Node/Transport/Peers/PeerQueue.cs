@@ -33,6 +33,7 @@ internal sealed class PeerQueue(QueueRoom room)
 
     // A digest and a verdict for each group at most.
     private readonly SortedList<(GroupId Group, bool IsVerdict), AttestationNotice> _attestations = [];
+    private bool _areMessagesDue;
     private bool _mustState;
     private bool _mustKeepAlive;
 
@@ -49,18 +50,25 @@ internal sealed class PeerQueue(QueueRoom room)
     /// <summary>Bytes of the messages that wait; as of some moment.</summary>
     public long Bytes => Volatile.Read(ref _bytes);
 
-    /// <summary>Whether nothing waits.</summary>
-    public bool IsEmpty
+    /// <summary>Whether anything waits that is to be sent now.</summary>
+    public bool IsDue
     {
         get
         {
             lock (_lock)
-                return _portions.Count == 0 && _appliedIsNew.Count == 0 && _notices.Count == 0 && _repairs.Count == 0
-                    && _attestations.Count == 0 && _datagrams.Count == 0 && !_mustState && !_mustKeepAlive;
+                return (_areMessagesDue && _portions.Count > 0) || _appliedIsNew.Count > 0 || _notices.Count > 0 || _repairs.Count > 0
+                    || _attestations.Count > 0 || _datagrams.Count > 0 || _mustState || _mustKeepAlive;
         }
     }
 
-    /// <summary>Adds a message; false when it was dropped.</summary>
+    /// <summary>The messages that were added are to be sent now.</summary>
+    public void MakeDue()
+    {
+        lock (_lock)
+            _areMessagesDue = true;
+    }
+
+    /// <summary>Adds a message, which leaves with the next thing that is due; false when it was dropped.</summary>
     public bool TryAdd(Message message)
     {
         int bytes = FrameBuffer.BytesOf(message);
@@ -70,6 +78,9 @@ internal sealed class PeerQueue(QueueRoom room)
                 return false;
             _bytes += bytes;
             _held += bytes;
+            // What was due has left, or was dropped.
+            if (_portions.Count == 0)
+                _areMessagesDue = false;
             if (_portions.Count == 0 || _portions[^1].Length >= PortionBytes)
                 BeginPortion();
             _portions[^1].AddMessage(message);

@@ -27,6 +27,7 @@ internal sealed class PeerSender : IPoolWork, IDisposable
     private readonly NodeId _peer;
     private readonly ITransportReceiver _receiver;
     private readonly PeerQueue _queue;
+    private readonly CommitDelay _commitDelay;
     private readonly Backoff _backoff;
     private readonly Connector _connector;
     private readonly WorkerPool _threads;
@@ -58,6 +59,8 @@ internal sealed class PeerSender : IPoolWork, IDisposable
         Address = address;
         _receiver = receiver;
         _queue = new PeerQueue(room);
+        // Not by the clock of the options: an application's test may never advance it.
+        _commitDelay = new CommitDelay(ThreadTime.Instance, SendDelayed);
         _backoff = new Backoff(options.Seed ^ (ulong)peer.Value);
         _connector = connector;
         _demand = new Demand(options.IdleTimeout, options.Clock, () => threads.Add(Run));
@@ -101,6 +104,8 @@ internal sealed class PeerSender : IPoolWork, IDisposable
     {
         if (!_queue.TryAdd(message))
             _receiver.PeerUnreachable(_peer);
+        else if (!_commitDelay.Delays(message))
+            _queue.MakeDue();
         _demand.Note();
     }
 
@@ -134,7 +139,7 @@ internal sealed class PeerSender : IPoolWork, IDisposable
     public void Flush()
     {
         // Whoever holds the lock looks at the queue again after leaving it, so what another adds meanwhile is not forgotten.
-        while (!_queue.IsEmpty && _sending.TryEnter())
+        while (_queue.IsDue && _sending.TryEnter())
         {
             try
             {
@@ -159,6 +164,7 @@ internal sealed class PeerSender : IPoolWork, IDisposable
     public void Dispose()
     {
         _queue.Close();
+        _commitDelay.Dispose();
         _end.Cancel();
     }
 
@@ -282,6 +288,12 @@ internal sealed class PeerSender : IPoolWork, IDisposable
         return "the peer closed the connection";
     }
 
+    private void SendDelayed()
+    {
+        _queue.MakeDue();
+        Flush();
+    }
+
     private void SendKeepalive()
     {
         _queue.SetKeepalive();
@@ -334,7 +346,7 @@ internal sealed class PeerSender : IPoolWork, IDisposable
                 connection.Send(first.Written.Span[_sentBytes..]);
                 Sent(first);
             }
-            if (_queue.IsEmpty)
+            if (!_queue.IsDue)
                 return;
             LineUp();
         }

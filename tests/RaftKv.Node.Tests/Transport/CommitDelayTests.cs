@@ -1,0 +1,82 @@
+using RaftKv.Node.Tests.Support;
+using RaftKv.Node.Transport;
+using RaftKv.Raft;
+using RaftKv.Raft.Messages;
+
+namespace RaftKv.Node.Tests.Transport;
+
+/// <summary>Source: <see cref="CommitDelay"/>: the commit index rides on the next message where nobody waits for it.</summary>
+public sealed class CommitDelayTests : IDisposable
+{
+    private static readonly MessageHeader Header = new(default, new NodeId(1), new NodeId(2), new Term(1));
+    private static readonly Heartbeat Commit = new() { Header = Header, Commit = new LogIndex(1), Round = 0 };
+    private static readonly Heartbeat Other = new() { Header = Header, Commit = new LogIndex(1), Round = 1 };
+    private static readonly TimeSpan Millisecond = TimeSpan.FromMilliseconds(1);
+
+    private readonly ManualTime _time = new();
+    private readonly CommitDelay _delay;
+    private int _timeOuts;
+
+    public CommitDelayTests() => _delay = new CommitDelay(_time, () => _timeOuts++);
+
+    [Theory]
+    [InlineData(1, 100 - CommitDelay.StreakMin)]
+    [InlineData(2, 100 - CommitDelay.StreakMin)]
+    [InlineData(3, 0)]
+    [InlineData(50, 0)]
+    public void It_waits_only_where_messages_follow_closely(int milliseconds, int delayed)
+    {
+        Assert.Equal(delayed, Write(100, milliseconds * Millisecond));
+        Assert.Equal(0, _timeOuts);
+    }
+
+    [Fact]
+    public void The_last_one_leaves_by_the_timer_and_the_next_ones_at_once()
+    {
+        Write(100, Millisecond);
+        Assert.True(_delay.Delays(Commit));
+        _time.Advance(CommitDelay.DelayMax);
+        Assert.Equal(1, _timeOuts);
+        Assert.False(_delay.Delays(Other));
+        Assert.Equal(0, Write(CommitDelay.StreakMin, Millisecond));
+    }
+
+    [Fact]
+    public void One_that_follows_another_takes_it_along_and_one_that_brings_rest_never_waits()
+    {
+        Write(100, Millisecond);
+        Assert.True(_delay.Delays(Commit));
+        Assert.False(_delay.Delays(Commit));
+        Assert.False(_delay.Delays(Other));
+        Assert.False(_delay.Delays(new Heartbeat { Header = Header, Commit = new LogIndex(1), Round = 0, Quiesce = true }));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_peer_that_forwarded_within_a_second_is_told_at_once(bool wrote)
+    {
+        Write(100, Millisecond);
+        Message response = wrote
+            ? new ProposeResponse { Header = Header, Session = 1, Results = default }
+            : new ReadIndexResponse { Header = Header, Session = 1, Sequence = 1, Index = new LogIndex(1) };
+        Assert.False(_delay.Delays(response));
+        Assert.Equal(0, Write(1000, Millisecond));
+        Assert.Equal(10, Write(10, Millisecond));
+    }
+
+    public void Dispose() => _delay.Dispose();
+
+    // How many commit indexes waited.
+    private int Write(int writes, TimeSpan pause)
+    {
+        int delayed = 0;
+        for (int write = 0; write < writes; write++)
+        {
+            delayed += _delay.Delays(Commit) ? 1 : 0;
+            _time.Advance(pause);
+            Assert.False(_delay.Delays(Other));
+        }
+        return delayed;
+    }
+}
