@@ -87,6 +87,7 @@ internal sealed class StorePages : IDisposable
         Reclaim();
         LongestReader = Readers.NewestSnapshotUpTo(_current.Transaction - FreeList.YoungTransactions);
         Spiller.GrowAhead(Space.PagesWanted);
+        Spiller.WriteBackRuns(CheckpointingTransaction);
     }
 
     /// <summary>Shows new roots to every reader that begins from now on.</summary>

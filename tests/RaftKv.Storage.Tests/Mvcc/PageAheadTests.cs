@@ -57,6 +57,45 @@ public class PageAheadTests
             Run(crashAt);
     }
 
+    [Fact]
+    public void Large_values_begin_their_way_to_the_device_in_pieces_and_never_beside_a_flush()
+    {
+        using var hangs = new ManualResetEventSlim();
+        using var goesOn = new ManualResetEventSlim(initialState: true);
+        using var directory = new SlowDirectory(new SimulatedDisk(new SplittableRandom(1)).Root, hangs, goesOn);
+        var options = new MvccOptions { ReserveBytes = 0, WritesAhead = true, RestMilliseconds = Timeout.Infinite };
+        using MvccStore store = MvccStore.Open(directory, options);
+        int number = 0;
+
+        PutValues(256);
+        (long Offset, long Length)[] pieces = [.. directory.WrittenBack];
+        Assert.Equal(3, pieces.Length);
+        Assert.All(pieces, piece => Assert.InRange(piece.Length, 256 << 10, 300 << 10));
+
+        directory.Flushing = () =>
+        {
+            int before = directory.WrittenBack.Count;
+            PutValues(128);
+            Assert.Equal(before, directory.WrittenBack.Count);
+        };
+        store.Checkpoint();
+        Assert.Equal(512, number);
+        Assert.Empty(store.Check().Defects);
+
+        void PutValues(int count)
+        {
+            for (int put = 0; put < count; put++)
+            {
+                using (MvccWriteTransaction batch = store.BeginWrite())
+                {
+                    batch.Put(Key(++number), new byte[4096]);
+                    batch.Commit(new StorePosition(1, number));
+                }
+                store.Trees.Pages.Spiller.Settle();
+            }
+        }
+    }
+
     // How many operations of the disk it took.
     private static long Run(long crashAt)
     {
@@ -143,6 +182,10 @@ public class PageAheadTests
     {
         private readonly Thread _opener = Thread.CurrentThread;
 
+        public List<(long Offset, long Length)> WrittenBack { get; } = [];
+
+        public Action? Flushing { get; set; }
+
         public string Path => inner.Path;
 
         public IReadOnlyList<string> List() => inner.List();
@@ -189,7 +232,13 @@ public class PageAheadTests
 
             public void SetLength(long length) => file.SetLength(length);
 
-            public void Flush() => file.Flush();
+            public void BeginWriteBack(long offset, long length) => owner.WrittenBack.Add((offset, length));
+
+            public void Flush()
+            {
+                owner.Flushing?.Invoke();
+                file.Flush();
+            }
 
             public void Dispose() => file.Dispose();
         }

@@ -20,6 +20,7 @@ internal sealed unsafe class PageAhead : IDisposable
     private readonly List<uint> _pages = [];     // changed by the writer alone, while none is on its way
     private Thread? _thread;
     private uint _pagesWanted;
+    private (uint First, uint Last)? _writtenBack;
     private long _done;
     private bool _hasFailed;
     private ExceptionDispatchInfo? _defect;     // not the disk's: the writer is told, as this thread has nobody to tell
@@ -44,7 +45,8 @@ internal sealed unsafe class PageAhead : IDisposable
     /// <summary>Begins to write pages, while no others are on their way. Writer only, between two changes.</summary>
     /// <param name="pages">Dirty pages, in order.</param>
     /// <param name="pagesWanted">How many pages the file is to have room for before; 0 for as many as it has.</param>
-    public void Begin(List<uint> pages, uint pagesWanted = 0)
+    /// <param name="writtenBack">Places whose bytes are to begin their way to the device; never while a checkpoint is written.</param>
+    public void Begin(List<uint> pages, uint pagesWanted = 0, (uint First, uint Last)? writtenBack = null)
     {
         Invariant.Check(!IsBusy);
         _defect?.Throw();
@@ -53,7 +55,7 @@ internal sealed unsafe class PageAhead : IDisposable
         {
             _pages.Clear();
             _pages.AddRange(pages);
-            _pagesWanted = pagesWanted;
+            (_pagesWanted, _writtenBack) = (pagesWanted, writtenBack);
             Begun++;
             Monitor.PulseAll(_turn);
         }
@@ -103,6 +105,8 @@ internal sealed unsafe class PageAhead : IDisposable
         {
             if (_pagesWanted > 0)
                 _file.Grow(_pagesWanted);
+            if (_writtenBack is var (first, last))
+                _file.BeginWriteBack(first, last);
             Write();
             return true;
         }

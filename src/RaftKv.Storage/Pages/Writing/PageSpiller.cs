@@ -8,6 +8,9 @@ internal sealed unsafe class PageSpiller : IDisposable
 {
     private const int PagesMax = 256;
 
+    // A flush of the log may have to wait for one such piece.
+    private const int RunBytesWrittenBackTogether = 256 << 10;
+
     private readonly PageFile _file;
     private readonly PageCache _cache;
     private readonly PageAhead? _ahead;
@@ -17,6 +20,10 @@ internal sealed unsafe class PageSpiller : IDisposable
     private readonly List<uint> _full = [];
     private readonly List<uint> _piece = [];
     private List<(uint First, uint Last)> _onTheirWay = [];
+
+    // Of the large values that only the system's cache has: where they lie, and how many pages they take.
+    private (uint First, uint Last) _runs;
+    private long _runPages;
 
     /// <summary>Makes a spiller.</summary>
     /// <param name="file">The file.</param>
@@ -83,6 +90,32 @@ internal sealed unsafe class PageSpiller : IDisposable
         _pagesRefused = there;
         _pages.Clear();
         _ahead.Begin(_pages, pages);
+    }
+
+    /// <summary>Notes that a large value was written to pages of its own. Writer only.</summary>
+    public void AddRun(uint first, uint pages)
+    {
+        uint last = first + pages - 1;
+        _runs = _runPages == 0 ? (first, last) : (Math.Min(_runs.First, first), Math.Max(_runs.Last, last));
+        _runPages += pages;
+    }
+
+    /// <summary>
+    /// Sends large values on their way to the device, beside the writer and a little at a time. Left to the checkpoint's flush they would all go at
+    /// once, and every flush of the log would wait behind them. Writer only.
+    /// </summary>
+    /// <param name="checkpointing">As for <see cref="MakeRoom"/>.</param>
+    /// <remarks>
+    /// The system reports a failed write once, to whoever asks first, so this must not run beside a checkpoint's flush. It does not begin while one
+    /// is written, and a checkpoint first waits for what was begun.
+    /// </remarks>
+    public void WriteBackRuns(long checkpointing)
+    {
+        if (_runPages * _file.PageSizeBytes < RunBytesWrittenBackTogether || checkpointing != 0 || _ahead is not { IsBusy: false })
+            return;
+        _pages.Clear();
+        _ahead.Begin(_pages, writtenBack: _runs);
+        _runPages = 0;
     }
 
     /// <summary>

@@ -163,7 +163,7 @@ internal sealed class Checkpointer(StorePages store, WriterGate writing, TreeShr
 
     private void Write(FrozenState frozen)
     {
-        store.Spiller.WaitFor(frozen.Ahead);     // or the same pages would be written twice
+        store.Spiller.WaitFor(frozen.Ahead);     // or the same pages would be written twice, and see PageSpiller.WriteBackRuns
         Volatile.Write(ref _meta, _checkpointWriter.Write(frozen, _meta.Sequence + 1));
     }
 

@@ -238,6 +238,7 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
         for (uint page = first; page < first + pages; page++)
             Made.Add(page);
         RunPages += pages;
+        store.Spiller.AddRun(first, pages);
     }
 
     /// <summary>Leaves the run of a long key behind.</summary>
