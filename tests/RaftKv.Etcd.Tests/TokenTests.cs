@@ -1,4 +1,5 @@
 using System.Buffers.Text;
+using System.Diagnostics.Metrics;
 using System.Security.Cryptography;
 using System.Text;
 using Etcdserverpb;
@@ -70,6 +71,31 @@ public sealed class TokenTests
 
         Assert.Equal("", await RefusalAsync(channel, header, $"Bearer {root.Token}"));
         Assert.Equal("etcdserver: invalid auth token", await RefusalAsync(channel, header, "Bearer nobody"));
+    }
+
+    [Fact]
+    public async Task A_transaction_that_only_reads_asks_the_leader_once_for_its_user_and_its_keys()
+    {
+        const int Transactions = 50;
+        await using TestServer server = await TestServer.StartAsync();
+        using GrpcChannel channel = await EnableAsync(server);
+        AuthenticateResponse root = await new Auth.AuthClient(channel).AuthenticateAsync(new() { Name = "root", Password = "secret" });
+        long barriers = 0;
+        using MeterListener listener = new();
+        listener.InstrumentPublished = (instrument, listening) =>
+        {
+            if (instrument is { Name: "raftkv.reads", Meter.Tags: { } tags } && tags.Any(tag => Equals(tag.Value, (long)(root.Header.MemberId & long.MaxValue))))
+                listening.EnableMeasurementEvents(instrument);
+        };
+        listener.SetMeasurementEventCallback<long>((_, count, _, _) => Interlocked.Add(ref barriers, count));
+        listener.Start();
+
+        TxnRequest read = new() { Success = { new RequestOp { RequestRange = new RangeRequest { Key = ByteString.CopyFromUtf8("k") } } } };
+        for (int done = 0; done < Transactions; done++)
+            await new KV.KVClient(channel).TxnAsync(read, new Metadata { { "token", root.Token } });
+
+        // The server may ask for ends of its own.
+        Assert.InRange(Interlocked.Read(ref barriers), Transactions, Transactions + 10);
     }
 
     private static async Task<GrpcChannel> EnableAsync(TestServer server)

@@ -42,9 +42,7 @@ internal sealed class CallGate(
             if (Freshness.IsNeeded(request, rules.AreOn))
             {
                 await store.ReadBarrierAsync(context.CancellationToken).ConfigureAwait(false);
-                // The member's own state is new enough now, so a range need not ask the leader a second time.
-                if (request is Wire.RangeRequest range)
-                    range.Serializable = true;
+                Freshness.Reached(context, request);
             }
             await rules.CheckAsync(context, request).ConfigureAwait(false);
             RequireRoom(request);

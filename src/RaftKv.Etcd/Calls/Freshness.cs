@@ -1,3 +1,4 @@
+using Grpc.Core;
 using RaftKv.Etcd.Wire;
 
 namespace RaftKv.Etcd.Calls;
@@ -8,6 +9,8 @@ namespace RaftKv.Etcd.Calls;
 /// </summary>
 internal static class Freshness
 {
+    private static readonly object IsReached = new();
+
     /// <summary>Whether a request has to wait for that.</summary>
     /// <param name="request">The request.</param>
     /// <param name="checksUsers">Whether authentication is on.</param>
@@ -25,7 +28,20 @@ internal static class Freshness
         _ => checksUsers,
     };
 
-    /// <summary>Whether it has nothing but reads that may be stale. Conditions alone are judged on the newest state, unlike in etcd.</summary>
-    public static bool IsSerializable(TxnRequest request) => request.Success.Count + request.Failure.Count > 0
+    /// <summary>The member's own state is new enough for a request now, so what it reads need not ask the leader a second time.</summary>
+    public static void Reached(ServerCallContext context, object request)
+    {
+        if (request is RangeRequest range)
+            range.Serializable = true;
+        else if (request is TxnRequest)
+            context.UserState[IsReached] = IsReached;
+    }
+
+    /// <summary>Whether a transaction that only reads may take the member's own state as it is.</summary>
+    public static bool NeedsNoLeader(ServerCallContext context, TxnRequest request) =>
+        IsSerializable(request) || context.UserState.ContainsKey(IsReached);
+
+    // Whether it has nothing but reads that may be stale. Conditions alone are judged on the newest state, unlike in etcd.
+    private static bool IsSerializable(TxnRequest request) => request.Success.Count + request.Failure.Count > 0
         && request.Success.Concat(request.Failure).All(static operation => operation.RequestRange is { Serializable: true });
 }

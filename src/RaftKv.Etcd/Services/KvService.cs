@@ -80,7 +80,7 @@ internal sealed class KvService(
     {
         Transaction transaction = TransactionReader.Read(request);
         TransactionResult done = transaction.IsReadOnly
-            ? await memory.ReadAsync(context, transaction, Freshness.IsSerializable(request)).ConfigureAwait(false)
+            ? await memory.ReadAsync(context, transaction, Freshness.NeedsNoLeader(context, request)).ConfigureAwait(false)
             : await store.TransactAsync(transaction, context.CancellationToken).ConfigureAwait(false);
         if (!transaction.IsReadOnly)
             memory.Hold(context, done);
