@@ -42,13 +42,13 @@ internal sealed class ServerMetrics : IDisposable
         _listener.InstrumentPublished = (instrument, listener) =>
         {
             // Other stores may run in the same process.
-            if (instrument.Meter.Name is "RaftKv" or "RaftKv.Node" && _followed.ContainsKey(instrument.Name)
+            if (instrument.Meter.Name is "RaftKv" or "RaftKv.Node" && _followed.TryGetValue(instrument.Name, out Action<double, string, long>? follow)
                 && instrument.Meter.Tags?.Any(tag => tag.Key == "raftkv.node" && Equals(tag.Value, node)) == true)
-                listener.EnableMeasurementEvents(instrument);
+                listener.EnableMeasurementEvents(instrument, follow);
         };
-        _listener.SetMeasurementEventCallback<double>((instrument, value, tags, _) => Follow(instrument, value, tags));
-        _listener.SetMeasurementEventCallback<long>((instrument, value, tags, _) => Follow(instrument, value, tags));
-        _listener.SetMeasurementEventCallback<int>((instrument, value, tags, _) => Follow(instrument, value, tags));
+        _listener.SetMeasurementEventCallback<double>(static (_, value, tags, follow) => Follow(follow!, value, tags));
+        _listener.SetMeasurementEventCallback<long>(static (_, value, tags, follow) => Follow(follow!, value, tags));
+        _listener.SetMeasurementEventCallback<int>(static (_, value, tags, follow) => Follow(follow!, value, tags));
         _listener.Start();
     }
 
@@ -179,7 +179,7 @@ internal sealed class ServerMetrics : IDisposable
     }
 
     // On the threads that do the work.
-    private void Follow(Instrument instrument, double value, ReadOnlySpan<KeyValuePair<string, object?>> tags)
+    private static void Follow(object follow, double value, ReadOnlySpan<KeyValuePair<string, object?>> tags)
     {
         (string outcome, long peer) = ("", 0);
         foreach ((string name, object? tag) in tags)
@@ -189,7 +189,7 @@ internal sealed class ServerMetrics : IDisposable
             else if (name == "raftkv.peer" && tag is long number)
                 peer = number;
         }
-        _followed[instrument.Name](value, outcome, peer);
+        ((Action<double, string, long>)follow)(value, outcome, peer);
     }
 
     private Histogram Durations(string name, string help) => OperationMetrics.Seconds(_families, name, help, 0.001, 14);
