@@ -10,5 +10,6 @@ internal static class RuntimeTuning
     {
         ThreadPool.GetMinThreads(out int workers, out int completions);
         ThreadPool.SetMinThreads(workers + SpareThreads, completions);
+        PoolGovernor.Start();
     }
 }
