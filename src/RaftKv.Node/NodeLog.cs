@@ -153,7 +153,8 @@ internal static partial class NodeLog
     public static partial void ConnectionRefused(ILogger logger, NodeId node, string remote, string reason);
 
     [LoggerMessage(26, LogLevel.Error,
-        "Node {Node}: another process says that it is member {Node} as well, {Where}; stop one of them, or give it a NodeId of its own")]
+        "Node {Node}: another process says that it is member {Node} as well, {Where}; stop one of them, or give it a NodeId of its own "
+        + "(with Peers: an empty directory)")]
     public static partial void SameNodeId(ILogger logger, NodeId node, string where);
 
     [LoggerMessage(27, LogLevel.Warning, "Node {Node} left out {Count} more lines within {Seconds} s that say: {Line}")]

@@ -7,6 +7,9 @@ namespace RaftKv.Node.Transport;
 /// <summary>Reads the introduction of a side that connected, and judges it.</summary>
 internal static class HelloReader
 {
+    /// <summary>Why a node is refused that this one does not know.</summary>
+    public static string NoMember(NodeId node) => $"it says it is member {node}, which is no other member here";
+
     /// <summary>Reads the hello; or says in words why it is none.</summary>
     public static (Handshake? Hello, string? Refused) Read(Connection connection, WireFormat handshake)
     {
@@ -60,7 +63,7 @@ internal static class HelloReader
         if (hello.To != options.Self && !(asksForMembership && hello.To == NodeId.None))
             return $"it looks for member {hello.To}, this is member {options.Self}";
         if (!isPeer(hello.From) && !(asksForMembership && hello.From != options.Self))
-            return $"it says it is member {hello.From}, which is no other member here";
+            return NoMember(hello.From);
         return Enum.IsDefined(hello.Purpose) ? null : $"it connects for purpose {(int)hello.Purpose}, which is unknown here";
     }
 }

@@ -1,0 +1,57 @@
+using Microsoft.AspNetCore.Hosting.Server;
+using Microsoft.AspNetCore.Http.Features;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Options;
+
+namespace RaftKv.Hosting.HttpPort;
+
+/// <summary>Kestrel, whose stop the application waits for only until its own requests have ended.</summary>
+/// <remarks>
+/// Kestrel is the first service to stop, and waits for all connections. The store is the last, and needs the members' connections until then: for
+/// the requests and services that still use it, and to hand leadership and votes over. So Kestrel stops listening as always, and ends its stop
+/// beside the others, when the store has closed those connections.
+/// </remarks>
+internal sealed class DeferredStopServer(IServer kestrel, PeerEndpoint endpoint, IOptions<HostOptions> host) : IServer
+{
+    public IFeatureCollection Features => kestrel.Features;
+
+    /// <summary>Puts this around the application's server, if that is Kestrel.</summary>
+    public static void Decorate(IServiceCollection services)
+    {
+        ServiceDescriptor? server = services.LastOrDefault(static service => service.ServiceType == typeof(IServer) && !service.IsKeyedService);
+        if (server?.ImplementationType is not { } type || type.Assembly != typeof(KestrelServer).Assembly)
+            return;
+        object key = typeof(DeferredStopServer);
+        services.Add(ServiceDescriptor.KeyedSingleton(typeof(IServer), key, type));
+        services[services.IndexOf(server)] = ServiceDescriptor.Singleton<IServer>(
+            provider => new DeferredStopServer(
+                provider.GetRequiredKeyedService<IServer>(key), provider.GetRequiredService<PeerEndpoint>(),
+                provider.GetRequiredService<IOptions<HostOptions>>()));
+    }
+
+    public async Task StartAsync<TContext>(IHttpApplication<TContext> application, CancellationToken cancellationToken)
+        where TContext : notnull
+    {
+        await kestrel.StartAsync(application, cancellationToken).ConfigureAwait(false);
+        endpoint.NoteListening();
+    }
+
+    public Task StopAsync(CancellationToken cancellationToken) => endpoint.HasMembers
+        ? Task.WhenAny(StopInTimeAsync(cancellationToken), endpoint.DrainAsync()).Unwrap()
+        : kestrel.StopAsync(cancellationToken);
+
+    // The services dispose of Kestrel, which waits for the end of its stop.
+    public void Dispose()
+    {
+    }
+
+    // The host gives its own timer up when its stop has ended, and this one goes on beyond that.
+    private async Task StopInTimeAsync(CancellationToken cancellationToken)
+    {
+        using CancellationTokenSource patience = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        patience.CancelAfter(host.Value.ShutdownTimeout);
+        await kestrel.StopAsync(patience.Token).ConfigureAwait(false);
+    }
+}
