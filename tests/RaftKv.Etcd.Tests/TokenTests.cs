@@ -80,11 +80,12 @@ public sealed class TokenTests
         await using TestServer server = await TestServer.StartAsync();
         using GrpcChannel channel = await EnableAsync(server);
         AuthenticateResponse root = await new Auth.AuthClient(channel).AuthenticateAsync(new() { Name = "root", Password = "secret" });
+        long node = EtcdIds.Node(root.Header.MemberId).Value;
         long barriers = 0;
         using MeterListener listener = new();
         listener.InstrumentPublished = (instrument, listening) =>
         {
-            if (instrument is { Name: "raftkv.reads", Meter.Tags: { } tags } && tags.Any(tag => Equals(tag.Value, (long)(root.Header.MemberId & long.MaxValue))))
+            if (instrument is { Name: "raftkv.reads", Meter.Tags: { } tags } && tags.Any(tag => Equals(tag.Value, node)))
                 listening.EnableMeasurementEvents(instrument);
         };
         listener.SetMeasurementEventCallback<long>((_, count, _, _) => Interlocked.Add(ref barriers, count));
