@@ -237,8 +237,15 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         Logger = StoreLog.Of(options),
         KeepsOldValues = false,
         UntilOpenAsync = () => (_node as OpeningNode)?.DemandAsync() ?? Task.CompletedTask,
-        DropOldValuesAsync = (keys, values) => DropOldValuesAsync(keys, values),
+        LimitHistoryAsync = LimitHistoryOfObjectsAsync,
     };
+
+    private async Task LimitHistoryOfObjectsAsync()
+    {
+        await DropOldValuesAsync(KeyRange.Bytes(ObjectKeys.Root), ObjectValue.Transient).InPlace();
+        if (History.BoundForObjects(_machine.Store.UsedBytes) is { } bound)
+            await Records.ChangeAsync([bound]).InPlace();
+    }
 
     private static void Require(KeyValueStoreOptions options)
     {

@@ -177,8 +177,9 @@ public sealed class KeyValueStoreOptions
 
     /// <summary>How much space the history may take. The leader gives up the oldest revisions; reads and watches from there are refused.</summary>
     /// <value>
-    /// Bytes; 0 for no bound, else at least 1 MiB. Default null: 256 MiB in a cluster that was founded by <see cref="Peers"/>, and none in any other.
-    /// What is written in two seconds may come on top.
+    /// Bytes; 0 for no bound, else at least 1 MiB. Default null: 256 MiB in a cluster that was founded by <see cref="Peers"/>, and in a store
+    /// without other bounds that got a replicated object while it had less than 64 MiB; none in any other. What is written in two
+    /// seconds may come on top.
     /// </value>
     public long? HistoryBytesMax { get; init; }
 

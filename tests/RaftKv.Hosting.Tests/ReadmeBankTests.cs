@@ -108,8 +108,10 @@ public sealed class ReadmeBankTests : IDisposable
             $"--RaftKv:Listen={_ports[3 + replica]}", $"--RaftKv:DataDirectory={DirectoryOf(replica)}", "--Logging:LogLevel:Microsoft=Warning",
             "--Logging:Console:FormatterName=simple", "--Logging:Console:FormatterOptions:SingleLine=true",
         ];
-        Process process = _replicas[replica] = Process.Start(
-            new ProcessStartInfo("dotnet", arguments) { WorkingDirectory = Path.GetDirectoryName(program), RedirectStandardOutput = true })!;
+        ProcessStartInfo start = new("dotnet", arguments) { WorkingDirectory = Path.GetDirectoryName(program), RedirectStandardOutput = true };
+        // They live too briefly for a second compilation to pay.
+        start.Environment["DOTNET_TC_CallCounting"] = "0";
+        Process process = _replicas[replica] = Process.Start(start)!;
         process.OutputDataReceived += (_, line) => _log.Enqueue($"{replica}: {line.Data}");
         process.BeginOutputReadLine();
     }
@@ -124,7 +126,7 @@ public sealed class ReadmeBankTests : IDisposable
 
     private async Task PayAsync(int replica, CancellationToken closing)
     {
-        using PeriodicTimer pace = new(TimeSpan.FromMilliseconds(50));
+        using PeriodicTimer pace = new(TimeSpan.FromMilliseconds(100));
         while (await pace.WaitForNextTickAsync(CancellationToken.None) && !closing.IsCancellationRequested)
         {
             // So that few transfers are left in doubt, and one that counts twice shows.

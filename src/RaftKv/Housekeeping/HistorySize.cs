@@ -26,11 +26,15 @@ internal sealed class HistorySize
     // There while the cluster has, or had, a member from before it was given Peers.
     private const string OlderRecord = "raftkv/older-than-peers";
 
+    // There if the store was small when it got a replicated object. Each of its writes leaves keys in the history, for which nobody has asked.
+    private const string ObjectsRecord = "raftkv/bound-for-objects";
+
     private readonly IRaftNode _node;
     private readonly StoreReader _reader;
     private readonly ILogger _logger;
     private readonly bool _isBoundByPeers;
     private readonly bool _hasOtherBound;
+    private readonly bool _hasNoOption;
     private readonly long _stepBytes;
     private readonly HistoryMeter _meter;
     private long _bytesMax;
@@ -43,6 +47,7 @@ internal sealed class HistorySize
         _isBoundByPeers = options is { HistoryBytesMax: null } and ({ Peers: not null } or { PeerSource: not null });
         _bytesMax = options.HistoryBytesMax ?? (_isBoundByPeers ? PeersBytesMax : 0);
         _hasOtherBound = options.HistoryRevisionsMax > 0 || options.HistoryTimeMax > TimeSpan.Zero;
+        _hasNoOption = options.HistoryBytesMax is null && !_isBoundByPeers && !_hasOtherBound;
         _stepBytes = _bytesMax == 0 ? 4 * Mebibyte : Math.Min(4 * Mebibyte, _bytesMax / 16);
         _meter = new HistoryMeter(_stepBytes);
     }
@@ -68,6 +73,10 @@ internal sealed class HistorySize
 
     private bool Warns => BytesMax == 0 && !_hasOtherBound;
 
+    /// <summary>The record that bounds the history as Peers does; null if options decide, or a large history may be there on purpose.</summary>
+    public RecordChange? BoundForObjects(long usedBytes) =>
+        _hasNoOption && usedBytes < WarningBytesMin ? new RecordChange { Name = ObjectsRecord } : null;
+
     /// <summary>Has what is new measured on a read thread, if the store is so large that it matters.</summary>
     public void Update(long usedBytes)
     {
@@ -82,8 +91,10 @@ internal sealed class HistorySize
     {
         try
         {
-            if (_isBoundByPeers && (HasOlderMember || _reader.Read(view => view.GetBlob(BlobNames.Record(KeyRange.Bytes(OlderRecord)))) is not null))
+            if (_isBoundByPeers && (HasOlderMember || Has(OlderRecord)))
                 Volatile.Write(ref _bytesMax, 0);
+            if (_hasNoOption && BytesMax == 0 && Has(ObjectsRecord))
+                Volatile.Write(ref _bytesMax, PeersBytesMax);
             long steps = PassBytesMax / _stepBytes;
             while (steps > 0 && _reader.Read(_meter.Measure))
                 steps--;
@@ -99,6 +110,8 @@ internal sealed class HistorySize
             Volatile.Write(ref _isMeasuring, 0);
         }
     }
+
+    private bool Has(string record) => _reader.Read(view => view.GetBlob(BlobNames.Record(KeyRange.Bytes(record)))) is not null;
 
     // It is raised at three quarters and ends at a half, so that it does not come and go.
     private void Judge(long historyBytes, long usedBytes)

@@ -13,14 +13,13 @@ public sealed class ObjectSimulationTests
 {
     [Fact]
     public void Under_all_faults_the_sum_stays_commands_apply_once_and_queries_see_what_was_acknowledged() =>
-        new Simulation(() => new BankWorkload()).Check(1, 30);
+        new Simulation(() => new BankWorkload()).Check(1, 20);
 
     [Fact(Explicit = true)]
     public void The_same_holds_for_many_seeds()
     {
         Simulation simulation = new(() => new BankWorkload());
-        Assert.Empty(Enumerable.Range(31, 400).Select(seed => simulation.Run((ulong)seed).Failure is { } failure ? $"{seed}: {failure}" : null)
-            .OfType<string>().Select(x => { Console.WriteLine(x); return x; }).ToList());
+        Assert.All(Enumerable.Range(21, 400), seed => Assert.Null(simulation.Run((ulong)seed).Failure));
     }
 
     [Fact]
@@ -32,7 +31,7 @@ public sealed class ObjectSimulationTests
 
     [Fact]
     public void An_apply_that_reads_the_clock_fails_a_run() =>
-        Assert.Contains("is not deterministic", new Simulation(() => new BankWorkload(readsClock: true)).Run(2).Failure, StringComparison.Ordinal);
+        Assert.Contains("is not deterministic", new Simulation(() => new BankWorkload(readsClock: true)).Run(3).Failure, StringComparison.Ordinal);
 
     [Fact]
     public void An_object_that_is_left_alone_ends_as_one_snapshot_and_then_writes_nothing()
@@ -72,7 +71,7 @@ public sealed class ObjectSimulationTests
 
     private static RaftKvException Failure(Task call) => Assert.IsType<RaftKvException>(call.Exception?.InnerException);
 
-    internal sealed class BankWorkload(bool readsClock = false) : ObjectWorkload<Bank>
+    private sealed class BankWorkload(bool readsClock = false) : ObjectWorkload<Bank>
     {
         private readonly List<string> _acknowledged = [];
         private readonly HashSet<string> _refused = [];

@@ -85,7 +85,27 @@ public sealed class ObjectSnapshotTests
         }
 
         Assert.Equal(3, await member.Store.CountAsync(KeyRange.All));
-        Assert.InRange(member.Store.Status.StoreBytesUsed, 100_000, 1_500_000);
+        // Of 12 MB that were written. Pages that were freed count until no reader can have them.
+        Assert.InRange(member.Store.Status.StoreBytesUsed, 100_000, 3_000_000);
+    }
+
+    [Fact]
+    public async Task An_object_bounds_the_history_of_a_small_store_unless_an_option_decides()
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        await using KeyValueStore keeping = await KeyValueStore.OpenAsync(new() { Storage = new MemoryDirectory(), HistoryBytesMax = 0 });
+
+        await Open(member.Store).SnapshotAsync();
+
+        await Until.True(
+            () =>
+            {
+                member.Store.History.Update(usedBytes: 100 << 20);
+                return member.Store.History.BytesMax == 256 << 20;
+            },
+            "the bound holds once the store is large");
+        Assert.Null(member.Store.History.BoundForObjects(usedBytes: 64 << 20));
+        Assert.Null(keeping.History.BoundForObjects(usedBytes: 0));
     }
 
     [Fact]

@@ -128,8 +128,8 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys)
                 ObjectEntry entry = sent.Calls[0].Command is null
                     ? new ObjectEntry { Commands = [], Follows = sent.Calls[0].Revision }
                     : new ObjectEntry { Commands = sent.Calls.ConvertAll(static call => (ReadOnlyMemory<byte>)call.Command) };
-                Transaction append = Transaction.Always(
-                    Operation.Put(key, entry.Write(key, !host.KeepsOldValues)), Operation.Put(keys.Counter.Start, default));
+                Transaction append = Transaction.When(Compare.Version(KeyRange.Single(key)).Equal(0))
+                    .Then(Operation.Put(key, entry.Write(key, !host.KeepsOldValues)), Operation.Put(keys.Counter.Start, default));
                 await host.Proposer.RunAsync<TransactionResult>(Operation.Nested(append), default).InPlace();
                 lock (_lock)
                     sent.WrittenAt = host.Node.Time.GetTimestamp();

@@ -12,6 +12,8 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
     private const int ChunkBytesMax = 256 * 1024;
     private const int EntriesAtOnce = 1024;
 
+    private volatile bool _hasLimitedHistory;
+
     /// <summary>Stores the state of a checkpoint in place of the snapshot before it, unless a later one is there.</summary>
     /// <param name="checkpoint">The checkpoint's entry.</param>
     /// <param name="count">How many entries there have been, with that one.</param>
@@ -19,7 +21,11 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
     public async Task WriteAsync(KeyValue checkpoint, long count, ReadOnlyMemory<byte> state)
     {
         long revision = checkpoint.ModRevision;
-        await DeclareTransientAsync().InPlace();
+        if (!_hasLimitedHistory && host.Node.Status.ActiveFormat.Machine >= MachineFormat.Second)
+        {
+            await host.LimitHistoryAsync().InPlace();
+            _hasLimitedHistory = true;
+        }
         int chunkBytes = Math.Min(ChunkBytesMax, host.PayloadBytesMax);
         for (int index = 0; index == 0 || (long)index * chunkBytes < state.Length; index++)
         {
@@ -74,12 +80,6 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
                 break;
         }
         return false;
-    }
-
-    private async Task DeclareTransientAsync()
-    {
-        if (!host.KeepsOldValues && host.Node.Status.ActiveFormat.Machine >= MachineFormat.Second)
-            await host.DropOldValuesAsync(KeyRange.Bytes(ObjectKeys.Root), ObjectValue.Transient).InPlace();
     }
 
     private ValueTask<TransactionResult> TransactAsync(Transaction transaction) =>

@@ -1,0 +1,79 @@
+using System.Buffers;
+using System.Net;
+using DotNext.IO;
+using DotNext.Net.Cluster.Consensus.Raft;
+using DotNext.Net.Cluster.Consensus.Raft.Membership;
+using DotNext.Net.Cluster.Consensus.Raft.StateMachine;
+
+namespace RaftKv.Load.Clusters;
+
+/// <summary>Three members of DotNext.Net.Cluster in this process, over TCP on loopback, each with its log on the disk.</summary>
+/// <remarks>They take no snapshots.</remarks>
+internal sealed class DotNextCluster : IAsyncDisposable
+{
+    private readonly List<(RaftCluster Member, WriteAheadLog Log, Machine Machine)> _members = [];
+    private RaftCluster _leader = null!;
+
+    /// <param name="directory">Where the logs are.</param>
+    /// <param name="flushes">Whether entries are flushed before they count, which is not the default.</param>
+    /// <param name="newReplica">Makes what applies the commands of one member.</param>
+    public static async Task<DotNextCluster> StartAsync(string directory, bool flushes, Func<Action<byte[]>> newReplica)
+    {
+        IPEndPoint[] addresses = [.. Loopback.FreePorts(3).Select(port => new IPEndPoint(IPAddress.Loopback, port))];
+        DotNextCluster cluster = new();
+        foreach (IPEndPoint address in addresses)
+        {
+            // Elections as patient as RaftKv's, so that the load does not unseat the leader.
+            RaftCluster.TcpConfiguration settings = new(address)
+            {
+                ColdStart = false, ConfigurationStorage = null, LowerElectionTimeout = 1000, UpperElectionTimeout = 2000,
+            };
+            var founders = ((InMemoryClusterConfigurationStorage<EndPoint>)settings.ConfigurationStorage!).CreateInitialConfigurationBuilder();
+            founders.UnionWith(addresses);
+            founders.Build();
+            string folder = Path.Combine(directory, $"{address.Port}");
+            Machine machine = new(Directory.CreateDirectory(Path.Combine(folder, "snapshots")), newReplica());
+            await machine.RestoreAsync(CancellationToken.None);
+            WriteAheadLog log = new(new WriteAheadLog.Options { Location = Path.Combine(folder, "log"), FlushOnCommit = flushes }, machine);
+            RaftCluster member = new(settings) { AuditTrail = log };
+            cluster._members.Add((member, log, machine));
+            await member.StartAsync(CancellationToken.None);
+        }
+        EndPoint leader = (await cluster._members[0].Member.WaitForLeaderAsync(TimeSpan.FromMinutes(1))).EndPoint;
+        cluster._leader = cluster._members[Array.IndexOf(addresses, leader)].Member;
+        await cluster._leader.WaitForLeadershipAsync(CancellationToken.None);
+        return cluster;
+    }
+
+    /// <summary>Returns when the leader has applied a command.</summary>
+    public async ValueTask<bool> ReplicateAsync(ReadOnlyMemory<byte> command)
+    {
+        await _leader.ReplicateAsync(command);
+        return true;
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        foreach ((RaftCluster member, WriteAheadLog log, Machine machine) in _members)
+        {
+            await member.StopAsync(CancellationToken.None);
+            await member.DisposeAsync();
+            await log.DisposeAsync();
+            await machine.DisposeAsync();
+        }
+    }
+
+    private sealed class Machine(DirectoryInfo snapshots, Action<byte[]> apply) : SimpleStateMachine(snapshots)
+    {
+        protected override ValueTask<bool> ApplyAsync(LogEntry entry, CancellationToken token)
+        {
+            if (!entry.IsConfiguration && entry.TryGetPayload(out ReadOnlySequence<byte> command) && !command.IsEmpty)
+                apply(command.ToArray());
+            return ValueTask.FromResult(false);
+        }
+
+        protected override ValueTask PersistAsync(IAsyncBinaryWriter writer, CancellationToken token) => throw new NotSupportedException();
+
+        protected override ValueTask RestoreAsync(FileInfo snapshotFile, CancellationToken token) => throw new NotSupportedException();
+    }
+}

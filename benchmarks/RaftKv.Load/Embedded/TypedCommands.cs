@@ -1,0 +1,92 @@
+using System.Text.Json.Serialization;
+using RaftKv.Node;
+using RaftKv.Objects;
+
+namespace RaftKv.Load.Embedded;
+
+/// <summary>
+/// Transfers of a bank on three members in this process, called on the leader: as commands of a replicated object, as raw proposals of the same
+/// bytes to members that only count them, and with DotNext.Net.Cluster, whose members read and apply the same JSON.
+/// </summary>
+/// <remarks>
+/// RaftKv answers when a majority has flushed the command. DotNext does so with FlushOnCommit. By default it answers when a majority has it in
+/// memory-mapped files, which are flushed in the background.
+/// </remarks>
+internal sealed partial class TypedCommands : IMeasurement
+{
+    private static readonly Transfer[] Transfers =
+        [.. Enumerable.Range(0, 1000).Select(number => new Transfer($"account{number}", $"account{(number * 7) % 1000}", 25))];
+
+    public string Name => "objects";
+
+    public async Task<IReadOnlyList<Figure>> RunAsync(LoadOptions options, string directory)
+    {
+        Readings own = new("objects"), raw = new("raw proposals"), flushing = new("DotNext, flushed"), lazy = new("DotNext, not flushed");
+        await using (StoreCluster cluster = await StoreCluster.StartAsync(Path.Combine(directory, "objects")))
+        {
+            ReplicatedObject<Bank>[] replicas = [.. cluster.Stores.Select(store => store.OpenObject<Bank, BankJson>("bank"))];
+            ReplicatedObject<Bank> bank = replicas[cluster.Stores.IndexOf(cluster.Leader)];
+            await MeasureAsync(own, caller => bank.ExecuteAsync(TransferOf(caller)));
+            long[] applied = await Task.WhenAll(replicas.Select(replica => replica.QueryAsync(state => state.Transfers).AsTask()));
+            if (applied.Distinct().Count() != 1)
+                return [Figure.Failure("typed commands", "the replicas differ")];
+        }
+        await using (LoadCluster nodes = await LoadCluster.StartAsync(3, Path.Combine(directory, "nodes")))
+        {
+            RaftNode leader = nodes.Leader;
+            byte[] bytes = Write(Transfers[^1]);
+            await MeasureAsync(raw, _ => leader.ProposeAsync(bytes));
+        }
+        foreach (Readings peer in (Readings[])[flushing, lazy])
+        {
+            await using DotNextCluster cluster = await DotNextCluster.StartAsync(Path.Combine(directory, peer.Name), peer == flushing, NewReplica);
+            await MeasureAsync(peer, caller => cluster.ReplicateAsync(Write(TransferOf(caller))));
+        }
+        return [.. own.Beside(raw).Zip(own.Beside(flushing), own.Beside(lazy))
+            .Select(row => row.First with { Peers = [.. row.First.Peers, .. row.Second.Peers, .. row.Third.Peers] })];
+
+        async Task MeasureAsync<T>(Readings readings, Func<int, ValueTask<T>> request)
+        {
+            bool isWarm = false;
+            foreach (int callers in options.ClientsOr(1000, 100, 1))
+            {
+                for (int run = 0; run < options.Runs; run++, isWarm = true)
+                {
+                    Sample sample = await ClosedLoop.RunAsync(callers, options.Seconds, request, isWarm);
+                    string what = $"typed commands, flushed, {callers:N0} {(callers == 1 ? "caller" : "callers")}";
+                    readings.Add(what, sample.PerSecond, "/s", Target.RatioAtLeast(0.5));
+                }
+            }
+        }
+    }
+
+    private static Transfer TransferOf(int caller) => Transfers[caller % Transfers.Length];
+
+    private static byte[] Write(Transfer transfer) => System.Text.Json.JsonSerializer.SerializeToUtf8Bytes(transfer, BankJson.Default.Transfer);
+
+    private static Action<byte[]> NewReplica()
+    {
+        Bank bank = new();
+        return bytes => System.Text.Json.JsonSerializer.Deserialize(bytes, BankJson.Default.Transfer)!.Apply(bank);
+    }
+
+    internal sealed class Bank
+    {
+        public Dictionary<string, long> Accounts { get; set; } = [];
+
+        public long Transfers { get; set; }
+    }
+
+    internal sealed record Transfer(string From, string To, long Amount) : ICommand<Bank, long>
+    {
+        public long Apply(Bank state)
+        {
+            state.Transfers++;
+            state.Accounts[From] = state.Accounts.GetValueOrDefault(From) - Amount;
+            return state.Accounts[To] = state.Accounts.GetValueOrDefault(To) + Amount;
+        }
+    }
+
+    [JsonSerializable(typeof(Bank)), JsonSerializable(typeof(Transfer))]
+    internal sealed partial class BankJson : JsonSerializerContext;
+}
