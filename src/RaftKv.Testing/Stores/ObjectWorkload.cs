@@ -85,9 +85,13 @@ public abstract class ObjectWorkload<TState> : Workload
     public sealed override Task WriteAsync(SimulatedNode node) => TryAsync(node, static replica => replica.Store.PutAsync("wake", "").AsTask());
 
     /// <inheritdoc/>
-    public sealed override async Task<bool> ProbeAsync(SimulatedNode node) =>
-        await TryAsync(node, static replica => replica.Object.SnapshotAsync()).ConfigureAwait(false)
-        && await TryAsync(node, replica => replica.Object.QueryAsync(Checked).AsTask()).ConfigureAwait(false);
+    public sealed override async Task<bool> ProbeAsync(SimulatedNode node)
+    {
+        // For the mistakes that it finds. It may fail while an old format is held.
+        await TryAsync(node, static replica => replica.Object.SnapshotAsync()).ConfigureAwait(false);
+        return await TryAsync(node, static replica => replica.Store.PutAsync("probe", "").AsTask()).ConfigureAwait(false)
+            && await TryAsync(node, replica => replica.Object.QueryAsync(Checked).AsTask()).ConfigureAwait(false);
+    }
 
     /// <inheritdoc/>
     public sealed override void Check(SimulatedNode node)

@@ -179,11 +179,13 @@ public sealed class ObjectSnapshotTests
         await bank.ExecuteAsync(new Note("one"));
         await member.Store.DeleteAsync(KeyRange.Prefix("raftkv/objects/bank/" + kind));
 
-        RaftKvException stopped = await Assert.ThrowsAsync<RaftKvException>(async () => await Open(member.Store).QueryAsync(_ => 0));
+        using ReplicatedObject<Bank> late = Open(member.Store);
+        RaftKvException stopped = await Assert.ThrowsAsync<RaftKvException>(async () => await late.QueryAsync(_ => 0));
         await bank.SnapshotAsync();
+        await Until.True(() => late.Fault is null, "it goes on");
 
         Assert.Contains(reason, stopped.Message, StringComparison.Ordinal);
-        Assert.Equal(1, await Open(member.Store).QueryAsync(state => state.Notes.Count));
+        Assert.Equal(1, await late.QueryAsync(state => state.Notes.Count));
     }
 
     [Fact]

@@ -31,6 +31,10 @@ internal sealed class ObjectRunner<TState> : IDisposable
     // The store's count of restarts at the fault: another member's state in its place may be without the cause.
     private long _faultedAt;
 
+    // What is wrong with its keys, unlike what a build does not know, may pass: with the next snapshot, or by an operator's hand.
+    private volatile bool _isRetryDue;
+    private long _triedRevision;
+
     public ObjectRunner(ObjectHost host, ObjectKeys keys, IObjectSerializer<TState> serializer)
     {
         (_host, _name, _step) = (host, keys.Name, Step);
@@ -126,7 +130,7 @@ internal sealed class ObjectRunner<TState> : IDisposable
         bool isBehind = false;
         try
         {
-            if (Fault is { } fault)
+            if (Fault is { } fault && !_isRetryDue)
                 FailQueries(fault, static _ => true);
             else if (_closedBy is null)
                 isBehind = Advance();
@@ -151,11 +155,13 @@ internal sealed class ObjectRunner<TState> : IDisposable
 
     private bool Advance()
     {
-        (_fault, _faultedAt) = (null, _host.Signal.Restarts);
+        (_fault, _faultedAt) = (Fault, _host.Signal.Restarts);
+        (_isRetryDue, _triedRevision) = (false, _host.Signal.Revision);
         bool wasLoaded = Replica.IsLoaded;
         bool hasChanged = Replica.Advance();
         if (!wasLoaded)
         {
+            _fault = null;
             Sender.Start();
             if (_closedBy is { } reason)
                 Sender.Stop(reason);
@@ -174,10 +180,12 @@ internal sealed class ObjectRunner<TState> : IDisposable
     private void Halt(Exception cause)
     {
         string message = $"The object '{_name}' has stopped on this replica; the store goes on. {cause.Message}";
+        bool isNews = _fault?.Message != message;
         RaftKvException fault = _fault = new RaftKvException(message, WriteOutcome.NotApplied, null, cause) { Error = RaftKvError.Faulted };
         Replica.Unload();
         End(fault);
-        ObjectLog.Stopped(_host.Logger, message, cause);
+        if (isNews)
+            ObjectLog.Stopped(_host.Logger, message, cause);
     }
 
     private void CloseWithStore(Exception reason) => Close(reason as RaftKvException
@@ -203,6 +211,7 @@ internal sealed class ObjectRunner<TState> : IDisposable
     private void Expire()
     {
         Sender.Expire(Late);
+        _isRetryDue = _fault?.InnerException is InvalidDataException { InnerException: null } && _triedRevision != _host.Signal.Revision;
         FailQueries(null, query => _host.Node.Time.GetElapsedTime(query.Since) > _host.RequestTimeout);
         Wake();
     }

@@ -84,7 +84,7 @@ internal sealed class ObjectState<TState>(IObjectSerializer<TState> serializer, 
         }
     }
 
-    /// <summary>Whether another replica's state differs from one of this replica. One of a newer build, which cannot be read here, does not.</summary>
+    /// <summary>Whether another replica's state differs from one of this replica. One that this build cannot read does not.</summary>
     public bool Differs(byte[] own, byte[] other)
     {
         try
