@@ -7,7 +7,7 @@ internal static class Measurements
         .Where(type => !type.IsAbstract && type.IsAssignableTo(typeof(IMeasurement)))
         .Select(type => (IMeasurement)Activator.CreateInstance(type)!).ToDictionary(measurement => measurement.Name);
 
-    /// <summary>What is measured if nothing is named. It takes about seven minutes.</summary>
+    /// <summary>What is measured if nothing is named. It takes under eight minutes.</summary>
     public static string[] Usual { get; } = ["steady", "lone", "lists", "throughput", "embedded", "client", "h2load", "steady-tls", "throughput-tls"];
 
     public static string[] Names => [.. All.Keys.Order(StringComparer.Ordinal)];

@@ -75,7 +75,10 @@ internal static class Runner
     private static async Task<Figure[]> RunApartAsync(string[] arguments, string folder, TimeSpan patience, CancellationToken stop)
     {
         string name = Directory.CreateDirectory(folder).Name;
-        using Process process = Process.Start(ChildProcess.StartInfo([.. arguments, "--task", folder]))!;
+        ProcessStartInfo start = ChildProcess.StartInfo([.. arguments, "--task", folder]);
+        foreach ((string variable, string value) in ClientRuntime.Variables.Where(_ => Measurements.Named(name) is ServerComparison))
+            start.Environment[variable] = value;
+        using Process process = Process.Start(start)!;
         try
         {
             await process.WaitForExitAsync(stop).WaitAsync(patience, stop);
@@ -112,6 +115,6 @@ internal static class Runner
     private static string Method(LoadOptions options, string directory) =>
         $"{Environment.ProcessorCount} processors, {RuntimeInformation.OSDescription}, {new DriveInfo(directory).DriveFormat}, "
         + $"{RuntimeInformation.FrameworkDescription}; {(options.RaftKv.IsNative ? "native raftkv" : "raftkv, not native")}, "
-        + $"{options.Etcd?.Version() ?? "no etcd"}. Runs: {options.Runs} of {options.Seconds} s; "
-        + $"at 500 requests/s {options.RunsOr(Steady.RunsAtUsualRate)} of {options.SecondsOr(Steady.UsualSeconds)} s.";
+        + $"{options.Etcd?.Version() ?? "no etcd"}. Runs last {options.Seconds} s (steady: {options.SecondsOr(Steady.UsualSeconds)} s); "
+        + $"{options.Runs} of each (at 500 requests/s: {options.RunsOr(Steady.RunsAtUsualRate)}).";
 }

@@ -12,7 +12,7 @@ internal sealed class ClientSpeed : IMeasurement
 
     public async Task<IReadOnlyList<Figure>> RunAsync(LoadOptions options, string directory)
     {
-        int[] loads = options.ClientsOr(100, 1000);
+        int[] loads = options.ClientsOr(100);
         string value = new('x', options.Size);
         string[] keys = [.. Enumerable.Range(0, loads.Max()).Select(caller => string.Create(CultureInfo.InvariantCulture, $"speed/{caller}"))];
         using ServerCluster server = await ServerCluster.StartAsync(options.Server, directory, new ClusterSetup { Members = 1 });

@@ -37,6 +37,8 @@ internal sealed class ServerProcess(string[] command, string address, IReadOnlyD
     public void Start()
     {
         ProcessStartInfo start = new(command[0], command[1..]) { RedirectStandardError = true, RedirectStandardOutput = true };
+        foreach (string name in ClientRuntime.Variables.Keys)
+            start.Environment.Remove(name);
         foreach ((string name, string value) in environment?.AsEnumerable() ?? [])
             start.Environment[name] = value;
         _process = Process.Start(start)!;

@@ -7,7 +7,7 @@ namespace RaftKv.Load.Reporting;
 internal sealed class Manual
 {
     private const string Benchmarks = "docs/benchmarks.md";
-    private const string Plot = "docs/latency.svg";
+    private const string Plot = "docs/images/latency.svg";
     private const string MethodMark = "<!-- method -->";
 
     private static readonly string[] Pages = ["README.md", Benchmarks];

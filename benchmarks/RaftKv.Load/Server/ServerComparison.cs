@@ -12,8 +12,6 @@ internal abstract class ServerComparison : IMeasurement
 
     public async Task<IReadOnlyList<Figure>> RunAsync(LoadOptions options, string directory)
     {
-        // The client's threads would otherwise spin on the processors that the servers need. The pool reads this when it is first used.
-        AppContext.SetData("System.Threading.ThreadPool.UnfairSemaphoreSpinLimit", "0");
         List<Figure> failures = [];
         Readings? own = await TryAsync(options.RaftKv);
         Readings? peer = await TryAsync(own is null ? options.Server : options.Etcd);

@@ -14,7 +14,7 @@ internal class Throughput : ServerComparison
 
     protected override async Task MeasureAsync(ServerCluster cluster, LoadOptions options, Readings readings)
     {
-        int[] loads = Setup.IsSecured ? options.ClientsOr(1000) : options.ClientsOr(100, 1000);
+        int[] loads = options.ClientsOr(1000);
         KeySet keys = new(options.Keys ?? 100_000, options.Size);
         ApiConnection[] connections = [.. Enumerable.Range(0, loads.Max() / CallersPerConnection + 1).Select(_ => cluster.Connect())];
         try
@@ -45,6 +45,7 @@ internal class Throughput : ServerComparison
                     Sample sample = await ClosedLoop.RunAsync(callers, options.Seconds, Call, isWarm: true);
                     readings.Add(what, sample.PerSecond, "/s");
                     readings.Add($"{what}: processor time each", usage.Micros() / requests, "µs");
+                    readings.Add($"{what}: the client's time each", sample.Cores * 1e6 / sample.PerSecond, "µs");
                     readings.Add($"{what}: p99", sample.Millis(0.99), "ms");
                 }
             }
