@@ -42,7 +42,7 @@ internal sealed class TwinCheck(TcpTransportOptions options, Connector connector
             MemberStatement.Add(other, statement);
             connection.Send(other.Written.Span);
             return $"{BeginningFor(hello.From)}one at {address} and one that connects from {ConnectionJournal.HostOf(remote)}; stop one of them, "
-                + "or give it a NodeId of its own";
+                + "or give it a NodeId of its own (with Peers: an empty directory)";
         }
         catch (Exception e) when (e is IOException or SocketException or OperationCanceledException && !stopping.IsCancellationRequested)
         {
