@@ -179,6 +179,14 @@ public sealed class RaftKvOptions
     /// <inheritdoc cref="KeyValueStoreOptions.AttestationInterval"/>
     public TimeSpan AttestationInterval { get; set; } = Defaults.AttestationInterval;
 
+    /// <inheritdoc cref="KeyValueStoreOptions.Backup"/>
+    /// <value>Default none. In a configuration a section, such as <c>RaftKv:Backup:Folder</c>. The folder begins at the content root.</value>
+    public BackupOptions? Backup { get; set; }
+
+    /// <inheritdoc cref="KeyValueStoreOptions.Restore"/>
+    /// <value>Default none. In a configuration a section, such as <c>RaftKv:Restore:Folder</c>. The folder begins at the content root.</value>
+    public RestoreOptions? Restore { get; set; }
+
     /// <summary>For tests: whether the store is alone and in memory, whatever is set for directories, members and addresses.</summary>
     /// <value>Default false. When true all data goes with the application, and any number of them can run beside each other.</value>
     public bool InMemory { get; set; }

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using RaftKv.Backups;
 using RaftKv.Calls;
 using RaftKv.Commands;
 using RaftKv.Housekeeping;
@@ -37,6 +38,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     private readonly StoreProposer _proposer;
     private readonly StoreLeases _leases;
     private readonly StoreKeeper _keeper;
+    private readonly BackupKeeper? _backups;
     private readonly LeaderEvents _leaderEvents;
 
     private KeyValueStore(IRaftNode node, KeyValueStateMachine machine, KeyValueStoreOptions options)
@@ -54,8 +56,13 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         _proposer = new StoreProposer(node, _rules, guard, options.RequestTimeout, Memory.RequestBytes);
         Alarms = new StoreAlarms(node, machine, _proposer);
         History = new HistorySize(node, _reader, options);
-        _keeper = new StoreKeeper(node, machine, guard, _proposer, History, options);
         Records = new StoreRecords(_reader, _proposer);
+        if (options.Backup is { } backup && !HasOneThread)
+            _backups = new BackupKeeper(node, machine, _reader, Records, new BackupSettings(options, backup));
+        _keeper = new StoreKeeper(node, machine, guard, _proposer, History, options)
+        {
+            AllowCompaction = _backups is null ? null : _backups.AllowCompaction,
+        };
         GivenLeaseTime = options.LeaseTimeProvider ?? (options.TimeProvider == TimeProvider.System || HasOneThread ? null : options.TimeProvider);
         _leases = new StoreLeases(node, machine, _reader, _proposer, options.RequestTimeout, GivenLeaseTime);
         Watches = new WatchHub(_reader, machine.Signal, Memory, node.Time, machine.Waiting);
@@ -107,6 +114,9 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <summary>Small named values beside the keys, for layers above the store.</summary>
     public StoreRecords Records { get; }
 
+    /// <summary>How the cluster's backups are, from this member's own state; null without <see cref="KeyValueStoreOptions.Backup"/>.</summary>
+    public BackupStatus? BackupStatus => _backups?.Status;
+
     /// <summary>The leader known here, or null.</summary>
     public NodeId? Leader => _node.Leader;
 
@@ -154,10 +164,13 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     public static async Task<KeyValueStore> OpenAsync(KeyValueStoreOptions options, CancellationToken cancellationToken = default)
     {
         Require(options);
-        KeyValueStore store = await StartAsync(options, cancellationToken).InPlace();
+        // A store that is only prepared does nothing of its own, such as ending leases, while it is being restored.
+        KeyValueStore store = options.Restore is null ? await StartAsync(options, cancellationToken).InPlace() : Prepare(options);
         try
         {
-            await Recovery.CompleteAsync((RaftNode)store._node, options, cancellationToken).InPlace();
+            await (store._node is RaftNode node
+                ? Recovery.CompleteAsync(node, store._machine, options, cancellationToken)
+                : store.StartAsync(cancellationToken)).InPlace();
             return store;
         }
         catch
@@ -202,7 +215,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     }
 
     private void Measure(KeyValueStoreOptions options, NodeId self) =>
-        Metrics = new StoreMetrics(_machine, Watches, () => _leases.Expired, options, self);
+        Metrics = new StoreMetrics(_machine, Watches, () => _leases.Expired, () => BackupStatus, options, self);
 
     private static void Require(KeyValueStoreOptions options)
     {
@@ -586,6 +599,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         _machine.Signal.Close(new ObjectDisposedException(nameof(KeyValueStore)));
         _leases.Dispose();
         _keeper.Dispose();
+        _backups?.Dispose();
         Metrics?.Dispose();
         await _machine.Readers.CloseAsync().InPlace();
         _machine.Close(writesState: KeepsStateAtEnd && _node.Status.StopReason is not { Error: not RaftKvError.Stopped });

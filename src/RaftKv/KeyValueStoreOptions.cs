@@ -232,6 +232,15 @@ public sealed class KeyValueStoreOptions
     /// <value>Default 5 s; 0 for never, up to one day. Too large: it takes longer until the whole store was compared.</value>
     public TimeSpan AttestationInterval { get; init; } = NodeDefaults.AttestationInterval;
 
+    /// <summary>Has the leader save full backups and the changes between them, to a folder or another target.</summary>
+    /// <value>Default null: none. <see cref="KeyValueStore.BackupStatus"/> tells how they are.</value>
+    public BackupOptions? Backup { get; init; }
+
+    /// <summary>Has a new cluster begin with a state that <see cref="Backup"/> saved. Set it alike on all members.</summary>
+    /// <value>Default null: a new cluster begins empty. In a cluster that has ever held a key it changes nothing, so that it can stay.</value>
+    /// <remarks>A member with an empty store is open only once it has its cluster's state. It fails to open if it leads and cannot restore.</remarks>
+    public RestoreOptions? Restore { get; init; }
+
     /// <summary>Where time comes from.</summary>
     /// <value>
     /// Default <see cref="TimeProvider.System"/>. A store that is alone, without an address, takes only the time of leases and the age of its history
@@ -366,7 +375,7 @@ public sealed class KeyValueStoreOptions
     /// <summary>One sentence for each mistake among the options that the façade adds; the node checks its own.</summary>
     internal IEnumerable<string> Mistakes()
     {
-        foreach (string mistake in _configured.Mistakes)
+        foreach (string mistake in _configured.Mistakes.Concat(Backup?.Mistakes() ?? []).Concat(Restore?.Mistakes() ?? []))
             yield return mistake;
         if (KeyBytesMax is < 1 or > KeyBytesLimit)
             yield return $"KeyBytesMax is {KeyBytesMax}, but must be between 1 and {KeyBytesLimit}.";

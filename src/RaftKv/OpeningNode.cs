@@ -181,7 +181,7 @@ internal sealed class OpeningNode(KeyValueStoreOptions options, KeyValueStateMac
                     return machine;
                 },
                 cancellationToken).InPlace();
-            await Recovery.CompleteAsync(node, options, cancellationToken).InPlace();
+            await Recovery.CompleteAsync(node, machine, options, cancellationToken).InPlace();
             return node;
         }
         catch

@@ -147,7 +147,7 @@ public static class StoreRecovery
         copy.Complete();
     }
 
-    private static void Bump(MvccStore store, long count)
+    internal static void Bump(MvccStore store, long count)
     {
         using (MvccWriteTransaction batch = store.BeginWrite())
         {

@@ -31,6 +31,8 @@ public sealed class CommandLineTests
     [InlineData("--max-request-bytes=10", 1, "--max-request-bytes must be at least 1024 (set to 10)")]
     [InlineData("--initial-advertise-peer-urls=", 1, "--initial-advertise-peer-urls is empty")]
     [InlineData("--stated-version=3.7", 1, "3.7 is no version of etcd")]
+    [InlineData("--backup-interval=5s", 1, "--backup-interval needs --backup-folder")]
+    [InlineData("--restore-folder=x --restore-time=2026-03-01T12:00:00", 1, "must be a time with its zone")]
     [InlineData("--log-format=xml", 1, "unknown log format: xml")]
     [InlineData("--enable-log-rotation --log-rotation-config-json={", 1, "invalid log rotation config")]
     [InlineData("--enable-distributed-tracing --distributed-tracing-sampling-rate=-1", 1, "must be between 0 and 1000000")]

@@ -13,13 +13,16 @@ public sealed class MigrationPageTests
     private const string Preamble = "set -e\ntrap 'for job in $(jobs -p); do kill -9 $job; done; wait' EXIT\n";
 
     [Fact]
-    public async Task Every_command_of_the_page_prints_what_the_page_says()
+    public Task Every_command_of_the_page_prints_what_the_page_says() => FollowAsync("migrating-from-etcd.md", 12, "etcd", "etcdctl", "bash");
+
+    /// <summary>Runs the commands of a page, for one server on free ports.</summary>
+    internal static async Task FollowAsync(string name, int stepsMin, params string[] programs)
     {
-        foreach (string program in (string[])["etcd", "etcdctl", "bash"])
+        foreach (string program in programs)
             Programs.Require(program);
-        string page = await File.ReadAllTextAsync(Path.Combine(AppContext.BaseDirectory, "migrating-from-etcd.md"));
+        string page = await File.ReadAllTextAsync(Path.Combine(AppContext.BaseDirectory, name));
         IReadOnlyList<Runbook.Step> steps = Runbook.Read(page);
-        Assert.True(steps.Count >= 12, "The page shows few commands.");
+        Assert.True(steps.Count >= stepsMin, "The page shows few commands.");
         DirectoryInfo work = Directory.CreateTempSubdirectory("raftkv-migration-");
         try
         {

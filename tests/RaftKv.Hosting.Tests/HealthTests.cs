@@ -25,6 +25,29 @@ public sealed class HealthTests
     }
 
     [Fact]
+    public async Task Backups_that_fail_degrade_their_own_check_until_they_are_saved()
+    {
+        using TemporaryFolder folder = new();
+        string backups = Path.Combine(folder.Path, "backups");
+        await File.WriteAllTextAsync(backups, "a file in the folder's place");
+        await using TestHost host = await TestHost.StartAsync(folder, builder =>
+        {
+            (builder.Configuration["RaftKv:Backup:Folder"], builder.Configuration["RaftKv:Backup:Interval"]) = (backups, "00:00:00.05");
+            builder.Services.AddHealthChecks().AddRaftKv();
+        });
+        await host.Store.PutAsync("k", "v");
+
+        await Until.True(() => host.Store.BackupStatus!.Failure is not null, "saving fails");
+        HealthReport report = await CheckAsync(host);
+        File.Delete(backups);
+        await Until.True(() => host.Store.BackupStatus is { Revision: 2, Failure: null }, "it is saved");
+
+        Assert.Equal(HealthStatus.Degraded, report.Entries["raftkv-backup"].Status);
+        Assert.Contains(backups, report.Entries["raftkv-backup"].Description, StringComparison.Ordinal);
+        Assert.Contains("of revision 2", (await CheckAsync(host)).Entries["raftkv-backup"].Description, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task A_member_without_a_majority_lives_but_is_not_ready()
     {
         using TemporaryFolder folder = new();

@@ -60,6 +60,20 @@ public sealed class OptionsTests
     }
 
     [Fact]
+    public void Backups_are_sections_whose_folders_begin_at_the_content_root_and_empty_values_are_none()
+    {
+        KeyValueStoreOptions store = Setup(new()
+        {
+            ["backup:folder"] = "saved", ["Backup:Interval"] = "00:00:05",
+            ["Restore:Folder"] = "/old", ["Restore:Time"] = "1970-01-01T01:00:00+01:00",
+        }).Make(null);
+
+        Assert.Equal(new BackupOptions { Folder = "/app/saved", Interval = TimeSpan.FromSeconds(5) }, store.Backup);
+        Assert.Equal(new RestoreOptions { Folder = "/old", Time = DateTimeOffset.UnixEpoch }, store.Restore);
+        Assert.Null(Setup(new() { ["Restore:Folder"] = "" }).Make(null).Restore);
+    }
+
+    [Fact]
     public void Without_a_configuration_a_store_is_alone()
     {
         KeyValueStoreOptions store = Setup([]).Make(null);
@@ -79,6 +93,12 @@ public sealed class OptionsTests
     [Theory]
     [InlineData("NodeId=two", "RaftKv:NodeId is 'two', but must be a whole number.")]
     [InlineData("Memebers=x", "RaftKv:Memebers is no option of RaftKv; Members is the one of the nearest name.")]
+    [InlineData("Backup=saved", "RaftKv:Backup is 'saved', but must be a section; write RaftKv:Backup:Folder.")]
+    [InlineData("Backup:Foldr=saved", "RaftKv:Backup:Foldr is no option of RaftKv; Folder is the one of the nearest name.")]
+    [InlineData("Backup:Keep=2", "RaftKv:Backup needs either a Folder or a Target.")]
+    [InlineData("Backup:Folder=saved Backup:Keep=0", "RaftKv:Backup:Keep is 0, but must be 1 or more.")]
+    [InlineData("Restore:Folder=saved Restore:Time=12:00", "RaftKv:Restore:Time is '12:00', but must be a time with its zone, such as "
+        + "2026-03-01T12:00:00Z or 2026-03-01T13:00:00+01:00.")]
     [InlineData("RequestTimeout=5", "RaftKv:RequestTimeout is '5', but must be a time, such as 00:00:05 for five seconds.")]
     [InlineData("RequestTimeout=09:00:00", "RaftKv:RequestTimeout is 09:00:00, but must be at least RaftKv:TickInterval and at most one hour.")]
     [InlineData("Members=" + Trio, "RaftKv:NodeId is missing, and not exactly one of the members is on a host called elsewhere: "

@@ -44,3 +44,10 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} uses over 80% of its file descriptors. Look for clients that leak connections, or raise the limit."
+      # For the default --backup-interval. Raise it for one of over five minutes.
+      - alert: RaftKvBackupOld
+        expr: min by (job) (raftkv_backup_age_seconds{job=~".*raftkv.*"}) > 900
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }} has saved no backup for {{ $value | humanizeDuration }}. The leader's log says why."

@@ -39,13 +39,17 @@ internal sealed class Server(ServerSettings settings, JsonLog log, CancellationT
             KeyValueStoreOptions options = settings.Store(identity, certificates, loggers);
             if (settings.LogDirectory is not null && options.LogDirectory is null)
                 TellThatLogStays();
-            await using KeyValueStore store = await KeyValueStore.OpenAsync(options).ConfigureAwait(false);
+            await using KeyValueStore store = await KeyValueStore.OpenAsync(options, stop).ConfigureAwait(false);
             // In this order: a founder's URL may have had no TLS then, and have it now.
             settings.Peers.Follow(store);
             settings.Peers.Assume(founders);
             await library.FollowAsync(store).ConfigureAwait(false);
             await using WebApplication app = ApiHost.Build(settings, store, founders, ports, loggers);
             return await ServeAsync(store, app, library).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (stop.IsCancellationRequested)
+        {
+            return 0;
         }
         catch (RaftKvException e) when (e.Error == RaftKvError.Removed)
         {

@@ -18,6 +18,8 @@ internal sealed class ServerSettings
 
     private readonly FlagValues _values;
     private readonly HistorySettings _history;
+    private readonly BackupOptions? _backup;
+    private readonly RestoreOptions? _restore;
 
     /// <exception cref="SettingsException">The flags contradict each other, or ask for what is not offered.</exception>
     public ServerSettings(FlagValues values)
@@ -26,6 +28,7 @@ internal sealed class ServerSettings
         Check();
         Version = ReadVersion(values);
         _history = HistorySettings.Read(values);
+        (_backup, _restore) = (BackupFlags.Backup(values), BackupFlags.Restore(values));
         DataDirectory = ReadDataDirectory(values);
         Listeners = Listener.Read(values);
         Tls = new TlsSettings(values, DataDirectory);
@@ -129,6 +132,8 @@ internal sealed class ServerSettings
         // Puts are refused at the quota; what the store keeps for deletions and compaction comes on top.
         StoreBytesMax = QuotaBytes is < 0 or > StoreBytesMost ? 0 : Math.Max(StoreLimits.StoreBytesMin, QuotaBytes + (QuotaBytes / 7)),
         AlarmsStay = true,
+        Backup = _backup,
+        Restore = _restore,
     };
 
     /// <summary>Whether browsers are shown the cluster.</summary>

@@ -14,13 +14,14 @@ using Command = System.CommandLine.Command;
 
 namespace RaftKv.Cli.Snapshots;
 
-/// <summary><c>raftkv snapshot restore</c>: a snapshot of etcd or a store's backup becomes the directories of servers or of applications.</summary>
+/// <summary><c>raftkv snapshot restore</c>: a snapshot of etcd or a store's backups become the directories of servers or applications.</summary>
 internal sealed class RestoreCommand(ToolOutput output)
 {
     // Leaves room for the revisions before and after.
     private const long BumpMax = long.MaxValue / 2;
 
-    private readonly Argument<string> _file = new("file") { Description = "a snapshot in etcd's form, or a store's backup" };
+    private readonly Argument<string> _file = new("file") { Description = "a snapshot in etcd's form, a store's backup, or a backup folder" };
+    private readonly BackupFolder _backups = new();
 
     private readonly Option<string> _folder = new("--data-dir")
     {
@@ -57,7 +58,7 @@ internal sealed class RestoreCommand(ToolOutput output)
 
     private readonly Option<long?> _bump = new("--bump-revision")
     {
-        Description = $"how far to raise the revision, so that no client sees one twice; default for applications {StoreRecovery.RevisionBump}",
+        Description = $"how far to raise the revision, so that no client sees one twice; default for folders and applications {StoreRecovery.RevisionBump}",
     };
 
     private readonly Option<bool> _mark = new("--mark-compacted") { Description = "goes with --bump-revision: history up to there is compacted" };
@@ -69,12 +70,15 @@ internal sealed class RestoreCommand(ToolOutput output)
         {
             _file, _folder, _log, _name, _cluster, _token, _own, _isEmbedded, _clusterId, _members, _nodeId, _skipsDigest, _bump, _mark, _format,
         };
+        _backups.AddTo(command);
         command.SetAction(async (parsed, cancellationToken) =>
         {
             RequireFittingFlags(parsed);
-            (IReadOnlyList<string> directories, long? revision) =
-                parsed.GetValue(_isEmbedded) ? ForApplications(parsed) : (await ForServersAsync(parsed, cancellationToken), null);
-            output.ReportDirectories(parsed.GetValue(_format)!, "Restored", directories, revision);
+            RestorePoint? point = _backups.Find(parsed, parsed.GetValue(_file)!, cancellationToken);
+            (IReadOnlyList<string> directories, long? revision) = parsed.GetValue(_isEmbedded) ? ForApplications(parsed, point)
+                : point is not null ? ForServers(parsed, point)
+                : (await ForServersAsync(parsed, cancellationToken), null);
+            output.ReportDirectories(parsed.GetValue(_format)!, "Restored", directories, revision, BackupFolder.Describe(point));
         });
         return command;
     }
@@ -93,13 +97,12 @@ internal sealed class RestoreCommand(ToolOutput output)
             throw new SettingsException($"--bump-revision must be 0 to {BumpMax}");
         if (parsed.GetValue(_nodeId) <= 0)
             throw new SettingsException("--node-id must be 1 or more");
-        if (!isEmbedded && parsed.GetValue(_bump) > 0 != parsed.GetValue(_mark))
+        if (!isEmbedded && !Directory.Exists(parsed.GetValue(_file)) && parsed.GetValue(_bump) > 0 != parsed.GetValue(_mark))
             throw new SettingsException("--bump-revision and --mark-compacted go together");
     }
 
-    private async Task<IReadOnlyList<string>> ForServersAsync(ParseResult parsed, CancellationToken cancellationToken)
+    private (EtcdMemberInfo[] All, EtcdMemberInfo? Self) ReadServers(ParseResult parsed)
     {
-        (string file, string folder) = (parsed.GetValue(_file)!, parsed.GetValue(_folder)!);
         EtcdMemberInfo[] members =
         [
             .. FoundingMembers.Parse(parsed.GetValue(_cluster)!).Select(member => new EtcdMemberInfo
@@ -112,6 +115,34 @@ internal sealed class RestoreCommand(ToolOutput output)
         EtcdMemberInfo? self = parsed.GetValue(_name) is not { } one
             ? null
             : Array.Find(members, member => member.Name == one) ?? throw new SettingsException($"--initial-cluster names no member \"{one}\"");
+        return (members, self);
+    }
+
+    private (IReadOnlyList<string> Directories, long? Revision) ForServers(ParseResult parsed, RestorePoint point)
+    {
+        (EtcdMemberInfo[] members, EtcdMemberInfo? self) = ReadServers(parsed);
+        BackupFolder.RequireAllAtOnce(_name, self is not null && members.Length > 1);
+        if (parsed.GetValue(_log) is { } log)
+            RestoredLog.Plan(log, members.Length);
+        string folder = parsed.GetValue(_folder)!;
+        string[] directories = [.. members.Select(member => members.Length == 1 ? folder : Path.Combine(folder, member.Name))];
+        if (Array.Find(directories, directory => DataLayout.HoldsMember(directory) || DataLayout.IsStore(directory)) is { } taken)
+            throw new IOException($"{taken} holds the data of a member; name a directory that is not there yet.");
+        long revision = 0;
+        foreach ((EtcdMemberInfo member, string directory) in members.Zip(directories))
+            revision = BackupFolder.MakeServer(directory, member, members, options => Restore(parsed, point, options));
+        if (LogFolder.Of(folder, parsed.GetValue(_log)) is { } place)
+            PrivateFiles.CreateDirectory(place);
+        return (directories, revision);
+    }
+
+    private long Restore(ParseResult parsed, RestorePoint point, KeyValueStoreOptions options) =>
+        point.Restore(options, parsed.GetValue(_bump) ?? StoreRecovery.RevisionBump, (done, total) => output.Progress("restoring", done, total));
+
+    private async Task<IReadOnlyList<string>> ForServersAsync(ParseResult parsed, CancellationToken cancellationToken)
+    {
+        (string file, string folder) = (parsed.GetValue(_file)!, parsed.GetValue(_folder)!);
+        (EtcdMemberInfo[] members, EtcdMemberInfo? self) = ReadServers(parsed);
         RestoredLog? log = parsed.GetValue(_log) is { } place ? RestoredLog.Plan(place, self is null ? members.Length : 1) : null;
         ulong clusterId = EtcdIds.Cluster(members.Select(member => member.Id));
         using ConvertedBackup? converted = StoreBackupFile.IsOne(file) ? await ConvertedBackup.MakeAsync(file, cancellationToken) : null;
@@ -126,7 +157,7 @@ internal sealed class RestoreCommand(ToolOutput output)
         return directories;
     }
 
-    private (IReadOnlyList<string> Directories, long? Revision) ForApplications(ParseResult parsed)
+    private (IReadOnlyList<string> Directories, long? Revision) ForApplications(ParseResult parsed, RestorePoint? point)
     {
         (string file, string folder) = (parsed.GetValue(_file)!, parsed.GetValue(_folder)!);
         long bump = parsed.GetValue(_bump) ?? StoreRecovery.RevisionBump;
@@ -137,8 +168,9 @@ internal sealed class RestoreCommand(ToolOutput output)
         string[] directories = [.. made.Select(member => made.Length == 1 ? folder : Path.Combine(folder, member.ToString()))];
         if (Array.Find(directories, DataLayout.HoldsMember) is { } taken)
             throw new IOException($"{taken} holds the data of a server; name a directory that is not there yet.");
+        BackupFolder.RequireAllAtOnce(_nodeId, point is not null && made.Length < members.Count);
         bool isBackup = StoreBackupFile.IsOne(file);
-        using EtcdSnapshotFile? snapshot = isBackup
+        using EtcdSnapshotFile? snapshot = isBackup || point is not null
             ? null
             : EtcdSnapshotFile.Open(file, !parsed.GetValue(_skipsDigest), 0, (done, total) => output.Progress("checking", done, total));
         long revision = 0;
@@ -155,7 +187,9 @@ internal sealed class RestoreCommand(ToolOutput output)
                 Listen = members.Count > 0 ? new IPEndPoint(IPAddress.Loopback, 0) : null,
             };
             using FileStream? backup = isBackup ? File.OpenRead(file) : null;
-            revision = backup is null ? EtcdTakeover.Restore(snapshot!, options, bump) : StoreRecovery.Restore(options, backup, bump);
+            revision = point is not null ? Restore(parsed, point, options)
+                : backup is null ? EtcdTakeover.Restore(snapshot!, options, bump)
+                : StoreRecovery.Restore(options, backup, bump);
         }
         output.Progress("restoring", made.Length, made.Length);
         return (directories, revision);

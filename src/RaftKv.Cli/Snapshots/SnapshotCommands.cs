@@ -40,11 +40,16 @@ internal static class SnapshotCommands
 
     private static Command Status(ToolOutput output)
     {
-        Argument<string> file = new("file") { Description = "a snapshot in etcd's form, a copy of an etcd's database, or a store's backup" };
+        Argument<string> file = new("file") { Description = "a snapshot in etcd's form, a copy of an etcd's database, a store's backup, or a backup folder" };
         Option<string> format = ToolOutput.Format();
         Command command = new("status", "tell what a snapshot holds") { file, format };
         command.SetAction(parsed =>
         {
+            if (Directory.Exists(parsed.GetValue(file)))
+            {
+                BackupFolder.Examine(parsed.GetValue(file)!, parsed.GetValue(format)!, output);
+                return;
+            }
             if (StoreBackupFile.IsOne(parsed.GetValue(file)!))
             {
                 output.Write(parsed.GetValue(format)!, Examine(parsed.GetValue(file)!, output));

@@ -112,6 +112,11 @@ internal sealed class ServerMetrics : IDisposable
                 ? compacted.At
                 : (compacted = (status.CompactedRevision, TimeProvider.System.GetUtcNow().ToUnixTimeSeconds())).At);
         Tell("etcd_debugging_mvcc_pending_events_total", "Always 0: nothing is queued for a watch.", _ => 0);
+        if (_store.BackupStatus is not null)
+        {
+            Tell("raftkv_backup_age_seconds", "How old the last good backup is.", _ => _store.BackupStatus!.Age.TotalSeconds);
+            Tell("raftkv_backup_failing", "Whether saving backups fails.", _ => _store.BackupStatus!.Failure is null ? 0 : 1);
+        }
         Tell("etcd_disk_defrag_inflight", "Always 0: space is given back while the store runs.", _ => 0);
         Histogram commits = Durations("etcd_disk_backend_commit_duration_seconds", "How long a batch took in the store.");
         _followed["raftkv.apply.duration"] = (value, _, _) => commits.Observe(value);

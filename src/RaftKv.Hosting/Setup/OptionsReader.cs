@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using System.Reflection;
 using Microsoft.Extensions.Configuration;
@@ -19,14 +20,16 @@ internal static class OptionsReader
         // A number alone would be read as days.
         [typeof(TimeSpan)] = ("a time, such as 00:00:05 for five seconds", static text =>
             TimeSpan.TryParse(text, CultureInfo.InvariantCulture, out TimeSpan value) && text.Contains(':', StringComparison.Ordinal) ? value : null),
+        [typeof(DateTimeOffset)] = (Moments.Wanted, static text => Moments.Parse(text)),
     };
 
-    private static readonly Dictionary<string, PropertyInfo> All = typeof(RaftKvOptions).GetProperties()
-        .Where(static option => option.CanWrite && Types.ContainsKey(TypeOf(option)))
-        .ToDictionary(static option => option.Name, StringComparer.OrdinalIgnoreCase);
+    private static readonly Dictionary<string, PropertyInfo> All = Settable(typeof(RaftKvOptions));
 
     /// <summary>The options that a configuration can set.</summary>
     public static IEnumerable<string> Names => All.Keys;
+
+    /// <summary>Those, and the options that are sections.</summary>
+    public static IEnumerable<string> Keys => Names.Concat([nameof(RaftKvOptions.Backup), nameof(RaftKvOptions.Restore)]);
 
     /// <summary>Sets what the section says. An empty value is none, as environment variables have it.</summary>
     /// <param name="section">The section.</param>
@@ -43,17 +46,46 @@ internal static class OptionsReader
             if (setting.Key.Equals(nameof(RaftKvOptions.Peers), StringComparison.OrdinalIgnoreCase) && setting.GetChildren().Any())
                 text = string.Join(',', setting.GetChildren().Select(peer => peer.Value ?? peer.Path));
             if (All.TryGetValue(setting.Key, out PropertyInfo? option))
-                Set(options, option, setting, text);
+                Set(options, options, option, setting, text);
+            else if (setting.Key.Equals(nameof(RaftKvOptions.Backup), StringComparison.OrdinalIgnoreCase))
+                options.Backup = ReadGroup(options, options.Backup, setting);
+            else if (setting.Key.Equals(nameof(RaftKvOptions.Restore), StringComparison.OrdinalIgnoreCase))
+                options.Restore = ReadGroup(options, options.Restore, setting);
             else if (!isOther(setting.Key))
-                options.Unreadable.Add($"{setting.Path} is no option of RaftKv; {Nearest(setting.Key)} is the one of the nearest name.");
+                options.Unreadable.Add(Unknown(setting, Keys));
         }
     }
 
-    private static void Set(RaftKvOptions options, PropertyInfo option, IConfigurationSection setting, string? text)
+    private static T? ReadGroup<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] T>(
+        RaftKvOptions options, T? group, IConfigurationSection section)
+        where T : class, new()
+    {
+        Dictionary<string, PropertyInfo> known = Settable(typeof(T));
+        if (!string.IsNullOrEmpty(section.Value))
+            options.Unreadable.Add($"{section.Path} is '{section.Value}', but must be a section; write {section.Path}:Folder.");
+        foreach (IConfigurationSection setting in section.GetChildren())
+        {
+            if (!known.TryGetValue(setting.Key, out PropertyInfo? option))
+                options.Unreadable.Add(Unknown(setting, known.Keys));
+            else if (!string.IsNullOrEmpty(setting.Value) || setting.GetChildren().Any())
+                Set(options, group ??= new T(), option, setting, setting.Value);
+        }
+        return group;
+    }
+
+    private static Dictionary<string, PropertyInfo> Settable(
+        [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] Type type) =>
+        type.GetProperties().Where(static option => option.CanWrite && Types.ContainsKey(TypeOf(option)))
+            .ToDictionary(static option => option.Name, StringComparer.OrdinalIgnoreCase);
+
+    private static string Unknown(IConfigurationSection setting, IEnumerable<string> names) =>
+        $"{setting.Path} is no option of RaftKv; {Nearest(setting.Key, names)} is the one of the nearest name.";
+
+    private static void Set(RaftKvOptions options, object owner, PropertyInfo option, IConfigurationSection setting, string? text)
     {
         (string wanted, Func<string, object?> parse) = Types[TypeOf(option)];
         if (!string.IsNullOrEmpty(text) && parse(text) is { } value)
-            option.SetValue(options, value);
+            option.SetValue(owner, value);
         else if (!string.IsNullOrEmpty(text) || setting.GetChildren().Any())
             options.Unreadable.Add($"{setting.Path} is '{text}', but must be {wanted}.");
     }
@@ -61,10 +93,10 @@ internal static class OptionsReader
     private static Type TypeOf(PropertyInfo option) => Nullable.GetUnderlyingType(option.PropertyType) ?? option.PropertyType;
 
     // By the pairs of letters that two names share.
-    private static string Nearest(string name)
+    private static string Nearest(string name, IEnumerable<string> names)
     {
         HashSet<string> pairs = Pairs(name);
-        return All.Keys.MaxBy(known => 2.0 * Pairs(known).Count(pairs.Contains) / (known.Length + name.Length))!;
+        return names.MaxBy(known => 2.0 * Pairs(known).Count(pairs.Contains) / (known.Length + name.Length))!;
     }
 
     private static HashSet<string> Pairs(string name) =>

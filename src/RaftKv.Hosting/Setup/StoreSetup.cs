@@ -36,7 +36,7 @@ internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, stri
         {
             DataDirectory = options.Storage is null ? Place(options.DataDirectory ?? DefaultDirectory(cluster, self)) : null,
             Storage = options.Storage,
-            LogDirectory = string.IsNullOrWhiteSpace(options.LogDirectory) ? null : Place(options.LogDirectory),
+            LogDirectory = PlaceOrNone(options.LogDirectory),
             OpenLog = options.OpenLog,
             ClusterId = cluster,
             NodeId = self,
@@ -78,6 +78,8 @@ internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, stri
             ReplaceVoterAfter = options.ReplaceVoterAfter,
             RemoveMemberAfter = options.RemoveMemberAfter,
             AttestationInterval = options.AttestationInterval,
+            Backup = options.Backup is { } backup ? backup with { Folder = PlaceOrNone(backup.Folder) } : null,
+            Restore = options.Restore is { } restore ? restore with { Folder = PlaceOrNone(restore.Folder) } : null,
             TimeProvider = options.TimeProvider,
             LeaseTimeProvider = options.LeaseTimeProvider,
             LoggerFactory = logs,
@@ -88,11 +90,13 @@ internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, stri
 
     // The store's sentences name its options; who configured them looks for keys.
     private string Keyed(string sentence) => Regex.Replace(
-        sentence, @"(?<![\w:])[A-Z]\w+", word => OptionsReader.Names.Contains(word.Value, StringComparer.Ordinal) ? Key(word.Value) : word.Value);
+        sentence, @"(?<![\w:])[A-Z]\w+", word => OptionsReader.Keys.Contains(word.Value, StringComparer.Ordinal) ? Key(word.Value) : word.Value);
 
     private string Key(string name) => $"{options.Section}:{name}";
 
     private string Place(string path) => Path.GetFullPath(path, contentRoot);
+
+    private string? PlaceOrNone(string? path) => string.IsNullOrWhiteSpace(path) ? null : Place(path);
 
     // The name may have characters that no file's name has, or that lead elsewhere.
     private static string DefaultDirectory(string cluster, NodeId self) =>

@@ -13,6 +13,7 @@ internal static class TestSettings
         options.LogDirectory = options.Members = options.Peers = options.Zone = options.JoinThrough = options.Listen = options.Address = null;
         options.SharedSecret = options.PreviousSharedSecret = options.CertificateFile = options.CertificateKeyFile = options.TrustedRootsFile = null;
         (options.PeerSource, options.Certificates, options.OpenTransport, options.OpenLog) = (null, null, null, null);
+        (options.Backup, options.Restore) = (null, null);
     }
 
     /// <summary>The clock by which leases and entries of the cache end.</summary>

@@ -144,8 +144,35 @@ public sealed class MvccReadTransaction : IDisposable
     /// </summary>
     /// <param name="visit">Takes the versions.</param>
     /// <exception cref="StorageCorruptException">A page on the way is damaged.</exception>
-    public void ReadVersions(VersionVisitor visit) => ReadVersions(
-        visit, (versions, visitor) => new VersionWalk(versions, ReadSortBytesMax).Walk(versions.CompactedRevision, versions.Revision, visitor));
+    public void ReadVersions(VersionVisitor visit) => ReadVersions(visit, ReadSortBytesMax);
+
+    /// <inheritdoc cref="ReadVersions(VersionVisitor)"/>
+    /// <param name="visit">Takes the versions.</param>
+    /// <param name="sortBytesMax">Memory for sorting the compacted versions. With less, the keys are gone through more often.</param>
+    public void ReadVersions(VersionVisitor visit, long sortBytesMax) => ReadVersions(
+        visit, (versions, visitor) => new VersionWalk(versions, sortBytesMax).Walk(versions.CompactedRevision, versions.Revision, visitor));
+
+    /// <summary>Reads the versions that changes made, deletions included, in order and in parts that may end inside a revision.</summary>
+    /// <param name="revision">The revision of the first change; after the compacted one.</param>
+    /// <param name="order">Its order within that revision, or one after the last there.</param>
+    /// <param name="bytesMax">The part ends with the change that reaches this many bytes of keys and values.</param>
+    /// <param name="visit">Takes the versions; none when no change is left.</param>
+    /// <exception cref="StorageCorruptException">A page on the way is damaged.</exception>
+    public void ReadVersionsFrom(long revision, int order, long bytesMax, VersionVisitor visit)
+    {
+        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(revision, CompactedRevision);
+        ReadVersions(visit, (versions, visitor) =>
+        {
+            ChangeScan scan = new(versions);
+            long bytes = 0;
+            for (bool found = scan.SeekAtLeast(revision, order); found; found = bytes < bytesMax && scan.MoveNext())
+            {
+                VersionRecord version = scan.Version;
+                bytes += scan.Key.Length + version.ValueLength;
+                visitor(scan.Key, version);
+            }
+        });
+    }
 
     /// <summary>
     /// Reads the versions that <see cref="ReadVersions(VersionVisitor)"/> reads, in the order in which they lie. That takes a fraction of the time

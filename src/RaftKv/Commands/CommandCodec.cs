@@ -44,6 +44,7 @@ internal static class CommandCodec
     private const byte SessionTag = 12;
     private const byte ChangeAlarmTag = 13;
     private const byte PlaceBlobsTag = 14;
+    private const byte LoadTag = 15;
 
     private const byte KeepsValueFlag = 2;
     private const byte KeepsLeaseFlag = 4;
@@ -52,7 +53,12 @@ internal static class CommandCodec
     private const byte DescendingFlag = 4;
 
     /// <summary>The format that brought a tag.</summary>
-    private static byte Since(byte tag) => tag <= CompactTag ? (byte)MachineFormat.First : (byte)MachineFormat.Second;
+    private static byte Since(byte tag) => tag switch
+    {
+        <= CompactTag => MachineFormat.First,
+        <= PlaceBlobsTag => MachineFormat.Second,
+        _ => MachineFormat.Fourth,
+    };
 
     /// <summary>Counts the bytes of a command, which is then written by <see cref="Write(StoreCommand, WireWriter, in SessionStamp)"/>.</summary>
     public static void Measure(StoreCommand command, WireWriter writer, in SessionStamp stamp = default) => WriteCommand(writer, command, stamp);
@@ -135,6 +141,7 @@ internal static class CommandCodec
         ReadLeasesTag => new ReadLeasesCommand(reader.Varint(long.MaxValue), ReadReadings(ref reader)),
         ChangeAlarmTag => ReadAlarm(ref reader),
         PlaceBlobsTag => ReadBlobs(ref reader),
+        LoadTag => new LoadCommand(reader.Bytes(), reader.Varint(long.MaxValue), reader.Bytes()),
         PutTag or PutWithTag or DeleteTag or TransactionTag when ReadOperation(ref reader, tag, 0) is { } operation =>
             new OperationCommand(operation),
         _ => null,
@@ -203,6 +210,12 @@ internal static class CommandCodec
             case PlaceBlobsCommand place:
                 Tag(writer, PlaceBlobsTag);
                 WriteBlobs(writer, place.Blobs);
+                break;
+            case LoadCommand load:
+                Tag(writer, LoadTag);
+                writer.Bytes(load.Source.Span);
+                writer.Varint(load.Offset);
+                writer.Bytes(load.Piece.Span);
                 break;
             default:
                 throw new UnreachableException();

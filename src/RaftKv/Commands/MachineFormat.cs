@@ -17,7 +17,7 @@ internal static class MachineFormat
     /// <summary>No command: format 4 of the store's file.</summary>
     public const int Third = 3;
 
-    /// <summary>No command: values that <see cref="TransientRecords"/> name are not kept in the history.</summary>
+    /// <summary>Values that <see cref="TransientRecords"/> name are not kept in the history; <see cref="LoadCommand"/>.</summary>
     public const int Fourth = 4;
 
     /// <summary>The newest one that this build speaks.</summary>

@@ -108,3 +108,16 @@ internal sealed class ChangeAlarmCommand(StoreAlarm alarm, bool isOver) : StoreC
 
     public bool IsOver => isOver;
 }
+
+/// <summary>Adds a piece of a backup to a store that has never held a key.</summary>
+/// <param name="source">Names what is restored; the same in all pieces.</param>
+/// <param name="offset">How many bytes came before.</param>
+/// <param name="piece">The next bytes of a stream of <see cref="BackupEntry"/>, cut anywhere.</param>
+internal sealed class LoadCommand(ReadOnlyMemory<byte> source, long offset, ReadOnlyMemory<byte> piece) : StoreCommand
+{
+    public ReadOnlyMemory<byte> Source => source;
+
+    public long Offset => offset;
+
+    public ReadOnlyMemory<byte> Piece => piece;
+}

@@ -50,6 +50,9 @@ internal sealed class StoreKeeper : IDisposable
         _passes = node.Time.CreateTimer(static self => ((StoreKeeper)self!).Pass(), this, _interval, _interval);
     }
 
+    /// <summary>Tells up to which revision history may go now, of what is due; null for all of it.</summary>
+    public Func<long, long>? AllowCompaction { get; init; }
+
     public void Dispose() => _passes.Dispose();
 
     // Every member notes how far the store is, so that whoever leads next knows what is old.
@@ -117,6 +120,8 @@ internal sealed class StoreKeeper : IDisposable
                 old = Math.Max(old, _machine.Signal.Revision - _revisionsMax);
         }
         old = Math.Max(old, _size.DueRevision);
+        if (old > compacted && AllowCompaction is not null)
+            old = AllowCompaction(old);
         return old > compacted ? new CompactCommand(old) : null;
     }
 

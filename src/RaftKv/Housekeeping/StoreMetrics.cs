@@ -12,7 +12,8 @@ internal sealed class StoreMetrics : IDisposable
 
     private readonly Meter _meter;
 
-    public StoreMetrics(KeyValueStateMachine machine, WatchHub watches, Func<long> leasesExpired, KeyValueStoreOptions options, NodeId self)
+    public StoreMetrics(
+        KeyValueStateMachine machine, WatchHub watches, Func<long> leasesExpired, Func<BackupStatus?> backups, KeyValueStoreOptions options, NodeId self)
     {
         _meter = new Meter(new MeterOptions(Name)
         {
@@ -26,6 +27,11 @@ internal sealed class StoreMetrics : IDisposable
         _meter.CreateObservableCounter("raftkv.watch.reads", () => watches.Reads, "{read}");
         _meter.CreateObservableGauge("raftkv.store.alarms", () => machine.Alarms.Count, "{alarm}");
         _meter.CreateObservableCounter("raftkv.lease.expired", leasesExpired, "{lease}");
+        if (options.Backup is not null)
+        {
+            _meter.CreateObservableGauge("raftkv.backup.age", () => backups()?.Age.TotalSeconds ?? 0, "s");
+            _meter.CreateObservableGauge("raftkv.backup.failing", () => backups()?.Failure is null ? 0 : 1, "{failure}");
+        }
         Histogram<double> granted = _meter.CreateHistogram<double>("raftkv.lease.granted", "s");
         Counter<long> ended = _meter.CreateCounter<long>("raftkv.lease.ended", "{lease}");
         machine.LeasesChanged += changes =>

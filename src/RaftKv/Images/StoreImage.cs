@@ -23,8 +23,8 @@ public sealed class StoreImage : IDisposable
     /// <summary>The revision up to which history was compacted; 0 for none.</summary>
     public long CompactedRevision => _view.CompactedRevision;
 
-    /// <summary>Reads every version in the order of revisions: <see cref="MvccReadTransaction.ReadVersions"/>. Used by one thread at a
-    /// time.</summary>
+    /// <summary>Reads every version in the order of revisions: <see cref="MvccReadTransaction.ReadVersions(VersionVisitor)"/>. Used by one
+    /// thread at a time.</summary>
     /// <param name="visit">Takes the versions; an exception of its own ends the reading.</param>
     public void ReadVersions(VersionVisitor visit) => _view.ReadVersions(visit);
 

@@ -55,7 +55,7 @@ internal sealed class CommandRunner
             return put;
         if (CommandCodec.TryRead(entry.Payload, entry.Format, out StoreCommand? command, out SessionStamp stamp) != OperationStatus.Done)
             return _operations.Refuse(StoreStatus.Malformed, 0);
-        if (command is ChangeRecordsCommand or PlaceBlobsCommand)
+        if (command is ChangeRecordsCommand or PlaceBlobsCommand or LoadCommand)
             (TouchesRecords, Transient) = (true, null);
         return stamp.Session == 0 ? Run(command!, entry, isAwaited, isStamped: false) : RunOnce(command!, stamp, entry, isAwaited);
     }
@@ -120,6 +120,9 @@ internal sealed class CommandRunner
             : _operations.Refuse(StoreStatus.RecordChanged, 0),
         ChangeAlarmCommand change => Take(change),
         PlaceBlobsCommand place => Take(place),
+        LoadCommand load => BackupLoader.Take(_transaction, Leases, load, entry.Position.Index.Value) is not StoreStatus.Applied and var refusal
+            ? _operations.Refuse(refusal, 0)
+            : _operations.Done(null),
         _ => _operations.Refuse(StoreStatus.Malformed, 0),
     };
 

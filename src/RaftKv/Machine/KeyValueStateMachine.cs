@@ -66,6 +66,9 @@ public sealed class KeyValueStateMachine : ISnapshotMachine, IAttestedMachine, I
     /// </summary>
     public MvccStore Store => _store!;
 
+    /// <summary>Where the store is.</summary>
+    internal IStorageDirectory Directory => _directory!;
+
     /// <summary>Whether there is a store yet.</summary>
     internal bool IsOpen => _store is not null;
 

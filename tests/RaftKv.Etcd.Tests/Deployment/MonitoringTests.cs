@@ -38,7 +38,8 @@ public sealed partial class MonitoringTests
     [InlineData("monitoring/dashboard.json")]
     public async Task The_server_has_every_metric_that_is_named(string file)
     {
-        await using TestServer server = await TestServer.StartAsync();
+        using TemporaryFolder backups = new();
+        await using TestServer server = await TestServer.StartAsync($"--backup-folder={backups.Path}");
         using HttpClient http = new();
         using StringContent put = new("""{"key":"YQ=="}""");
         (await http.PostAsync(new Uri($"{server.Url}/v3/kv/put"), put)).EnsureSuccessStatusCode();
@@ -50,6 +51,6 @@ public sealed partial class MonitoringTests
         Assert.Empty(named.Where(name => !served.Contains(name) && (OperatingSystem.IsLinux() || !name.EndsWith("_fds", StringComparison.Ordinal))));
     }
 
-    [GeneratedRegex(@"\b(etcd|process|grpc_server)_\w+")]
+    [GeneratedRegex(@"\b(etcd|raftkv|process|grpc_server)_\w+")]
     private static partial Regex Metric();
 }

@@ -15,6 +15,9 @@ tests:
       - { series: 'etcd_server_quota_backend_bytes{job="raftkv-sick",instance="a"}', values: 100x30 }
       - { series: 'process_open_fds{job="raftkv-sick",instance="a"}', values: 90x30 }
       - { series: 'process_max_fds{job="raftkv-sick",instance="a"}', values: 100x30 }
+      - { series: 'raftkv_backup_age_seconds{job="raftkv-sick",instance="a"}', values: 0+60x30 }
+      - { series: 'raftkv_backup_age_seconds{job="raftkv-well",instance="b"}', values: 8x30 }
+      - { series: 'raftkv_backup_age_seconds{job="raftkv-well",instance="cut-off"}', values: 0+60x30 }
       - { series: 'up{job="raftkv-well",instance="b"}', values: 1 1 0 1x27 }
       - { series: 'etcd_server_has_leader{job="raftkv-well",instance="b"}', values: 1x30 }
       - { series: 'etcd_server_leader_changes_seen_total{job="raftkv-well",instance="b"}', values: 1x10 4x19 }
@@ -29,7 +32,7 @@ tests:
     promql_expr_test:
       - expr: count by (job) (ALERTS{alertstate="firing"})
         eval_time: 25m
-        exp_samples: [{ labels: '{job="raftkv-sick"}', value: 7 }]
+        exp_samples: [{ labels: '{job="raftkv-sick"}', value: 8 }]
       - expr: count_over_time(ALERTS{alertstate="firing",job="raftkv-well"}[30m])
         eval_time: 30m
         exp_samples: []

@@ -113,6 +113,14 @@ internal static class FlagTable
     [
         new("enable-console", FlagKind.Switch, "false", "show the cluster in browsers, at /console on the clients' port"),
         new("stated-version", FlagKind.Text, Etcd.EtcdApiOptions.EtcdVersion, "the version of etcd that clients are told, such as 3.7.1"),
+        new("backup-folder", FlagKind.Text, "", "where the leader saves backups; best one folder that all members share"),
+        new("backup-interval", FlagKind.Duration, $"{new BackupOptions().Interval.TotalSeconds}s", "how often changes are saved"),
+        new("backup-full-interval", FlagKind.Duration, $"{new BackupOptions().FullInterval.TotalHours}h", "how often the whole store is saved"),
+        new("backup-keep", FlagKind.Number, $"{new BackupOptions().Keep}", "how many full backups are kept, with the changes since"),
+        new("restore-folder", FlagKind.Text, "", "the backups with which a new cluster begins; one that has ever held a key passes over it"),
+        new("restore-revision", FlagKind.Number, "0", "the last revision to restore; 0 for the newest"),
+        new("restore-time", FlagKind.Text, "", "restore the last state that was saved by then, such as 2026-03-01T12:00:00Z"),
+        new("restore-history", FlagKind.Text, "", "whose backups, if the folder has those of several clusters"),
     ];
 
     private static IEnumerable<Flag> ForStorage()

@@ -10,6 +10,7 @@ internal static class BlobNames
     private const byte RecordKind = 2;
     private const byte SessionKind = 3;
     private const byte AlarmKind = 4;
+    private const byte LoadKind = 5;
 
     /// <summary>The longest name that the store takes.</summary>
     public const int BytesMax = 128;
@@ -53,6 +54,9 @@ internal static class BlobNames
 
     /// <summary>The kind and the member of such a name.</summary>
     public static (byte Kind, long Member) AlarmOf(ReadOnlySpan<byte> name) => (name[1], BinaryPrimitives.ReadInt64BigEndian(name[2..]));
+
+    /// <summary>The name under which a restore notes how far it is.</summary>
+    public static ReadOnlyMemory<byte> Load { get; } = new byte[] { LoadKind };
 
     private static byte[] Numbered(byte kind, long number)
     {

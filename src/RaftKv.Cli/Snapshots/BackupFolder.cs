@@ -1,0 +1,121 @@
+using System.CommandLine;
+using System.Globalization;
+using System.Net;
+using System.Text.Json.Nodes;
+using RaftKv.Cli.Directories;
+using RaftKv.Cli.Settings;
+using RaftKv.Cli.Tools;
+using RaftKv.Etcd;
+using RaftKv.EtcdFiles.Members;
+using RaftKv.Node;
+using RaftKv.Raft;
+using Command = System.CommandLine.Command;
+
+namespace RaftKv.Cli.Snapshots;
+
+/// <summary>What <c>raftkv snapshot</c> does with a folder to which a cluster saves its backups.</summary>
+internal sealed class BackupFolder
+{
+    private readonly Option<long?> _revision = new("--revision") { Description = "folders: the last revision to restore; default the newest" };
+    private readonly Option<string?> _time = new("--time") { Description = "folders: the last state saved by then, such as 2026-03-01T12:00:00Z" };
+    private readonly Option<string?> _history = new("--history") { Description = "folders: whose backups, if there are those of several clusters" };
+
+    /// <summary>Reads every file, and says what can be restored.</summary>
+    /// <exception cref="IOException">There is no backup, or a file is damaged or missing.</exception>
+    public static void Examine(string folder, string format, ToolOutput output)
+    {
+        BackupReport report = BackupReport.Examine(new RestoreOptions { Folder = folder }, (done, total) => output.Progress("checking", done, total));
+        JsonObject found = new()
+        {
+            ["restorable"] = new JsonArray([.. report.Ranges.Select(range => new JsonObject
+            {
+                ["history"] = range.History,
+                ["firstRevision"] = range.FirstRevision,
+                ["firstTime"] = Text(range.FirstTime),
+                ["lastRevision"] = range.LastRevision,
+                ["lastTime"] = Text(range.LastTime),
+            })]),
+            ["defects"] = new JsonArray([.. report.Defects.Select(defect => JsonValue.Create(defect))]),
+        };
+        output.Report(format, found, report.Ranges.Select(range => $"History {range.History}: revisions {range.FirstRevision} to "
+            + $"{range.LastRevision}, saved from {Text(range.FirstTime)} to {Text(range.LastTime)}").Concat(report.Defects));
+        if (report.Ranges.Count == 0)
+            throw new IOException($"{folder} holds no backup that can be restored.");
+        if (report.Defects.Count > 0)
+            throw new IOException($"{folder} has files that are damaged or missing. The revisions that are listed do not need them.");
+    }
+
+    public static string? Describe(RestorePoint? point) =>
+        point is null ? null : $"The content is that of revision {point.Revision}, saved at {Text(point.Time)}.";
+
+    /// <summary>Refuses to make one member of several: the folder may have changed when the next is made, and give it another state.</summary>
+    public static void RequireAllAtOnce(Option one, bool isOneOfSeveral)
+    {
+        if (isOneOfSeveral)
+        {
+            throw new SettingsException($"from a folder all members are made at once, so that they are equal; leave out {one.Name} and copy each "
+                + "directory to its machine, or start the members empty with the setting that restores");
+        }
+    }
+
+    /// <summary>Makes a server's data directory around a store.</summary>
+    /// <param name="directory">The data directory.</param>
+    /// <param name="self">Whose it is.</param>
+    /// <param name="members">All founders.</param>
+    /// <param name="restore">Makes the store, and tells its revision.</param>
+    public static long MakeServer(string directory, EtcdMemberInfo self, EtcdMemberInfo[] members, Func<KeyValueStoreOptions, long> restore)
+    {
+        MemberIdentity identity = new(
+            ClusterEntrance.FirstStoreName,
+            EtcdIds.Node(self.Id).Value,
+            false,
+            members.ToDictionary(member => EtcdIds.Node(member.Id).Value, member => MemberEndPoint.Format(UrlList.ToReach(member.PeerUrls[0]))))
+        {
+            FounderUrls = members.ToDictionary(member => member.Id, member => member.PeerUrls.ToArray()),
+        };
+        string store = DataLayout.InnerStore(directory);
+        long revision = restore(new KeyValueStoreOptions
+        {
+            DataDirectory = store,
+            ClusterId = identity.StoreName,
+            NodeId = new NodeId(identity.NodeId),
+            Members = identity.Addresses(),
+            // Nothing listens now, but options with members must say where.
+            Listen = new IPEndPoint(IPAddress.Loopback, 0),
+        });
+        MemberIdentityFile.WriteInto(store, identity);
+        return revision;
+    }
+
+    public void AddTo(Command command)
+    {
+        command.Add(_revision);
+        command.Add(_time);
+        command.Add(_history);
+    }
+
+    /// <summary>The state that was asked for; null when the source is a file.</summary>
+    public RestorePoint? Find(ParseResult parsed, string source, CancellationToken cancellationToken)
+    {
+        if (!Directory.Exists(source))
+        {
+            return Array.Find<Option>([_revision, _time, _history], option => parsed.GetResult(option) is not null) is { } given
+                ? throw new SettingsException($"{given.Name} is for a folder with backups, and {source} is none")
+                : null;
+        }
+        if (parsed.GetValue(_revision) <= 0)
+            throw new SettingsException("--revision must be 1 or more");
+        if (parsed.GetValue(_revision) is not null && parsed.GetValue(_time) is not null)
+            throw new SettingsException("give either --revision or --time");
+        RestoreOptions options = new()
+        {
+            Folder = source,
+            Revision = parsed.GetValue(_revision) ?? 0,
+            Time = BackupFlags.Time(_time.Name, parsed.GetValue(_time)),
+            History = parsed.GetValue(_history),
+        };
+        return RestorePoint.Find(options, cancellationToken);
+    }
+
+    private static string Text(DateTimeOffset time) => time.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture);
+}

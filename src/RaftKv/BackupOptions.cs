@@ -1,0 +1,44 @@
+namespace RaftKv;
+
+/// <summary>Where and how often the leader saves backups. Set them alike on all members.</summary>
+public sealed record BackupOptions
+{
+    private static readonly TimeSpan Shortest = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan Longest = TimeSpan.FromDays(366);
+
+    /// <summary>The folder; created when absent. Best one that all members share, on other disks than theirs. Or set <see cref="Target"/>.</summary>
+    public string? Folder { get; set; }
+
+    /// <summary>Another place, in place of <see cref="Folder"/>.</summary>
+    public IBackupTarget? Target { get; set; }
+
+    /// <summary>How often what has changed is saved. About this much is lost with all disks.</summary>
+    /// <value>Default 10 s; 10 ms to a year. Each interval with a change makes one file.</value>
+    public TimeSpan Interval { get; set; } = TimeSpan.FromSeconds(10);
+
+    /// <summary>How often the whole store is saved.</summary>
+    /// <value>Default one day; 10 ms to a year. Too large: a restore has many changes to apply.</value>
+    public TimeSpan FullInterval { get; set; } = TimeSpan.FromDays(1);
+
+    /// <summary>How many full backups are kept, with all changes since the oldest of them.</summary>
+    /// <value>Default 3; 1 or more. There must be room for one more.</value>
+    public int Keep { get; set; } = 3;
+
+    /// <summary>How long the target may make no progress before the backup is given up, and how long automatic compaction waits for one.</summary>
+    /// <value>Default 30 s; 10 ms to a year.</value>
+    public TimeSpan Timeout { get; set; } = TimeSpan.FromSeconds(30);
+
+    internal IEnumerable<string> Mistakes()
+    {
+        if (string.IsNullOrWhiteSpace(Folder) == Target is null)
+            yield return "Backup needs either a Folder or a Target.";
+        foreach ((string name, TimeSpan time) in
+            (ValueTuple<string, TimeSpan>[])[(nameof(Interval), Interval), (nameof(FullInterval), FullInterval), (nameof(Timeout), Timeout)])
+        {
+            if (time < Shortest || time > Longest)
+                yield return $"Backup:{name} is {time}, but must be between 10 ms and a year.";
+        }
+        if (Keep < 1)
+            yield return $"Backup:Keep is {Keep}, but must be 1 or more.";
+    }
+}

@@ -1,0 +1,91 @@
+using System.Buffers.Binary;
+using System.Text;
+
+namespace RaftKv.Backups;
+
+/// <summary>
+/// The frames of a backup's file. Each checksum continues the one before, and the first that of the name, so a file that was cut, changed, put
+/// together from others or renamed is seen.
+/// </summary>
+internal static class BackupFrames
+{
+    /// <summary>Most bytes in a frame.</summary>
+    public const int PayloadBytesMax = 256 * 1024;
+
+    private const int HeaderBytes = 8;
+    private const int VersionAt = 4;
+
+    private static ReadOnlySpan<byte> Start => "RKBK\u0001\0\0\0"u8;
+
+    /// <summary>The bytes of a file, in parts that are good until the next is asked for.</summary>
+    public static IEnumerable<ReadOnlyMemory<byte>> Write(BackupName name, IEnumerable<ReadOnlyMemory<byte>> content)
+    {
+        yield return Start.ToArray();
+        uint sum = Seed(name);
+        byte[] header = new byte[HeaderBytes];
+        foreach (ReadOnlyMemory<byte> piece in content)
+        {
+            for (int at = 0; at < piece.Length; at += PayloadBytesMax)
+            {
+                ReadOnlyMemory<byte> payload = piece.Slice(at, Math.Min(PayloadBytesMax, piece.Length - at));
+                yield return Header(payload.Span);
+                yield return payload;
+            }
+        }
+        yield return Header([]);
+
+        byte[] Header(ReadOnlySpan<byte> payload)
+        {
+            BinaryPrimitives.WriteInt32LittleEndian(header, payload.Length);
+            sum = Sum(sum, header, payload);
+            BinaryPrimitives.WriteUInt32LittleEndian(header.AsSpan(4), sum);
+            return header;
+        }
+    }
+
+    /// <summary>The content of a file, in parts that are checked, and good until the next is asked for.</summary>
+    /// <exception cref="InvalidDataException">The file is cut or damaged; the message says where.</exception>
+    public static IEnumerable<ReadOnlyMemory<byte>> Read(BackupName name, Stream file)
+    {
+        byte[] header = new byte[HeaderBytes];
+        byte[] payload = [];
+        long offset = 0;
+        Fill(header);
+        if (!header.AsSpan().SequenceEqual(Start))
+        {
+            throw new InvalidDataException(header.AsSpan().StartsWith(Start[..VersionAt])
+                ? $"its format {BinaryPrimitives.ReadUInt32LittleEndian(header.AsSpan(VersionAt))} is not known to this build"
+                : "it does not begin as a backup");
+        }
+        for (uint sum = Seed(name); ;)
+        {
+            long frame = offset;
+            Fill(header);
+            int length = BinaryPrimitives.ReadInt32LittleEndian(header);
+            if (length is < 0 or > PayloadBytesMax)
+                throw new InvalidDataException($"it is damaged at byte {frame}");
+            if (payload.Length < length)
+                payload = new byte[length];
+            Fill(payload.AsSpan(0, length));
+            sum = Sum(sum, header, payload.AsSpan(0, length));
+            if (sum != BinaryPrimitives.ReadUInt32LittleEndian(header.AsSpan(4)))
+                throw new InvalidDataException($"it is damaged in the frame at byte {frame}");
+            if (length == 0)
+                yield break;
+            yield return payload.AsMemory(0, length);
+        }
+
+        void Fill(Span<byte> bytes)
+        {
+            int read = file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
+            offset += read;
+            if (read < bytes.Length)
+                throw new InvalidDataException($"it is cut off after {offset} bytes");
+        }
+    }
+
+    private static uint Seed(BackupName name) => Crc32C.Compute(Encoding.ASCII.GetBytes(name.ToString()));
+
+    private static uint Sum(uint before, ReadOnlySpan<byte> header, ReadOnlySpan<byte> payload) =>
+        Crc32C.Compute(Crc32C.Compute(before, header[..4]), payload);
+}

@@ -1,0 +1,81 @@
+using System.Text;
+using RaftKv.Commands;
+using RaftKv.Machine;
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv.Backups;
+
+/// <summary>What the leader notes of the backups in a record: every member can tell how they are, and the next leader where to go on.</summary>
+internal sealed record BackupState
+{
+    public const string RecordName = "raftkv/backup";
+
+    private const byte Format = 1;
+
+    public static ReadOnlyMemory<byte> Blob { get; } = BlobNames.Record(KeyRange.Bytes(RecordName));
+
+    /// <summary>The version of the record; 0 while there is none.</summary>
+    public long Version { get; init; }
+
+    /// <inheritdoc cref="BackupName.History"/>
+    public ulong History { get; init; }
+
+    /// <summary>The last file of changes.</summary>
+    public BackupName? Last { get; init; }
+
+    /// <summary>The newest full backup that is whole and leads to <see cref="Last"/>.</summary>
+    public BackupName? Full { get; init; }
+
+    /// <summary>Digests of the leases and of the records as <see cref="Last"/> leaves them.</summary>
+    public (long Leases, long Records) Digests { get; init; }
+
+    public DateTimeOffset? LastGood { get; init; }
+
+    public long GoodRevision { get; init; }
+
+    public string? Failure { get; init; }
+
+    public DateTimeOffset? FailedAt { get; init; }
+
+    /// <summary>A record that cannot be read counts as an empty one, after which a new history begins.</summary>
+    public static BackupState Read(MvccReadTransaction view)
+    {
+        if (view.GetBlob(Blob.Span) is not { } blob)
+            return new BackupState();
+        Records.StoreRecord record = RecordBook.Read(RecordName, blob);
+        WireReader reader = new(record.Value);
+        bool isKnown = reader.Byte() == Format;
+        BackupState state = new()
+        {
+            Version = record.Version,
+            History = (ulong)reader.Fixed(),
+            Last = BackupName.Parse(Text(ref reader)),
+            Full = BackupName.Parse(Text(ref reader)),
+            Digests = (reader.Fixed(), reader.Fixed()),
+            LastGood = Time(ref reader),
+            GoodRevision = reader.Varint(long.MaxValue),
+            Failure = Text(ref reader) is { Length: > 0 } failure ? failure : null,
+            FailedAt = Time(ref reader),
+        };
+        return isKnown && !reader.Failed ? state : new BackupState { Version = record.Version };
+    }
+
+    public ReadOnlyMemory<byte> Encode() => WireWriter.Write(writer =>
+    {
+        writer.Byte(Format);
+        writer.Fixed((long)History);
+        writer.Bytes(Encoding.UTF8.GetBytes(Last?.ToString() ?? ""));
+        writer.Bytes(Encoding.UTF8.GetBytes(Full?.ToString() ?? ""));
+        writer.Fixed(Digests.Leases);
+        writer.Fixed(Digests.Records);
+        writer.Varint(LastGood?.UtcTicks ?? 0);
+        writer.Varint(GoodRevision);
+        writer.Bytes(Encoding.UTF8.GetBytes(Failure ?? ""));
+        writer.Varint(FailedAt?.UtcTicks ?? 0);
+    });
+
+    private static string Text(ref WireReader reader) => Encoding.UTF8.GetString(reader.Bytes().Span);
+
+    private static DateTimeOffset? Time(ref WireReader reader) =>
+        reader.Varint(DateTimeOffset.MaxValue.UtcTicks) is not 0 and var ticks ? new DateTimeOffset(ticks, TimeSpan.Zero) : null;
+}

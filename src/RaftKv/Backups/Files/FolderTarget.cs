@@ -1,0 +1,70 @@
+namespace RaftKv.Backups;
+
+/// <summary>Backups in a folder, for its owner only. Every call has ended when it returns.</summary>
+internal sealed class FolderTarget(string folder) : IBackupTarget
+{
+    /// <summary>What the name of a file ends with until it is whole.</summary>
+    public const string Partial = ".partial";
+
+    private const int PieceBytes = 256 * 1024;
+
+    // One flush of a whole backup would hold up the log's, where both are on one disk.
+    private const long FlushBytes = 4 << 20;
+
+    private readonly string _folder = Path.GetFullPath(folder);
+
+    public Task WriteAsync(string name, Stream content, CancellationToken cancellationToken)
+    {
+        PrivateFiles.CreateDirectory(_folder);
+        string path = Path.Combine(_folder, name);
+        try
+        {
+            using (FileStream file = PrivateFiles.Create(path + Partial))
+                Copy(content, file);
+            PrivateFiles.Move(path + Partial, path);
+        }
+        finally
+        {
+            File.Delete(path + Partial);
+        }
+        return Task.CompletedTask;
+    }
+
+    public Task<Stream> OpenAsync(string name, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return Task.FromResult<Stream>(File.Open(Path.Combine(_folder, name), FileMode.Open, FileAccess.Read, FileShare.Read | FileShare.Delete));
+        }
+        catch (DirectoryNotFoundException missing)
+        {
+            throw new FileNotFoundException(missing.Message, name, missing);
+        }
+    }
+
+    public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken) => Task.FromResult<IReadOnlyList<string>>(
+        Directory.Exists(_folder) ? [.. Directory.EnumerateFiles(_folder).Select(static path => Path.GetFileName(path))] : []);
+
+    public Task DeleteAsync(string name, CancellationToken cancellationToken)
+    {
+        File.Delete(Path.Combine(_folder, name));
+        return Task.CompletedTask;
+    }
+
+    public override string ToString() => _folder;
+
+    private static void Copy(Stream content, FileStream file)
+    {
+        byte[] piece = new byte[PieceBytes];
+        long flushed = 0;
+        for (int read = content.Read(piece); read > 0; read = content.Read(piece))
+        {
+            file.Write(piece, 0, read);
+            if (file.Position - flushed < FlushBytes)
+                continue;
+            PrivateFiles.Flush(file);
+            flushed = file.Position;
+        }
+        PrivateFiles.Flush(file);
+    }
+}

@@ -1,0 +1,64 @@
+using System.Buffers.Binary;
+using System.Security.Cryptography;
+using RaftKv.Commands;
+using RaftKv.Machine;
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv.Backups;
+
+/// <summary>Leases and records, which have no history: a backup holds each table whole, read in pages.</summary>
+internal static class StoreTables
+{
+    private const int PageLeases = 4096;
+
+    // Each may be as large as a request.
+    private const int PageRecords = 8;
+
+    /// <summary>Lists some blobs of one view.</summary>
+    public delegate IReadOnlyList<NamedBlob> Lister(ReadOnlyMemory<byte> prefix, ReadOnlyMemory<byte> after, int count);
+
+    public static Lister Of(MvccReadTransaction view) => (prefix, after, count) => view.ListBlobs(prefix.Span, after.Span, count);
+
+    public static IEnumerable<ReadOnlyMemory<byte>> Leases(Lister list) =>
+        Entries(BackupEntryKind.Leases, Pages(list, BlobNames.Leases, PageLeases), static (entries, lease) =>
+            entries.Lease(BlobNames.LeaseOf(lease.Name.Span), LeaseRecord.Decode(lease.Value).TimeToLive));
+
+    /// <summary>All but <see cref="BackupState"/>, which changes with each backup.</summary>
+    public static IEnumerable<ReadOnlyMemory<byte>> Records(Lister list) =>
+        Entries(BackupEntryKind.Records, Pages(list, BlobNames.Record([]), PageRecords), static (entries, record) =>
+        {
+            if (!record.Name.Span.SequenceEqual(BackupState.Blob.Span))
+                entries.Record(BlobNames.RecordOf(record.Name.Span).ToArray(), RecordBook.Read("", record.Value).Value);
+        });
+
+    public static long Digest(IEnumerable<ReadOnlyMemory<byte>> table)
+    {
+        using IncrementalHash hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        foreach (ReadOnlyMemory<byte> piece in table)
+            hash.AppendData(piece.Span);
+        return BinaryPrimitives.ReadInt64LittleEndian(hash.GetHashAndReset());
+    }
+
+    public static IEnumerable<IReadOnlyList<NamedBlob>> Pages(Lister list, ReadOnlyMemory<byte> prefix, int count)
+    {
+        for (ReadOnlyMemory<byte> after = default; list(prefix, after, count) is [_, ..] page; after = page[^1].Name)
+            yield return page;
+    }
+
+    private static IEnumerable<ReadOnlyMemory<byte>> Entries(
+        BackupEntryKind kind, IEnumerable<IReadOnlyList<NamedBlob>> pages, Action<BackupEntryWriter, NamedBlob> write)
+    {
+        BackupEntryWriter entries = new();
+        entries.Mark(kind);
+        foreach (IReadOnlyList<NamedBlob> page in pages)
+        {
+            foreach (NamedBlob blob in page)
+                write(entries, blob);
+            if (entries.Written.Length < BackupFrames.PayloadBytesMax)
+                continue;
+            yield return entries.Written;
+            entries.Clear();
+        }
+        yield return entries.Written;
+    }
+}

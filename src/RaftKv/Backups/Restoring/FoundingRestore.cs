@@ -1,0 +1,194 @@
+using System.Globalization;
+using System.Text;
+using RaftKv.Commands;
+using RaftKv.Housekeeping;
+using RaftKv.Machine;
+using RaftKv.Node;
+using RaftKv.Raft;
+using RaftKv.Storage.Disk;
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv.Backups;
+
+/// <summary>
+/// Keeps a member of a new cluster from opening until the backup is restored. The cluster is founded empty, in any of the usual ways. Its leader
+/// chooses the state, builds it beside its store and sends it through the log (<see cref="BackupLoader"/>); the next leader goes on with the same.
+/// </summary>
+internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machine, KeyValueStoreOptions options, CancellationToken cancellationToken)
+{
+    private const string ScratchFolder = "restore";
+    private const int PieceBytesMax = 1 << 20;
+
+    // The source, the offset and the lengths.
+    private const int CommandOverhead = 256;
+
+    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(50);
+
+    private readonly int _pieceBytes = Math.Min(PieceBytesMax, options.RequestBytesMax - CommandOverhead);
+
+    /// <summary>Completes once the member holds a store that may be used: at once, unless it is empty and to be restored, or half restored.</summary>
+    /// <exception cref="RaftKvException">This member leads and cannot restore, or has stopped.</exception>
+    public Task CompleteAsync() => IsPending(out _) ? OwnThread.Run(Run) : Task.CompletedTask;
+
+    private bool IsPending(out LoadProgress? progress)
+    {
+        machine.Readers.Enter();
+        try
+        {
+            using MvccReadTransaction view = machine.Store.BeginRead();
+            progress = LoadProgress.Decode(view.GetBlob(BlobNames.Load.Span));
+            if (progress is not null && progress.Revision != view.Revision)
+            {
+                throw BackupCatalog.Refusal(
+                    "A member without the setting Restore has written during the restore. Set it on all members, and begin with empty directories.");
+            }
+            return progress is not null || (options.Restore is not null && view.Revision == 1);
+        }
+        finally
+        {
+            machine.Readers.Leave();
+        }
+    }
+
+    private void Run()
+    {
+        Tell("opens once it has its cluster's state; if the cluster is new, the leader restores the backup");
+        try
+        {
+            while (IsPending(out _))
+            {
+                if (node.Status.StopReason is { } stopped)
+                    throw stopped;
+                if (node.Status.Raft.Role == Role.Leader)
+                    Lead();
+                cancellationToken.WaitHandle.WaitOne(Pause);
+                cancellationToken.ThrowIfCancellationRequested();
+            }
+        }
+        finally
+        {
+            using IStorageDirectory scratch = machine.Directory.OpenDirectory(ScratchFolder);
+            foreach (string name in scratch.List())
+                scratch.Delete(name);
+        }
+    }
+
+    private void Lead()
+    {
+        try
+        {
+            OwnThread.Wait(node.ReadBarrierAsync(cancellationToken));
+            if (!IsPending(out LoadProgress? progress))
+                return;
+            if (options.Restore is not { } restore)
+                throw BackupCatalog.Refusal("The cluster is half restored. Set Restore as it was, or begin with empty directories on all members.");
+            if (node.Status.ActiveFormat.Machine >= MachineFormat.Fourth)
+                Send(restore, progress);
+            else if (!options.ActivatesFormats)
+                throw BackupCatalog.Refusal("Restore needs the newest format: found the cluster with ActivatesFormats on.");
+        }
+        catch (RaftKvException passing) when (passing.Error != RaftKvError.Storage)
+        {
+            // Whoever leads next goes on from what was applied.
+        }
+        catch (Exception e) when (e is not (RaftKvException or OperationCanceledException))
+        {
+            // The target is the application's code.
+            throw BackupCatalog.Refusal($"The backup cannot be restored: {e.Message}", e);
+        }
+    }
+
+    private void Send(RestoreOptions restore, LoadProgress? progress)
+    {
+        BackupPlace place = new(BackupPlace.TargetOf(restore.Folder, restore.Target), cancellationToken);
+        BackupCatalog catalog = new(place);
+        RestorePlan plan = progress is null ? catalog.Choose(restore) : Resume(catalog, progress);
+        Tell($"restores revision {plan.Revision} of {BackupName.Describe(plan.Last.Time)} from {place}");
+        StoreMemory memory = options.DivideMemory();
+        using IStorageDirectory scratch = machine.Directory.OpenDirectory(ScratchFolder);
+        using MvccStore store = new StateBuilder(place, plan, new MvccOptions { CacheBytes = memory.CacheBytes }, null).Build(scratch, false);
+        using (MvccWriteTransaction batch = store.BeginWrite())
+        {
+            batch.Compact(batch.Revision);
+            batch.Commit(store.Applied);
+        }
+        byte[] source = Encoding.ASCII.GetBytes(string.Create(CultureInfo.InvariantCulture, $"{plan.Last} {plan.Revision} {plan.Newest}"));
+        (long offset, long sent) = (0, progress?.Offset ?? 0);
+        using MvccReadTransaction view = store.BeginRead();
+        long revision = plan.Newest + StoreRecovery.RevisionBump;
+        Stream(view, revision, memory.AnswerBytes, bytes =>
+        {
+            for (int at = (int)Math.Clamp(sent - offset, 0, bytes.Length); at < bytes.Length; at += _pieceBytes)
+                Propose(new LoadCommand(source, offset + at, bytes.Slice(at, Math.Min(_pieceBytes, bytes.Length - at))));
+            offset += bytes.Length;
+        });
+        Tell($"has restored the backup; the cluster begins at revision {revision}");
+    }
+
+    private static RestorePlan Resume(BackupCatalog catalog, LoadProgress progress)
+    {
+        string[] source = Encoding.ASCII.GetString(progress.Source.Span).Split(' ');
+        return catalog.Resume(
+            BackupName.Parse(source[0])!, long.Parse(source[1], CultureInfo.InvariantCulture), long.Parse(source[2], CultureInfo.InvariantCulture));
+    }
+
+    // The same bytes on whichever member builds the plan.
+    private void Stream(MvccReadTransaction view, long revision, long sortBytes, Action<ReadOnlyMemory<byte>> take)
+    {
+        BackupEntryWriter entries = new();
+        view.ReadVersions(
+            (in version) =>
+            {
+                if (!version.IsDeletion)
+                    entries.Version(version);
+                if (entries.Written.Length < _pieceBytes / 8 * 7)
+                    return;
+                take(entries.Written);
+                entries.Clear();
+            },
+            sortBytes);
+        entries.Record(KeyRange.Bytes(BackupState.RecordName), BackupState.Read(view).Encode());
+        take(entries.Written);
+        foreach (ReadOnlyMemory<byte> table in StoreTables.Leases(StoreTables.Of(view)).Concat(StoreTables.Records(StoreTables.Of(view))))
+            take(table);
+        entries.Clear();
+        entries.End(revision);
+        take(entries.Written);
+    }
+
+    // A member that has lost the leadership goes on, through the leader: to build the state again would take longer.
+    private void Propose(LoadCommand piece)
+    {
+        while (!IsPast(piece))
+        {
+            try
+            {
+                OwnThread.Wait(node.ProposeAsync(CommandCodec.Write(piece), cancellationToken));
+            }
+            catch (RaftKvException full) when (full.Error == RaftKvError.NoSpace)
+            {
+                throw BackupCatalog.Refusal($"The backup cannot be restored: {full.Message}", full);
+            }
+            catch (RaftKvException) when (node.Status.StopReason is null)
+            {
+                cancellationToken.WaitHandle.WaitOne(Pause);
+                continue;
+            }
+            if (!IsPast(piece))
+                throw BackupCatalog.Refusal($"The store refuses the backup's bytes from {piece.Offset} on.");
+        }
+    }
+
+    private bool IsPast(LoadCommand piece)
+    {
+        if (!IsPending(out LoadProgress? progress))
+            return true;
+        if (progress is null || (progress.Offset == piece.Offset && progress.Source.Span.SequenceEqual(piece.Source.Span)))
+            return false;
+        if (progress.Offset >= piece.Offset + piece.Piece.Length && progress.Source.Span.SequenceEqual(piece.Source.Span))
+            return true;
+        throw new RaftKvException("Another leader restores the backup.", WriteOutcome.NotApplied) { Error = RaftKvError.Busy };
+    }
+
+    private void Tell(string step) => BackupLog.Restoring(StoreLog.Of(options), node.Status.NodeId, step);
+}

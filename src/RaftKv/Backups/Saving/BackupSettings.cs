@@ -1,0 +1,25 @@
+using Microsoft.Extensions.Logging;
+using RaftKv.Housekeeping;
+
+namespace RaftKv.Backups;
+
+/// <summary>The options as they were when the store was opened.</summary>
+internal sealed class BackupSettings(KeyValueStoreOptions store, BackupOptions options)
+{
+    public IBackupTarget Target { get; } = BackupPlace.TargetOf(options.Folder, options.Target);
+
+    public TimeSpan Interval { get; } = options.Interval;
+
+    public TimeSpan FullInterval { get; } = options.FullInterval;
+
+    public TimeSpan Timeout { get; } = options.Timeout;
+
+    public int Keep { get; } = options.Keep;
+
+    public string ClusterId { get; } = store.ClusterId;
+
+    public ILogger Logger { get; } = StoreLog.Of(store);
+
+    /// <summary>The time of day, in whole milliseconds as names have it.</summary>
+    public DateTimeOffset Now => DateTimeOffset.FromUnixTimeMilliseconds(store.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds());
+}

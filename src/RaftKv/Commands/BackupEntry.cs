@@ -1,0 +1,87 @@
+using System.Buffers.Binary;
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv.Commands;
+
+/// <summary>One entry of the stream that files of changes hold and restores send through the log (docs/format.md). It refers to its source.</summary>
+internal readonly struct BackupEntry
+{
+    public const int LengthBytes = 4;
+
+    private const int RecordNameBytesMax = 127;
+
+    // Above the largest request.
+    private const int BytesMax = 64 << 20;
+
+    public BackupEntryKind Kind { get; private init; }
+
+    /// <summary>The key, or the name of a record.</summary>
+    public ReadOnlyMemory<byte> Key { get; private init; }
+
+    public ReadOnlyMemory<byte> Value { get; private init; }
+
+    public long Revision { get; private init; }
+
+    public int Order { get; private init; }
+
+    public long Lease { get; private init; }
+
+    /// <summary>Of a lease, in milliseconds.</summary>
+    public long TimeToLive { get; private init; }
+
+    private long CreateRevision { get; init; }
+
+    private long Version { get; init; }
+
+    public StoredVersion ToVersion() => new()
+    {
+        Key = Key.Span, Value = Value.Span, Revision = Revision, Order = Order, CreateRevision = CreateRevision, Version = Version, Lease = Lease,
+    };
+
+    /// <summary>Takes the first entry off some bytes; false when they hold no whole one.</summary>
+    /// <exception cref="InvalidDataException">They begin with something that is no entry.</exception>
+    public static bool TryTake(ref ReadOnlyMemory<byte> source, out BackupEntry entry)
+    {
+        entry = default;
+        if (source.Length < LengthBytes)
+            return false;
+        int length = BinaryPrimitives.ReadInt32LittleEndian(source.Span);
+        if (length is < 1 or > BytesMax)
+            throw new InvalidDataException($"an entry has {length} bytes");
+        if (source.Length - LengthBytes < length)
+            return false;
+        WireReader reader = new(source.Slice(LengthBytes, length));
+        entry = Read(ref reader);
+        if (!reader.Complete || !entry.IsPossible)
+            throw new InvalidDataException("an entry cannot be read");
+        source = source[(LengthBytes + length)..];
+        return true;
+    }
+
+    private bool IsPossible => Kind switch
+    {
+        BackupEntryKind.Version => Key.Length is > 0 and <= MvccStore.KeyBytesMax && CreateRevision <= Revision,
+        BackupEntryKind.Lease => Lease != 0 && TimeToLive > 0,
+        BackupEntryKind.Record => Key.Length is > 0 and <= RecordNameBytesMax,
+        _ => Kind is BackupEntryKind.Leases or BackupEntryKind.Records or BackupEntryKind.End,
+    };
+
+    private static BackupEntry Read(ref WireReader reader) => (BackupEntryKind)reader.Byte() switch
+    {
+        BackupEntryKind.Version => new()
+        {
+            Kind = BackupEntryKind.Version,
+            Revision = reader.Varint(long.MaxValue - 1),
+            Order = (int)reader.Varint(int.MaxValue - 1),
+            CreateRevision = reader.Varint(long.MaxValue),
+            Version = reader.Varint(long.MaxValue),
+            Lease = reader.Lease(),
+            Key = reader.Bytes(),
+            Value = reader.Bytes(),
+        },
+        BackupEntryKind.Lease => new() { Kind = BackupEntryKind.Lease, Lease = reader.Fixed(), TimeToLive = reader.Varint(long.MaxValue) },
+        BackupEntryKind.Record => new() { Kind = BackupEntryKind.Record, Key = reader.Bytes(), Value = reader.Bytes() },
+        BackupEntryKind.End => new() { Kind = BackupEntryKind.End, Revision = reader.Varint(long.MaxValue - 1) },
+        var other => new() { Kind = other },
+    };
+}

@@ -1,0 +1,73 @@
+using System.Buffers;
+using System.Buffers.Binary;
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv.Commands;
+
+/// <summary>Collects <see cref="BackupEntry"/> after entry as bytes.</summary>
+internal sealed class BackupEntryWriter
+{
+    private readonly ArrayBufferWriter<byte> _bytes = new();
+    private readonly WireWriter _fields = new();
+
+    /// <summary>What was written since <see cref="Clear"/>.</summary>
+    public ReadOnlyMemory<byte> Written => _bytes.WrittenMemory;
+
+    public void Clear() => _bytes.ResetWrittenCount();
+
+    public void Version(in StoredVersion version)
+    {
+        Fields(version);
+        _fields.Begin();
+        Fields(version);
+        Add();
+    }
+
+    /// <summary>An entry that has nothing but its kind.</summary>
+    public void Mark(BackupEntryKind kind) => Add(kind, static _ => { });
+
+    public void Lease(long id, long timeToLive) => Add(BackupEntryKind.Lease, fields =>
+    {
+        fields.Fixed(id);
+        fields.Varint(timeToLive);
+    });
+
+    public void Record(ReadOnlyMemory<byte> name, ReadOnlyMemory<byte> value) => Add(BackupEntryKind.Record, fields =>
+    {
+        fields.Bytes(name.Span);
+        fields.Bytes(value.Span);
+    });
+
+    public void End(long revision) => Add(BackupEntryKind.End, fields => fields.Varint(revision));
+
+    private void Fields(in StoredVersion version)
+    {
+        _fields.Byte((byte)BackupEntryKind.Version);
+        _fields.Varint(version.Revision);
+        _fields.Varint(version.Order);
+        _fields.Varint(version.CreateRevision);
+        _fields.Varint(version.Version);
+        _fields.Lease(version.Lease);
+        _fields.Bytes(version.Key);
+        _fields.Bytes(version.Value);
+    }
+
+    private void Add(BackupEntryKind kind, Action<WireWriter> write)
+    {
+        _fields.Byte((byte)kind);
+        write(_fields);
+        _fields.Begin();
+        _fields.Byte((byte)kind);
+        write(_fields);
+        Add();
+    }
+
+    private void Add()
+    {
+        ReadOnlySpan<byte> entry = _fields.Detach().Span;
+        BinaryPrimitives.WriteInt32LittleEndian(_bytes.GetSpan(BackupEntry.LengthBytes), entry.Length);
+        _bytes.Advance(BackupEntry.LengthBytes);
+        _bytes.Write(entry);
+        _fields.Reuse();
+    }
+}

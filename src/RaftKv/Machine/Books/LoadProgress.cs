@@ -1,0 +1,46 @@
+using RaftKv.Commands;
+
+namespace RaftKv.Machine;
+
+/// <summary>How far a restore through the log is. It is in the store from the first piece until the last, so that any leader can go on.</summary>
+internal sealed class LoadProgress
+{
+    /// <inheritdoc cref="LoadCommand.Source"/>
+    public required ReadOnlyMemory<byte> Source { get; init; }
+
+    /// <summary>How many bytes have come.</summary>
+    public long Offset { get; init; }
+
+    /// <summary>The store's revision after them. Any other shows that somebody has written meanwhile.</summary>
+    public long Revision { get; init; } = 1;
+
+    /// <summary>The least order that a further version of that revision may have.</summary>
+    public int NextOrder { get; init; } = int.MaxValue;
+
+    /// <summary>The beginning of an entry whose end is in the next piece.</summary>
+    public ReadOnlyMemory<byte> Rest { get; init; }
+
+    public static LoadProgress? Decode(byte[]? blob)
+    {
+        if (blob is null)
+            return null;
+        WireReader reader = new(blob);
+        return new LoadProgress
+        {
+            Source = reader.Bytes(),
+            Offset = reader.Varint(long.MaxValue),
+            Revision = reader.Varint(long.MaxValue),
+            NextOrder = (int)reader.Varint(int.MaxValue),
+            Rest = reader.Bytes(),
+        };
+    }
+
+    public ReadOnlyMemory<byte> Encode() => WireWriter.Write(writer =>
+    {
+        writer.Bytes(Source.Span);
+        writer.Varint(Offset);
+        writer.Varint(Revision);
+        writer.Varint(NextOrder);
+        writer.Bytes(Rest.Span);
+    });
+}

@@ -1,0 +1,33 @@
+namespace RaftKv;
+
+/// <summary>Which state of the backups that <see cref="BackupOptions"/> saved is restored: the newest, unless a revision or a time is given.</summary>
+public sealed record RestoreOptions
+{
+    /// <summary>The folder with the backups; it is only read. Or set <see cref="Target"/>.</summary>
+    public string? Folder { get; set; }
+
+    /// <summary>Another place, in place of <see cref="Folder"/>.</summary>
+    public IBackupTarget? Target { get; set; }
+
+    /// <summary>The last revision that is restored.</summary>
+    /// <value>Default 0: the newest.</value>
+    public long Revision { get; set; }
+
+    /// <summary>Restores the last state that was saved at or before this time, by the clock of the member that saved it.</summary>
+    /// <value>Default null: the newest.</value>
+    public DateTimeOffset? Time { get; set; }
+
+    /// <summary>Whose backups are meant, where several clusters wrote to one place: the 16 digits that their names begin with.</summary>
+    /// <value>Default null: there must be no doubt.</value>
+    public string? History { get; set; }
+
+    internal IEnumerable<string> Mistakes()
+    {
+        if (string.IsNullOrWhiteSpace(Folder) == Target is null)
+            yield return "Restore needs either a Folder or a Target.";
+        if (Revision < 0)
+            yield return $"Restore:Revision is {Revision}, but must be 0 or more.";
+        if (Revision != 0 && Time is not null)
+            yield return "Restore:Revision and Restore:Time are both set, but only one can count.";
+    }
+}

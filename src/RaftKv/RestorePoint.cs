@@ -1,0 +1,70 @@
+using RaftKv.Backups;
+using RaftKv.Node;
+using RaftKv.Raft;
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv;
+
+/// <summary>One state among the backups that <see cref="BackupOptions"/> saved, from which the directories of a new cluster are made.</summary>
+/// <remarks>Its calls wait for disks and the target. <see cref="KeyValueStoreOptions.Restore"/> does the same when a cluster is founded.</remarks>
+public sealed class RestorePoint
+{
+    private readonly BackupPlace _place;
+    private readonly RestorePlan _plan;
+
+    private RestorePoint(BackupPlace place, RestorePlan plan) => (_place, _plan) = (place, plan);
+
+    /// <summary>The last revision in it.</summary>
+    public long Revision => _plan.Revision;
+
+    /// <summary>When the file that holds it was saved.</summary>
+    public DateTimeOffset Time => _plan.Last.Time;
+
+    /// <inheritdoc cref="BackupRange.History"/>
+    public string History => BackupName.Describe(_plan.History.Id);
+
+    /// <summary>Chooses a state by the names of the files.</summary>
+    /// <param name="options">Which one.</param>
+    /// <param name="cancellationToken">Gives up this, and what is done with the result.</param>
+    /// <exception cref="RaftKvException">There is no such state; the message says which there are.</exception>
+    public static RestorePoint Find(RestoreOptions options, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(options);
+        if (string.Join(' ', options.Mistakes()) is { Length: > 0 } mistakes)
+            throw new RaftKvException(mistakes, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
+        BackupPlace place = new(BackupPlace.TargetOf(options.Folder, options.Target), cancellationToken);
+        return new RestorePoint(place, new BackupCatalog(place).Choose(options));
+    }
+
+    /// <summary>
+    /// Makes the directory of one member, as <see cref="StoreRecovery.Restore"/> does. Make all members from this one object: one that is found
+    /// later may be another state.
+    /// </summary>
+    /// <param name="options">How the member will be opened; the directory must be empty.</param>
+    /// <param name="revisionBump">
+    /// How far the revision is raised above the newest one in any of the cluster's backups. 0 keeps <see cref="Revision"/> and the history: only for
+    /// a cluster whose clients have all forgotten what they saw.
+    /// </param>
+    /// <param name="progress">Hears how many files of how many are done; null for nobody.</param>
+    /// <returns>The revision with which the member begins.</returns>
+    /// <exception cref="RaftKvException">
+    /// <see cref="RaftKvError.Storage"/>: a file is cut or damaged; the message names it, and the last state that can be restored.
+    /// <see cref="RaftKvError.WrongDirectory"/>: the directory is not empty; it was left alone.
+    /// </exception>
+    public long Restore(KeyValueStoreOptions options, long revisionBump = StoreRecovery.RevisionBump, Action<long, long>? progress = null)
+    {
+        ArgumentNullException.ThrowIfNull(options);
+        ArgumentOutOfRangeException.ThrowIfNegative(revisionBump);
+        long revision = 0;
+        StateBuilder builder = new(_place, _plan, new MvccOptions { CacheBytes = options.DivideMemory().CacheBytes }, progress);
+        ClusterRecovery.Found(options.ForNode(), directory =>
+        {
+            using MvccStore store = builder.Build(directory, keepsHistory: revisionBump == 0);
+            if (revisionBump > 0)
+                StoreRecovery.Bump(store, Math.Max(1, checked(_plan.Newest + revisionBump) - store.Revision));
+            revision = store.Revision;
+            return new LogPosition(new Term(store.Applied.Term), new LogIndex(store.Applied.Index));
+        });
+        return revision;
+    }
+}

@@ -1,0 +1,173 @@
+using System.Text.Json.Nodes;
+using RaftKv.Etcd.Tests.Support;
+using RaftKv.Node.Tests.Support;
+using RaftKv.Tests.Support;
+
+namespace RaftKv.Etcd.Tests;
+
+/// <summary>Servers that save backups to a folder, and what the tool and the flags make of it.</summary>
+public sealed class BackupTests : IAsyncDisposable
+{
+    private readonly TemporaryFolder _folder = new();
+    private readonly List<ServerRun> _runs = [];
+
+    private string Backups => Path.Combine(_folder.Path, "backups");
+
+    private string[] Saving => [$"--backup-folder={Backups}", "--backup-interval=100ms"];
+
+    [Fact]
+    public Task Every_command_of_the_page_prints_what_the_page_says() => MigrationPageTests.FollowAsync("backups.md", 8, "etcdctl", "bash");
+
+    [Fact]
+    public async Task After_killed_leaders_a_deleted_prefix_and_the_loss_of_all_disks_one_command_restores_the_revision_before_the_deletion()
+    {
+        Seat[] seats = Seats("old");
+        ServerRun Start(Seat seat) => Keep(ServerRun.Apart(
+            [.. ServerRun.Own, .. seat.Flags(seats), .. Saving, "--backup-full-interval=100ms", "--backup-keep=1000"], _folder.Path));
+        ServerRun[] runs = await Task.WhenAll(seats.Select(seat => Start(seat).ServesAsync()));
+        await Until.True(() => Saved() > 0, "the first backup is saved");
+        using CancellationTokenSource stop = new();
+        Task load = LoadAsync(seats, stop.Token);
+        for (int kill = 0; kill < 2; kill++)
+        {
+            int leader = await LeaderAsync(seats);
+            string[] left = Directory.GetFiles(Backups, "*.full.partial");
+            await Until.True(() => Directory.GetFiles(Backups, "*.full.partial").Except(left).Any(), "a full backup is being written");
+            await runs[leader].DisposeAsync();
+            runs[leader] = await Start(seats[leader]).ServesAsync();
+        }
+        long before = Revision(await AskAsync(seats[0], "kv/deleterange", Prefix("orders/"))) - 1;
+        JsonNode content = await AskAsync(seats[0], "kv/range", $$"""{"key":"AA==","range_end":"AA==","revision":{{before}}}""");
+        await Until.True(() => Saved() > before + 1, "the deletion is saved, and writes after it");
+        await stop.CancelAsync();
+        await load;
+        foreach ((ServerRun run, Seat seat) in runs.Zip(seats))
+        {
+            await run.DisposeAsync();
+            Directory.Delete(seat.DataDirectory, recursive: true);
+        }
+
+        await Tool.SucceedAsync(
+            "snapshot", "restore", Backups, $"--revision={before}", $"--data-dir={_folder.Path}", $"--initial-cluster={Seat.Cluster(seats)}");
+
+        await Task.WhenAll(seats.Select(seat => Keep(ServerRun.Here(seat.Flags(seats))).ServesAsync()));
+        Assert.Contains(Seat.Base64("orders/")[..8], content.ToJsonString(), StringComparison.Ordinal);
+        foreach (Seat seat in seats)
+            Assert.Equal(content["kvs"]!.ToJsonString(), (await AskAsync(seat, "kv/range", Prefix("o")))["kvs"]!.ToJsonString());
+        Assert.Empty(BackupReport.Examine(new RestoreOptions { Folder = Backups }).Defects);
+    }
+
+    [Fact]
+    public async Task Empty_servers_with_the_flag_begin_with_keys_and_users_and_with_their_own_members()
+    {
+        await SaveOneKeyAndOneUserAsync();
+        Seat[] seats = Seats("new");
+
+        await Task.WhenAll(seats.Select(seat => Keep(ServerRun.Here([.. seat.Flags(seats), $"--restore-folder={Backups}"])).ServesAsync()));
+
+        JsonNode found = await AskAsync(seats[2], "kv/range", Prefix("key"));
+        Assert.Equal(("1", 2 + StoreRecovery.RevisionBump), ((string?)found["count"], Revision(found)));
+        Assert.Equal("clerk", (string?)(await AskAsync(seats[1], "auth/user/list", "{}"))["users"]![0]);
+        JsonArray members = (await AskAsync(seats[0], "cluster/member/list", """{"linearizable":true}"""))["members"]!.AsArray();
+        Assert.Equal(seats.Select(seat => seat.PeerUrl).Order(), members.Select(member => (string?)member!["peerURLs"]![0]).Order());
+    }
+
+    [Fact]
+    public async Task The_tool_makes_the_directories_of_applications_and_names_what_is_wrong()
+    {
+        await SaveOneKeyAndOneUserAsync();
+        string data = Path.Combine(_folder.Path, "application");
+        string[] restore = ["snapshot", "restore", Backups, "--embedded", $"--data-dir={data}"];
+
+        Assert.Contains("made at once", await RefusalAsync([.. restore, "--members=1=a:1,2=b:1", "--node-id=1"]), StringComparison.Ordinal);
+        Assert.Contains("has no state of 2001-", await RefusalAsync([.. restore, "--time=2001-01-01T00:00:00Z"]), StringComparison.Ordinal);
+        Assert.Equal(2 + StoreRecovery.RevisionBump, (long?)JsonNode.Parse(await Tool.SucceedAsync([.. restore, "-o", "json"]))!["revision"]);
+        Assert.Contains("already", await RefusalAsync(restore), StringComparison.Ordinal);
+        await using (KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions { DataDirectory = data }))
+            Assert.NotNull(await store.GetAsync("key"));
+        string full = Directory.GetFiles(Backups, "*.full")[0];
+        await File.WriteAllBytesAsync(full, (await File.ReadAllBytesAsync(full))[..100]);
+        Assert.Contains($"{Path.GetFileName(full)}: it is cut off", await RefusalAsync("snapshot", "status", Backups), StringComparison.Ordinal);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await Task.WhenAll(_runs.Select(run => run.DisposeAsync().AsTask()));
+        _folder.Dispose();
+    }
+
+    private static long Revision(JsonNode answer) => long.Parse((string)answer["header"]!["revision"]!, null);
+
+    private static string Prefix(string prefix) =>
+        $$"""{"key":"{{Seat.Base64(prefix)}}","range_end":"{{Seat.Base64(prefix[..^1] + (char)(prefix[^1] + 1))}}"}""";
+
+    private static async Task<string> RefusalAsync(params string[] arguments)
+    {
+        (int exitCode, string output) = await Tool.RunAsync(arguments);
+        Assert.NotEqual(0, exitCode);
+        return output;
+    }
+
+    private static async Task<JsonNode> AskAsync(Seat seat, string path, string body)
+    {
+        JsonNode answer = null!;
+        await Until.True(async () => (answer = await seat.CallAsync(path, body))["code"] is null, $"{path} is answered");
+        return answer;
+    }
+
+    private static async Task<int> LeaderAsync(Seat[] seats)
+    {
+        int at = 0;
+        await Until.True(
+            async () => await seats[++at % 3].SucceedAsync("maintenance/status") is var status
+                && (string?)status["leader"] == (string?)status["header"]!["member_id"],
+            "one leads");
+        return at % 3;
+    }
+
+    private static async Task LoadAsync(Seat[] seats, CancellationToken stop)
+    {
+        using PeriodicTimer pace = new(TimeSpan.FromMilliseconds(20));
+        for (int put = 0; !stop.IsCancellationRequested && await pace.WaitForNextTickAsync(CancellationToken.None); put++)
+        {
+            try
+            {
+                await seats[put % 3].PutAsync($"{(put % 2 == 0 ? "orders" : "other")}/{put % 500}", 4000);
+            }
+            catch (HttpRequestException)
+            {
+                // That one was killed.
+            }
+        }
+    }
+
+    private Seat[] Seats(string name) => [.. Enumerable.Range(0, 3).Select(at => new Seat(_folder.Path, $"{name}{at}"))];
+
+    private ServerRun Keep(ServerRun run)
+    {
+        _runs.Add(run);
+        return run;
+    }
+
+    private long Saved()
+    {
+        try
+        {
+            return RestorePoint.Find(new RestoreOptions { Folder = Backups }).Revision;
+        }
+        catch (RaftKvException)
+        {
+            // The first full backup is not whole yet.
+            return 0;
+        }
+    }
+
+    private async Task SaveOneKeyAndOneUserAsync()
+    {
+        Seat seat = new(_folder.Path, "lost");
+        await using ServerRun run = await ServerRun.Here([.. seat.Flags(), .. Saving, "--bcrypt-cost=4"]).ServesAsync();
+        await seat.SucceedAsync("auth/user/add", """{"name":"clerk","password":"secret"}""");
+        await seat.PutAsync("key");
+        await Until.True(() => Saved() == 2, "all is saved");
+    }
+}

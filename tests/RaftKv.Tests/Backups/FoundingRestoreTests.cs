@@ -1,0 +1,98 @@
+using RaftKv.Node.Tests.Support;
+using RaftKv.Transactions;
+
+namespace RaftKv.Tests.Backups;
+
+/// <summary>The setting that has a new cluster begin with a backup, and no other.</summary>
+public sealed class FoundingRestoreTests
+{
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Founders_get_one_state_although_each_is_told_another_revision(bool byPeers)
+    {
+        await using Site site = new();
+        KeyValueStore old = await FillAsync(site, 3);
+        Func<int, BackupOptions?, RestoreOptions?, KeyValueStoreOptions> options = site.Cluster(byPeers);
+
+        KeyValueStore[] stores = await Task.WhenAll(
+            Enumerable.Range(0, 3).Select(place => site.OpenAsync(options(place, null, site.Newest with { Revision = 2 + place }))));
+
+        Assert.All(stores, store => Assert.Equal(4 + StoreRecovery.RevisionBump, store.Status.Revision));
+        string[] content = await Site.ContentAsync(stores[0]);
+        Assert.Equal(await Site.ContentAsync(old, 1 + (content.Length / 10)), content);
+        Assert.Single(stores.Select(store => store.Hash()).Distinct());
+    }
+
+    [Fact]
+    public async Task The_setting_changes_nothing_at_a_restart_or_for_a_member_that_lost_its_disk()
+    {
+        await using Site site = new();
+        await FillAsync(site, 1);
+        Func<int, BackupOptions?, RestoreOptions?, KeyValueStoreOptions> options = site.Cluster();
+        KeyValueStore[] stores = await Task.WhenAll(Enumerable.Range(0, 3).Select(place => site.OpenAsync(options(place, null, site.Newest))));
+        long revision = await Site.PutAsync(stores[0], "later");
+        string[] content = await Site.ContentAsync(stores[0]);
+        await Until.True(() => stores.All(store => store.Status.IsReady), "all are on record");
+        await Task.WhenAll(stores.Select(store => store.DisposeAsync().AsTask()));
+        KeyValueStoreOptions[] again = [.. Enumerable.Range(0, 3).Select(place => options(place, null, site.Newest))];
+        Directory.Delete(again[0].DataDirectory!, recursive: true);
+
+        stores = await Task.WhenAll(again.Select(one => site.OpenAsync(one)));
+
+        Assert.Equal(content, await Site.ContentAsync(stores[0]));
+        Assert.Equal(revision, stores[0].Status.Revision);
+    }
+
+    [Fact]
+    public async Task A_restore_that_was_interrupted_serves_nothing_and_goes_on_with_the_state_that_it_began()
+    {
+        await using Site site = new();
+        KeyValueStore old = await FillAsync(site, 40);
+        string[] content = await Site.ContentAsync(old);
+        string directory = site.NewDirectory();
+        KeyValueStoreOptions Options(RestoreOptions? restore, int requestBytes) =>
+            new() { DataDirectory = directory, Restore = restore, RequestBytesMax = requestBytes, LogSegmentBytes = 1 << 20 };
+        await using (KeyValueStore first = KeyValueStore.Prepare(Options(site.Newest, 1024)))
+        {
+            Task opening = first.StartAsync();
+            await Until.True(() => first.Status.Revision > 2, "a part is restored");
+            await first.DisposeAsync();
+            Assert.Equal(RaftKvError.Stopped, (await Assert.ThrowsAsync<RaftKvException>(() => opening)).Error);
+        }
+        await Site.PutAsync(old, "too late");
+        await Site.SavedAsync(old);
+
+        RaftKvException refusal = await Assert.ThrowsAsync<RaftKvException>(() => site.OpenAsync(Options(null, 4096)));
+        KeyValueStore second = await site.OpenAsync(Options(site.Newest, 100_000));
+
+        Assert.Contains("half restored", refusal.Message, StringComparison.Ordinal);
+        Assert.Equal(content, await Site.ContentAsync(second));
+        Assert.Empty(Directory.GetFiles(Path.Combine(directory, "store", "restore")));
+    }
+
+    [Fact]
+    public async Task Without_a_backup_no_empty_cluster_begins()
+    {
+        await using Site site = new();
+
+        RaftKvException refusal = await Assert.ThrowsAsync<RaftKvException>(() => site.OpenAsync(site.Backup, site.Newest));
+
+        Assert.Contains($"{site.Folder} holds no backup", refusal.Message, StringComparison.Ordinal);
+        Assert.False(Directory.Exists(site.Folder));
+    }
+
+    // Ten keys in each revision.
+    private static async Task<KeyValueStore> FillAsync(Site site, int revisions)
+    {
+        KeyValueStore store = await site.OpenAsync(site.Backup);
+        await Site.SavedAsync(store);
+        for (int step = 0; step < revisions; step++)
+        {
+            string value = new((char)('a' + (step % 26)), 5000);
+            await store.TransactAsync(Transaction.Always([.. Enumerable.Range(0, 10).Select(at => Operation.Put($"{9 - at}/{step}", value))]));
+        }
+        await Site.SavedAsync(store);
+        return store;
+    }
+}

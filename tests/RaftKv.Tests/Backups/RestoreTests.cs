@@ -1,0 +1,205 @@
+using RaftKv.Coordination;
+using RaftKv.Node.Tests.Support;
+using RaftKv.Raft;
+using RaftKv.Records;
+using RaftKv.Transactions;
+
+namespace RaftKv.Tests.Backups;
+
+/// <summary>What comes back from the backups that a store saves by itself.</summary>
+public sealed class RestoreTests
+{
+    [Fact]
+    public async Task Any_revision_comes_back_as_the_store_had_it()
+    {
+        await using Site site = new();
+        KeyValueStore store = await site.OpenAsync(site.Backup with { FullInterval = TimeSpan.FromMilliseconds(150), Keep = 1000 });
+        await Site.SavedAsync(store);
+        SplittableRandom random = new(7);
+        for (int step = 1; step <= 120; step++)
+        {
+            string key = $"k/{random.NextUInt64() % 4}/{random.NextUInt64() % 5}";
+            await ((random.NextUInt64() % 8) switch
+            {
+                0 => store.DeleteAsync(KeyRange.Prefix(key[..4])).AsTask(),
+                1 => store.TransactAsync(Transaction.Always(Operation.Put(key, $"{step}"), Operation.Put("other", $"{step}"))).AsTask(),
+                2 => store.PutAsync(key, new string('x', 70_000 + step)).AsTask(),
+                _ => (Task)store.PutAsync(key, $"{step}").AsTask(),
+            });
+            if (step % 15 == 0)
+                await Site.SavedAsync(store);
+        }
+
+        for (long revision = store.Status.Revision; revision > 0; revision -= 13)
+        {
+            await using KeyValueStore restored = await site.RestoreAsync(site.Newest with { Revision = revision });
+            Assert.Equal(await Site.ContentAsync(store, revision), await Site.ContentAsync(restored));
+        }
+    }
+
+    [Fact]
+    public async Task A_time_gives_the_last_state_that_was_saved_by_then()
+    {
+        await using Site site = new();
+        KeyValueStore store = await site.OpenAsync(site.Backup);
+        long before = await Site.PutAsync(store, "key", "before");
+        await Site.SavedAsync(store);
+        DateTimeOffset time = TimeProvider.System.GetUtcNow();
+        await Site.SavedAsync(store);
+        long after = await Site.PutAsync(store, "key", "after");
+        await Site.SavedAsync(store);
+
+        Assert.Equal(before, RestorePoint.Find(site.Newest with { Time = time }).Revision);
+        Assert.Equal(after, RestorePoint.Find(site.Newest).Revision);
+        Assert.Contains($"to {after} (until", Refusal(site.Newest with { Time = time.AddDays(-1) }), StringComparison.Ordinal);
+        Assert.Contains("has no revision 99.", Refusal(site.Newest with { Revision = 99 }), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Leases_come_back_and_end_and_records_come_back(bool isBySetting)
+    {
+        await using Site site = new();
+        KeyValueStore store = await site.OpenAsync(site.Backup);
+        await store.Records.ChangeAsync([new RecordChange { Name = "gone" }]);
+        long revoked = (await store.Leases.GrantAsync(TimeSpan.FromHours(1))).Id;
+        await Site.SavedAsync(store);
+        await store.Leases.RevokeAsync(revoked);
+        long kept = (await store.Leases.GrantAsync(TimeSpan.FromHours(1))).Id;
+        await store.PutAsync("kept", "v", new PutOptions { Lease = kept });
+        await store.Records.ChangeAsync([new() { Name = "user", Value = new byte[] { 7 } }, new() { Name = "gone", IsDeletion = true }]);
+        await Site.SavedAsync(store);
+
+        KeyValueStore restored = await (isBySetting ? site.OpenAsync(null, site.Newest) : site.RestoreAsync(site.Newest));
+
+        Assert.Equal([kept], await restored.Leases.ListAsync());
+        Assert.Equal([7], (await restored.Records.GetAsync("user"))!.Value.ToArray());
+        Assert.Null(await restored.Records.GetAsync("gone"));
+        Assert.NotNull(await restored.GetAsync("kept"));
+        await restored.Leases.RevokeAsync(kept);
+        Assert.Null(await restored.GetAsync("kept"));
+    }
+
+    [Fact]
+    public async Task Within_one_file_a_dropped_cache_value_is_missing_and_not_empty_and_a_short_lease_still_ends()
+    {
+        await using Site site = new();
+        string directory = site.NewDirectory();
+        KeyValueStore store = await site.OpenAsync(site.Backup, directory: directory);
+        await store.DropOldValuesAsync("cache/"u8.ToArray());
+        await Site.PutAsync(store, "cache/old", "saved");
+        await Site.SavedAsync(store);
+        await store.DisposeAsync();
+        store = await site.OpenAsync(null, directory: directory);
+        long lease = (await store.Leases.GrantAsync(TimeSpan.FromHours(1))).Id;
+        await store.PutAsync("lock", "held", new PutOptions { Lease = lease });
+        await Site.PutAsync(store, "empty", "");
+        long revision = await Site.PutAsync(store, "cache/new", "first");
+        await store.Leases.RevokeAsync(lease);
+        foreach (string key in (string[])["cache/new", "cache/old", "empty"])
+            await Site.PutAsync(store, key, "second");
+        await store.DisposeAsync();
+        await Site.SavedAsync(await site.OpenAsync(site.Backup, directory: directory));
+
+        KeyValueStore restored = await site.RestoreAsync(site.Newest with { Revision = revision });
+
+        Assert.Equal(["cache/old=saved", "empty=", "lock=held"], (await Site.ContentAsync(restored)).Select(pair => pair.Split(' ')[0]));
+        Assert.Equal(TimeSpan.FromSeconds(5), (await restored.Leases.GetAsync(lease))!.TimeToLive);
+    }
+
+    [Fact]
+    public async Task Revisions_and_fencing_tokens_rise_from_restore_to_restore_in_one_folder()
+    {
+        await using Site site = new();
+        KeyValueStore store = await site.OpenAsync(site.Backup);
+        long early = await Site.PutAsync(store, "key", "early");
+        long token = 0;
+        for (int life = 0; life < 3; life++)
+        {
+            await using (LockHandle held = await store.Locks.AcquireAsync("lock"))
+            {
+                Assert.InRange(held.FencingToken, token + 1, long.MaxValue);
+                token = held.FencingToken;
+            }
+            long last = await Site.PutAsync(store, "key", $"life {life}");
+            await Site.SavedAsync(store);
+            await store.DisposeAsync();
+            Assert.Equal(last, RestorePoint.Find(site.Newest).Revision);
+
+            RestoreOptions which = site.Newest with { Revision = early };
+            store = await (life == 1 ? site.OpenAsync(site.Backup, which) : site.RestoreAsync(which, site.Backup));
+
+            Assert.Equal(("early", last + StoreRecovery.RevisionBump), ((await store.GetAsync("key"))!.ValueText, store.Status.Revision));
+            await Assert.ThrowsAsync<CompactedException>(async () => await store.GetAsync("key", new ReadOptions { Revision = last }));
+        }
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Two_clusters_in_one_folder_leave_each_other_alone_and_the_restore_asks_which(bool isClone)
+    {
+        await using Site site = new();
+        KeyValueStore first = await site.OpenAsync(site.Backup);
+        await Site.PutAsync(first, "who", "nobody");
+        await Site.SavedAsync(first);
+        string history = RestorePoint.Find(site.Newest).History;
+        KeyValueStore second = await site.OpenAsync(site.Backup with { Keep = 1 }, isClone ? site.Newest : null);
+        await Site.PutAsync(second, "who", "second");
+        await Site.SavedAsync(second);
+        await Site.PutAsync(first, "who", "first");
+        await Site.SavedAsync(first);
+
+        Assert.Contains("several clusters", Refusal(site.Newest), StringComparison.Ordinal);
+        Assert.Contains(history, Refusal(site.Newest), StringComparison.Ordinal);
+        Assert.Equal("first", (await (await site.RestoreAsync(site.Newest with { History = history })).GetAsync("who"))!.ValueText);
+    }
+
+    [Theory]
+    [InlineData("cut", "is cut off")]
+    [InlineData("changed", "is damaged")]
+    [InlineData("deleted", "lacks the file")]
+    public async Task A_bad_file_is_named_with_the_last_state_that_can_be_restored(string harm, string said)
+    {
+        await using Site site = new();
+        KeyValueStore store = await site.OpenAsync(site.Backup);
+        for (int step = 0; step < 3; step++)
+        {
+            await Site.PutAsync(store, "key", $"{step}");
+            await Site.SavedAsync(store);
+        }
+        await store.DisposeAsync();
+        string file = Assert.Single(site.Files("*-2-3-*.changes"));
+        byte[] bytes = await File.ReadAllBytesAsync(file);
+        bytes[^12] ^= harm == "changed" ? (byte)1 : (byte)0;
+        await File.WriteAllBytesAsync(file, harm == "cut" ? bytes[..^8] : bytes);
+        if (harm == "deleted")
+            File.Delete(file);
+
+        string message = (await Assert.ThrowsAsync<RaftKvException>(() => site.RestoreAsync(site.Newest))).Message;
+
+        Assert.All([said, Path.GetFileName(file).Split('-')[4], "can be restored is revision 2 "],
+            part => Assert.Contains(part, message, StringComparison.Ordinal));
+        Assert.Equal("0", (await (await site.RestoreAsync(site.Newest with { Revision = 2 })).GetAsync("key"))!.ValueText);
+        BackupReport report = BackupReport.Examine(site.Newest);
+        Assert.Equal((2, 1), (report.Ranges[^1].LastRevision, report.Defects.Count));
+    }
+
+    [Fact]
+    public async Task A_damaged_full_backup_is_passed_over_for_the_one_before_and_more_changes()
+    {
+        await using Site site = new();
+        KeyValueStore store = await site.OpenAsync(site.Backup with { FullInterval = TimeSpan.FromMilliseconds(10) });
+        await Site.SavedAsync(store);
+        await Until.True(async () => await Site.PutAsync(store, "key") > 0 && site.Files("*.full").Length >= 2, "there are two");
+        await Site.SavedAsync(store);
+        string[] content = await Site.ContentAsync(store);
+        await store.DisposeAsync();
+        await File.WriteAllTextAsync(site.Files("*.full")[^1], "nothing");
+
+        Assert.Equal(content, await Site.ContentAsync(await site.RestoreAsync(site.Newest)));
+    }
+
+    private static string Refusal(RestoreOptions options) => Assert.Throws<RaftKvException>(() => RestorePoint.Find(options)).Message;
+}

@@ -1,0 +1,207 @@
+using RaftKv.Backups;
+using RaftKv.Node.Tests.Support;
+using RaftKv.Transactions;
+
+namespace RaftKv.Tests.Backups;
+
+/// <summary>How a store saves its backups, whatever becomes of target, history and leader.</summary>
+public sealed class SavingTests
+{
+    [Fact]
+    public async Task An_idle_store_writes_no_file_and_its_files_are_for_the_owner_only()
+    {
+        await using Site site = new();
+        KeyValueStore store = await site.OpenAsync(site.Backup);
+        await Site.SavedAsync(store);
+        string[] files = site.Files("*");
+
+        await Site.SavedAsync(store);
+        await Site.SavedAsync(store);
+
+        Assert.Equal(files, site.Files("*"));
+        Assert.False(store.BackupStatus!.IsOverdue);
+        foreach (string path in files.Append(site.Folder))
+            Assert.True(OperatingSystem.IsWindows() || (int)File.GetUnixFileMode(path) % 64 == 0, path);
+    }
+
+    [Fact]
+    public async Task Only_so_many_full_backups_are_kept_with_the_changes_since_and_other_files_stay()
+    {
+        await using Site site = new();
+        KeyValueStore store = await site.OpenAsync(site.Backup with { FullInterval = TimeSpan.FromMilliseconds(10), Keep = 2 });
+        await Site.SavedAsync(store);
+        await File.WriteAllTextAsync(Path.Combine(site.Folder, "notes-of-the-operator.full.txt"), "mine");
+        await File.WriteAllTextAsync(site.Files("*.full")[0] + ".partial", "of a leader that was killed");
+        await Until.True(async () => await Site.PutAsync(store, "key") > 0 && Said(site, "saved and verified") >= 5, "five were saved");
+        await Until.True(() => site.Files("*.full").Length == 2 && site.Files("*.partial").Length == 0, "two are left");
+        await Site.SavedAsync(store);
+        await store.DisposeAsync();
+
+        BackupReport report = BackupReport.Examine(site.Newest);
+
+        Assert.Empty(report.Defects);
+        Assert.InRange(Assert.Single(report.Ranges).FirstRevision, 2, report.Ranges[0].LastRevision);
+        Assert.Single(site.Files("*.txt"));
+    }
+
+    [Fact]
+    public async Task Automatic_compaction_waits_for_the_changes_to_be_saved()
+    {
+        await using Site site = new();
+        KeyValueStore store = await site.OpenAsync(site.Backup with { Interval = TimeSpan.FromHours(1) }, revisionsMax: 2);
+        await Until.True(() => store.BackupStatus!.LastGood is not null, "the first backup is saved");
+        long first = store.BackupStatus!.Revision;
+        for (int step = 0; step < 20; step++)
+            await Site.PutAsync(store, "key");
+
+        await Until.True(() => store.Status.CompactedRevision == store.Status.Revision - 2, "the history is compacted");
+
+        BackupRange range = Assert.Single(BackupReport.Examine(site.Newest).Ranges);
+        Assert.Equal(first, range.FirstRevision);
+        Assert.InRange(range.LastRevision, store.Status.CompactedRevision, store.Status.Revision);
+    }
+
+    [Fact]
+    public async Task A_compaction_that_outruns_the_backups_is_told_and_followed_by_a_full_one()
+    {
+        await using Site site = new();
+        string directory = site.NewDirectory();
+        KeyValueStore store = await site.OpenAsync(site.Backup, directory: directory);
+        await Site.SavedAsync(store);
+        await store.DisposeAsync();
+        store = await site.OpenAsync(null, directory: directory);
+        long lost = await Site.PutAsync(store, "key", "lost");
+        await store.CompactAsync(await Site.PutAsync(store, "key", "kept"));
+        await store.DisposeAsync();
+
+        await Site.SavedAsync(await site.OpenAsync(site.Backup, directory: directory));
+
+        Assert.Equal(1, Said(site, "revisions 2 to 3 were compacted unsaved"));
+        Assert.Equal([(1, 1), (3, 3)], BackupReport.Examine(site.Newest).Ranges.Select(range => (range.FirstRevision, range.LastRevision)));
+        Assert.Throws<RaftKvException>(() => RestorePoint.Find(site.Newest with { Revision = lost }));
+    }
+
+    [Theory]
+    [InlineData("full", "No space left")]
+    [InlineData("hanging", "made no progress")]
+    [InlineData("garbling", "was read back")]
+    public async Task A_target_that_fails_is_told_and_stops_neither_writes_nor_compaction_and_is_used_again_once_it_works(string harm, string said)
+    {
+        await using Site site = new();
+        MemoryTarget target = new();
+        BackupOptions options = site.Backup with { Folder = null, Target = target };
+        KeyValueStore store = await site.OpenAsync(harm == "hanging" ? options with { Timeout = TimeSpan.FromSeconds(1) } : options, revisionsMax: 1);
+        await Site.SavedAsync(store);
+        TaskCompletionSource never = new();
+        target.Garbles = harm == "garbling";
+        target.BeforeWrite = _ => harm switch
+        {
+            "full" => throw new IOException("No space left on device"),
+            "hanging" => never.Task,
+            _ => Task.CompletedTask,
+        };
+        long good = store.Status.Revision;
+
+        for (int step = 0; step < 4; step++)
+            await Site.PutAsync(store, "key", $"{step}");
+
+        await Until.True(() => store.BackupStatus!.Failure?.Contains(said, StringComparison.Ordinal) == true, "the failure is told");
+        await Until.True(() => store.Status.CompactedRevision > good, "the history is compacted");
+        Assert.Equal(good, store.BackupStatus!.Revision);
+        (target.Garbles, target.BeforeWrite) = (false, static _ => Task.CompletedTask);
+        await Site.SavedAsync(store);
+        await Until.True(() => store.BackupStatus!.Failure is null, "the failure has gone");
+        Assert.Equal(await Site.ContentAsync(store), await Site.ContentAsync(await site.RestoreAsync(new RestoreOptions { Target = target })));
+    }
+
+    [Fact]
+    public async Task A_folder_that_was_deleted_is_filled_again()
+    {
+        await using Site site = new();
+        KeyValueStore store = await site.OpenAsync(site.Backup);
+        await Site.PutAsync(store, "key");
+        await Site.SavedAsync(store);
+
+        Directory.Delete(site.Folder, recursive: true);
+        await Site.SavedAsync(store);
+
+        Assert.Equal(await Site.ContentAsync(store), await Site.ContentAsync(await site.RestoreAsync(site.Newest)));
+    }
+
+    [Fact]
+    public async Task Changes_are_saved_while_a_full_backup_takes_its_time()
+    {
+        await using Site site = new();
+        MemoryTarget target = new();
+        KeyValueStore store = await site.OpenAsync(site.Backup with { Folder = null, Target = target, FullInterval = TimeSpan.FromMilliseconds(10) });
+        await Site.SavedAsync(store);
+        TaskCompletionSource begun = new();
+        target.BeforeWrite = name => name.EndsWith(".full", StringComparison.Ordinal) && begun.TrySetResult()
+            ? new TaskCompletionSource().Task
+            : Task.CompletedTask;
+        await Until.True(async () => await Site.PutAsync(store, "key") > 0 && begun.Task.IsCompleted, "a full backup has begun");
+
+        long last = await Site.PutAsync(store, "key");
+        await Site.SavedAsync(store);
+
+        Assert.Equal(last, RestorePoint.Find(new RestoreOptions { Target = target }).Revision);
+    }
+
+    [Fact]
+    public async Task One_revision_that_is_larger_than_a_piece_is_saved_in_parts()
+    {
+        await using Site site = new();
+        KeyValueStore store = await site.OpenAsync(site.Backup);
+        await Site.SavedAsync(store);
+        for (int part = 0; part < 4; part++)
+            await store.TransactAsync(Transaction.Always([.. Enumerable.Range(0, 100).Select(at => Operation.Put($"{part}/{at,1000}", "v"))]));
+        await store.DeleteAsync(KeyRange.Between("0", "3"));
+        await Site.SavedAsync(store);
+
+        Assert.Equal(await Site.ContentAsync(store), await Site.ContentAsync(await site.RestoreAsync(site.Newest)));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task The_next_leader_goes_on_in_a_shared_folder_and_begins_anew_in_its_own(bool isShared)
+    {
+        await using Site site = new();
+        Func<int, BackupOptions?, RestoreOptions?, KeyValueStoreOptions> options = site.Cluster();
+        string FolderOf(int place) => isShared ? site.Folder : site.PathOf($"local-{place}");
+        KeyValueStore[] stores = await Task.WhenAll(
+            Enumerable.Range(0, 3).Select(place => site.OpenAsync(options(place, site.Backup with { Folder = FolderOf(place) }, null))));
+        await Site.PutAsync(stores[0], "first");
+        await Task.WhenAll(stores.Select(Site.SavedAsync));
+        int leader = (int)(await stores[0].WaitForLeaderAsync()).Value - 1;
+        await stores[leader].DisposeAsync();
+        KeyValueStore other = stores[(leader + 1) % 3];
+
+        await Site.PutAsync(other, "second");
+        await Site.SavedAsync(other);
+
+        Directory.CreateDirectory(site.Folder);
+        foreach (string file in Enumerable.Range(0, isShared ? 0 : 3).Select(FolderOf).Where(Directory.Exists).SelectMany(Directory.GetFiles))
+            File.Copy(file, Path.Combine(site.Folder, Path.GetFileName(file)));
+        Assert.Equal(isShared, BackupReport.Examine(site.Newest).Ranges.Count == 1);
+        Assert.Equal(await Site.ContentAsync(other), await Site.ContentAsync(await site.RestoreAsync(site.Newest)));
+    }
+
+    [Fact]
+    public void What_a_deposed_leader_still_writes_is_a_branch_that_is_neither_mixed_in_nor_taken_for_the_newest()
+    {
+        static BackupName File(int second, long from, long to, long id, long parent) =>
+            new(1, DateTimeOffset.UnixEpoch.AddSeconds(second), from, to, id, parent);
+        BackupName[] own = [File(1, 5, 6, 1, 0), File(3, 6, 8, 3, 1), File(4, 8, 12, 4, 3)];
+        BackupName late = File(99, 6, 8, 2, 1);
+        MemoryTarget target = new();
+        foreach (BackupName name in own.Append(late).Append(File(1, 0, 5, 1, 0)))
+            target.Files[name.ToString()] = [];
+
+        RestorePlan plan = new BackupCatalog(new BackupPlace(target, default)).Choose(new RestoreOptions());
+
+        Assert.Equal(own, plan.History.Between(plan.Fulls.First(), plan.Last));
+    }
+
+    private static int Said(Site site, string words) => site.Log.Lines.Count(line => line.Contains(words, StringComparison.Ordinal));
+}

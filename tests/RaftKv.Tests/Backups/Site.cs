@@ -1,0 +1,110 @@
+using System.Collections.Concurrent;
+using System.Net;
+using RaftKv.Node;
+using RaftKv.Node.Tests.Support;
+using RaftKv.Raft;
+using RaftKv.Tests.Support;
+
+namespace RaftKv.Tests.Backups;
+
+/// <summary>Stores that come and go around one folder with backups. Each new one has an empty directory.</summary>
+internal sealed class Site : IAsyncDisposable
+{
+    private readonly TemporaryFolder _folder = new();
+    private readonly ConcurrentBag<KeyValueStore> _stores = [];
+    private readonly List<ReservedPort> _ports = [];
+    private int _directories;
+
+    public string Folder => PathOf("backups");
+
+    public LineLogger Log { get; } = new();
+
+    public BackupOptions Backup => new() { Folder = Folder, Interval = TimeSpan.FromMilliseconds(40), Timeout = Until.Patience };
+
+    public RestoreOptions Newest => new() { Folder = Folder };
+
+    /// <summary>Every key with all that the data model says of it.</summary>
+    public static async Task<string[]> ContentAsync(KeyValueStore store, long revision = 0) =>
+    [
+        .. (await Patient.AskAsync(() => store.RangeAsync(KeyRange.All, new RangeOptions { Revision = revision }))).Items
+            .Select(pair => $"{pair.KeyText}={pair.ValueText} {pair.CreateRevision} {pair.ModRevision} {pair.Version} {pair.Lease}"),
+    ];
+
+    /// <summary>Waits until all that was written before is saved.</summary>
+    public static async Task SavedAsync(KeyValueStore store)
+    {
+        DateTimeOffset now = TimeProvider.System.GetUtcNow();
+        await Until.True(() => store.BackupStatus!.LastGood > now, "all is saved");
+    }
+
+    public static async Task<long> PutAsync(KeyValueStore store, string key, string value = "v") =>
+        (await Patient.AskAsync(() => store.PutAsync(key, value))).Revision;
+
+    public string PathOf(string name) => Path.Combine(_folder.Path, name);
+
+    public string NewDirectory() => PathOf($"member-{Interlocked.Increment(ref _directories)}");
+
+    /// <summary>Paths of backups, oldest first.</summary>
+    public string[] Files(string pattern) =>
+        [.. Directory.GetFiles(Folder, pattern).OrderBy(path => Path.GetFileName(path)[17..], StringComparer.Ordinal)];
+
+    public Task<KeyValueStore> OpenAsync(BackupOptions? backup, RestoreOptions? restore = null, string? directory = null, long revisionsMax = 0) =>
+        OpenAsync(new KeyValueStoreOptions
+        {
+            DataDirectory = directory ?? NewDirectory(),
+            Backup = backup,
+            Restore = restore,
+            HistoryRevisionsMax = revisionsMax,
+            RequestTimeout = OneMember.RequestTime,
+            LogSegmentBytes = 64 * 1024,
+            TickInterval = TimeSpan.FromMilliseconds(10),
+            LoggerFactory = Log,
+        });
+
+    public async Task<KeyValueStore> OpenAsync(KeyValueStoreOptions options, CancellationToken cancellationToken = default)
+    {
+        KeyValueStore store = await KeyValueStore.OpenAsync(options, cancellationToken);
+        _stores.Add(store);
+        return store;
+    }
+
+    /// <summary>Restores as the tool does, and opens the result.</summary>
+    public Task<KeyValueStore> RestoreAsync(RestoreOptions which, BackupOptions? backup = null)
+    {
+        string directory = NewDirectory();
+        RestorePoint.Find(which).Restore(new KeyValueStoreOptions { DataDirectory = directory, LogSegmentBytes = 64 * 1024 });
+        return OpenAsync(backup, directory: directory);
+    }
+
+    /// <summary>Gives the options of the members of one new cluster of three, by their places.</summary>
+    public Func<int, BackupOptions?, RestoreOptions?, KeyValueStoreOptions> Cluster(bool byPeers = false, int requestBytes = 1 << 20)
+    {
+        ReservedPort[] ports = [new(), new(), new()];
+        _ports.AddRange(ports);
+        string[] directories = [NewDirectory(), NewDirectory(), NewDirectory()];
+        Dictionary<NodeId, EndPoint> members = ports.Index().ToDictionary(one => new NodeId(one.Index + 1), one => (EndPoint)one.Item.Address);
+        return (place, backup, restore) => new KeyValueStoreOptions
+        {
+            DataDirectory = directories[place],
+            NodeId = new NodeId(byPeers ? 1 : place + 1),
+            Members = byPeers ? [] : members,
+            Peers = byPeers ? string.Join(',', members.Values.Select(MemberEndPoint.Format)) : null,
+            ListenSocket = ports[place].Bind(),
+            Backup = backup,
+            Restore = restore,
+            RequestBytesMax = requestBytes,
+            TickInterval = TimeSpan.FromMilliseconds(30),
+            StopTimeout = TimeSpan.FromSeconds(1),
+            LogSegmentBytes = 64 * 1024,
+            LoggerFactory = Log,
+        };
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await Task.WhenAll(_stores.Select(store => store.DisposeAsync().AsTask()));
+        TestContext.Current.TestOutputHelper?.WriteLine(string.Join('\n', Log.Lines.TakeLast(40)));
+        _ports.ForEach(port => port.Dispose());
+        _folder.Dispose();
+    }
+}
