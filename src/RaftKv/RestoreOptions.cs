@@ -1,6 +1,6 @@
 namespace RaftKv;
 
-/// <summary>Which state of the backups that <see cref="BackupOptions"/> saved is restored: the newest, unless a revision or a time is given.</summary>
+/// <summary>Which state of the backups that <see cref="BackupOptions"/> saved is restored. By default it is the newest.</summary>
 public sealed record RestoreOptions
 {
     /// <summary>The folder with the backups; it is only read. Or set <see cref="Target"/>.</summary>

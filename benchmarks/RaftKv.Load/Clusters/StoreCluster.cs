@@ -16,7 +16,8 @@ internal sealed class StoreCluster : IAsyncDisposable
     /// <summary>The one that led when all had started.</summary>
     public KeyValueStore Leader { get; private set; } = null!;
 
-    public static async Task<StoreCluster> StartAsync(string directory, TimeSpan? attestationInterval = null, int members = 3)
+    public static async Task<StoreCluster> StartAsync(
+        string directory, TimeSpan? attestationInterval = null, int members = 3, BackupOptions? backup = null)
     {
         Socket[] sockets = [.. Enumerable.Range(0, members).Select(_ => Loopback.Bind())];
         Dictionary<NodeId, EndPoint> addresses =
@@ -33,6 +34,7 @@ internal sealed class StoreCluster : IAsyncDisposable
                     ListenSocket = sockets[place],
                     Members = addresses,
                     AttestationInterval = attestationInterval ?? new KeyValueStoreOptions().AttestationInterval,
+                    Backup = backup,
                 }));
             }
             NodeId leader = await cluster.Stores[0].WaitForLeaderAsync();

@@ -58,7 +58,8 @@ internal sealed class RestoreCommand(ToolOutput output)
 
     private readonly Option<long?> _bump = new("--bump-revision")
     {
-        Description = $"how far to raise the revision, so that no client sees one twice; default for folders and applications {StoreRecovery.RevisionBump}",
+        Description = "how far to raise the revision, so that no client sees one twice; "
+            + $"default for folders and applications {StoreRecovery.RevisionBump}",
     };
 
     private readonly Option<bool> _mark = new("--mark-compacted") { Description = "goes with --bump-revision: history up to there is compacted" };

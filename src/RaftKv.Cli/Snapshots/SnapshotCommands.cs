@@ -40,7 +40,7 @@ internal static class SnapshotCommands
 
     private static Command Status(ToolOutput output)
     {
-        Argument<string> file = new("file") { Description = "a snapshot in etcd's form, a copy of an etcd's database, a store's backup, or a backup folder" };
+        Argument<string> file = new("file") { Description = "a snapshot in etcd's form, an etcd's database, a store's backup, or a backup folder" };
         Option<string> format = ToolOutput.Format();
         Command command = new("status", "tell what a snapshot holds") { file, format };
         command.SetAction(parsed =>

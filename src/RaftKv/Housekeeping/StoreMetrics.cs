@@ -13,7 +13,8 @@ internal sealed class StoreMetrics : IDisposable
     private readonly Meter _meter;
 
     public StoreMetrics(
-        KeyValueStateMachine machine, WatchHub watches, Func<long> leasesExpired, Func<BackupStatus?> backups, KeyValueStoreOptions options, NodeId self)
+        KeyValueStateMachine machine, WatchHub watches, Func<long> leasesExpired, Func<BackupStatus?> backups,
+        KeyValueStoreOptions options, NodeId self)
     {
         _meter = new Meter(new MeterOptions(Name)
         {

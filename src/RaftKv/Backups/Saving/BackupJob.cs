@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using RaftKv.Calls;
 using RaftKv.Storage.Mvcc;
 
@@ -7,6 +8,7 @@ namespace RaftKv.Backups;
 /// One piece of work for the target, on a thread of its own. It rests about as long as it works, so that writers keep processors and disk. Once it
 /// is cancelled it holds nothing of the store, even if its thread hangs in the target.
 /// </summary>
+[SuppressMessage("Design", "CA1001", Justification = "A thread that hangs in the target may use the token at any time.")]
 internal sealed class BackupJob
 {
     private static readonly TimeSpan Stretch = TimeSpan.FromMilliseconds(1);
