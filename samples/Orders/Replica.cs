@@ -28,11 +28,14 @@ internal static class Replica
         builder.Services.AddEtcdApi(static api => api.ServesJson = false);
         IPEndPoint address = new(IPAddress.Loopback, builder.Configuration.GetValue<int>("Port"));
         builder.WebHost.ConfigureKestrel(kestrel => kestrel.ListenEtcd(address));
+        PublicPort? open = PublicPort.Listen(builder);
 
         WebApplication app = builder.Build();
+        open?.Guard(app);
         app.MapShop();
         app.MapEtcdApi();
         app.MapHealthChecks("/ready", new HealthCheckOptions { Predicate = static check => check.Tags.Contains("ready") });
+        app.MapHealthChecks("/live", new HealthCheckOptions { Predicate = static check => check.Tags.Contains("live") });
         app.MapRaftKvConsole("/raftkv", static console => console.AllowsWrites = true);
         return app;
     }

@@ -14,7 +14,11 @@ public sealed class ChartTests
     public async Task An_API_server_admits_the_manifests_where_pods_are_restricted()
     {
         string[] manifests =
-            [await Chart.RenderAsync("replicas=3"), await Chart.RenderAsync($"replicas=5,storage.className=fast,{Chart.Tls}")];
+        [
+            await Chart.RenderAsync("replicas=3"),
+            await Chart.RenderAsync($"replicas=5,storage.className=fast,{Chart.Tls}"),
+            await File.ReadAllTextAsync(Chart.PathOf("orders.yaml")),
+        ];
         await using ControlPlane cluster = await ControlPlane.StartAsync();
         await cluster.KubectlAsync("create namespace prod");
         await cluster.KubectlAsync("label namespace prod pod-security.kubernetes.io/warn=restricted");

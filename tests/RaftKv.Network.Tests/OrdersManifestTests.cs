@@ -1,0 +1,84 @@
+using System.Diagnostics;
+using System.Net;
+using System.Net.Http.Json;
+using RaftKv.Node.Tests.Support;
+using YamlDotNet.RepresentationModel;
+
+namespace RaftKv.Tests.Network;
+
+/// <summary>Replicas that are started as samples/Deployment/orders.yaml starts its pods.</summary>
+public sealed class OrdersManifestTests
+{
+    [Fact]
+    public async Task They_pass_its_probes_serve_the_shop_and_keep_the_console_from_other_machines()
+    {
+        using TestNetwork network = TestNetwork.Create();
+        YamlStream manifests = [];
+        manifests.Load(new StringReader(await File.ReadAllTextAsync(Path.Combine(AppContext.BaseDirectory, "orders.yaml"))));
+        YamlNode set = manifests.Select(manifest => manifest.RootNode).Single(root => root["kind"].ToString() == "StatefulSet");
+        YamlNode container = set["spec"]["template"]["spec"]["containers"][0];
+        TestHost[] pods = [.. Enumerable.Range(0, 3).Select(number => network.AddHost($"orders-{number}"))];
+        network.SetName(set["spec"]["serviceName"].ToString(), pods.Select(pod => pod.Address));
+
+        Start(network, pods[0], container);
+        await ProbeAsync(pods[0], "livenessProbe");
+        Assert.Equal(HttpStatusCode.ServiceUnavailable, await AskAsync(network, new(HttpMethod.Get, Probe(pods[0], "readinessProbe"))));
+        Start(network, pods[1], container);
+        Start(network, pods[2], container);
+        foreach (TestHost pod in pods)
+            await ProbeAsync(pod, "readinessProbe");
+
+        Uri shop = Probe(pods[1], "startupProbe");
+        await Until.True(
+            async () => await AskAsync(network, new(HttpMethod.Post, new Uri(shop, "/orders"))
+            {
+                Content = JsonContent.Create(new { id = "first", item = "tea", quantity = 1 }),
+            }) == HttpStatusCode.OK,
+            "an order is taken");
+        foreach (string path in (string[])["/raftkv/", "/raftkv/api/status", "/metrics"])
+        {
+            HttpRequestMessage asLocal = new(HttpMethod.Get, new Uri(shop, path)) { Headers = { Host = "localhost" } };
+            Assert.Equal(HttpStatusCode.NotFound, await AskAsync(network, asLocal));
+        }
+
+        Uri Probe(TestHost pod, string probe)
+        {
+            YamlNode get = container[probe]["httpGet"];
+            YamlNode port = ((YamlSequenceNode)container["ports"]).Single(one => one["name"].Equals(get["port"]))["containerPort"];
+            return new Uri($"http://{pod.Name}:{port}{get["path"]}");
+        }
+
+        Task ProbeAsync(TestHost pod, string probe) =>
+            Until.True(async () => await AskAsync(network, new(HttpMethod.Get, Probe(pod, probe))) == HttpStatusCode.OK, $"{probe} of {pod.Name}");
+    }
+
+    // Only the volume's path and the secret are others than in a pod.
+    private static void Start(TestNetwork network, TestHost pod, YamlNode container)
+    {
+        ProcessStartInfo start = new("dotnet", [Path.Combine(AppContext.BaseDirectory, "Orders.dll")]);
+        foreach (YamlMappingNode variable in ((YamlSequenceNode)container["env"]).Cast<YamlMappingNode>())
+        {
+            start.Environment[variable["name"].ToString()] = variable.Children.TryGetValue("value", out YamlNode? value)
+                ? value.ToString().Replace("/data", Path.Combine(network.Folder, pod.Name), StringComparison.Ordinal)
+                : "the secret of the shop's replicas";
+        }
+        pod.Start(start);
+    }
+
+    private static async Task<HttpStatusCode?> AskAsync(TestNetwork network, HttpRequestMessage request)
+    {
+        try
+        {
+            using HttpResponseMessage answer = await network.Http.SendAsync(request);
+            return answer.StatusCode;
+        }
+        catch (HttpRequestException)
+        {
+            return null;
+        }
+        finally
+        {
+            request.Dispose();
+        }
+    }
+}
