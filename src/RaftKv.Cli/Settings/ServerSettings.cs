@@ -134,6 +134,8 @@ internal sealed class ServerSettings
         AlarmsStay = true,
         Backup = _backup,
         Restore = _restore,
+        // They come through the API, where users and their rights count.
+        ServesOperators = false,
     };
 
     /// <summary>Whether browsers are shown the cluster.</summary>
