@@ -10,6 +10,5 @@ internal static class RuntimeTuning
     {
         ThreadPool.GetMinThreads(out int workers, out int completions);
         ThreadPool.SetMinThreads(workers + SpareThreads, completions);
-        PoolGovernor.Start();
     }
 }
