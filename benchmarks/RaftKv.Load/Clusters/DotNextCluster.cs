@@ -15,9 +15,8 @@ internal sealed class DotNextCluster : IAsyncDisposable
     private RaftCluster _leader = null!;
 
     /// <param name="directory">Where the logs are.</param>
-    /// <param name="flushes">Whether entries are flushed before they count, which is not the default.</param>
     /// <param name="newReplica">Makes what applies the commands of one member.</param>
-    public static async Task<DotNextCluster> StartAsync(string directory, bool flushes, Func<Action<byte[]>> newReplica)
+    public static async Task<DotNextCluster> StartAsync(string directory, Func<Action<byte[]>> newReplica)
     {
         IPEndPoint[] addresses = [.. Loopback.FreePorts(3).Select(port => new IPEndPoint(IPAddress.Loopback, port))];
         DotNextCluster cluster = new();
@@ -34,7 +33,7 @@ internal sealed class DotNextCluster : IAsyncDisposable
             string folder = Path.Combine(directory, $"{address.Port}");
             Machine machine = new(Directory.CreateDirectory(Path.Combine(folder, "snapshots")), newReplica());
             await machine.RestoreAsync(CancellationToken.None);
-            WriteAheadLog log = new(new WriteAheadLog.Options { Location = Path.Combine(folder, "log"), FlushOnCommit = flushes }, machine);
+            WriteAheadLog log = new(new WriteAheadLog.Options { Location = Path.Combine(folder, "log") }, machine);
             RaftCluster member = new(settings) { AuditTrail = log };
             cluster._members.Add((member, log, machine));
             await member.StartAsync(CancellationToken.None);

@@ -9,8 +9,8 @@ namespace RaftKv.Load.Embedded;
 /// bytes to members that only count them, and with DotNext.Net.Cluster, whose members read and apply the same JSON.
 /// </summary>
 /// <remarks>
-/// RaftKv answers when a majority has flushed the command. DotNext does so with FlushOnCommit. By default it answers when a majority has it in
-/// memory-mapped files, which are flushed in the background.
+/// RaftKv answers when a majority has flushed the command. DotNext's log says that it flushes entries before their commit returns, and has no
+/// setting against that. Whether its followers have flushed when they acknowledge is not checked here.
 /// </remarks>
 internal sealed partial class TypedCommands : IMeasurement
 {
@@ -21,7 +21,7 @@ internal sealed partial class TypedCommands : IMeasurement
 
     public async Task<IReadOnlyList<Figure>> RunAsync(LoadOptions options, string directory)
     {
-        Readings own = new("objects"), raw = new("raw proposals"), flushing = new("DotNext, flushed"), lazy = new("DotNext, not flushed");
+        Readings own = new("objects"), raw = new("raw proposals"), peer = new("DotNext");
         await using (StoreCluster cluster = await StoreCluster.StartAsync(Path.Combine(directory, "objects")))
         {
             ReplicatedObject<Bank>[] replicas = [.. cluster.Stores.Select(store => store.OpenObject<Bank, BankJson>("bank"))];
@@ -37,13 +37,9 @@ internal sealed partial class TypedCommands : IMeasurement
             byte[] bytes = Write(Transfers[^1]);
             await MeasureAsync(raw, _ => leader.ProposeAsync(bytes));
         }
-        foreach (Readings peer in (Readings[])[flushing, lazy])
-        {
-            await using DotNextCluster cluster = await DotNextCluster.StartAsync(Path.Combine(directory, peer.Name), peer == flushing, NewReplica);
+        await using (DotNextCluster cluster = await DotNextCluster.StartAsync(Path.Combine(directory, "dotnext"), NewReplica))
             await MeasureAsync(peer, caller => cluster.ReplicateAsync(Write(TransferOf(caller))));
-        }
-        return [.. own.Beside(raw).Zip(own.Beside(flushing), own.Beside(lazy))
-            .Select(row => row.First with { Peers = [.. row.First.Peers, .. row.Second.Peers, .. row.Third.Peers] })];
+        return [.. own.Beside(raw).Zip(own.Beside(peer), (row, other) => row with { Peers = [.. row.Peers, .. other.Peers] })];
 
         async Task MeasureAsync<T>(Readings readings, Func<int, ValueTask<T>> request)
         {

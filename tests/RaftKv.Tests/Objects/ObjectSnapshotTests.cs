@@ -94,12 +94,13 @@ public sealed class ObjectSnapshotTests
     {
         await using OneMember member = await OneMember.OpenAsync();
         await using KeyValueStore keeping = await KeyValueStore.OpenAsync(new() { Storage = new MemoryDirectory(), HistoryBytesMax = 0 });
-
-        await Open(member.Store).SnapshotAsync();
+        using ReplicatedObject<Bank> bank = Open(member.Store);
 
         await Until.True(
-            () =>
+            async () =>
             {
+                // In its first moments a cluster has no records yet.
+                await bank.SnapshotAsync();
                 member.Store.History.Update(usedBytes: 100 << 20);
                 return member.Store.History.BytesMax == 256 << 20;
             },
