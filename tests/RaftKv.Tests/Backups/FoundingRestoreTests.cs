@@ -72,6 +72,29 @@ public sealed class FoundingRestoreTests
     }
 
     [Fact]
+    public async Task The_next_leader_goes_on_with_a_restore_whose_leader_is_gone()
+    {
+        await using Site site = new();
+        KeyValueStore old = await FillAsync(site, 8);
+        Func<int, BackupOptions?, RestoreOptions?, KeyValueStoreOptions> options = site.Cluster(requestBytes: 2048);
+        KeyValueStore[] stores = [.. Enumerable.Range(0, 3).Select(place => KeyValueStore.Prepare(options(place, null, site.Newest)))];
+        await using KeyValueStore first = stores[0], second = stores[1], third = stores[2];
+        Task[] openings = [.. stores.Select(store => store.StartAsync())];
+        await Until.True(() => stores.Any(store => store.Status.Revision > 1), "a part is restored");
+        string told = site.Log.Lines.First(line => line.Contains("restores revision", StringComparison.Ordinal));
+        int leader = told["Node ".Length] - '1';
+
+        await stores[leader].DisposeAsync();
+
+        await openings[leader].ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        foreach (int other in Enumerable.Range(0, 3).Where(place => place != leader))
+        {
+            await openings[other];
+            Assert.Equal(await Site.ContentAsync(old), await Site.ContentAsync(stores[other]));
+        }
+    }
+
+    [Fact]
     public async Task Without_a_backup_no_empty_cluster_begins()
     {
         await using Site site = new();

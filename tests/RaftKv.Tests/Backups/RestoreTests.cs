@@ -114,6 +114,7 @@ public sealed class RestoreTests
         await using Site site = new();
         KeyValueStore store = await site.OpenAsync(site.Backup);
         long early = await Site.PutAsync(store, "key", "early");
+        await Site.SavedAsync(store);
         long token = 0;
         for (int life = 0; life < 3; life++)
         {

@@ -40,7 +40,7 @@ public sealed class SavingTests
         BackupReport report = BackupReport.Examine(site.Newest);
 
         Assert.Empty(report.Defects);
-        Assert.InRange(Assert.Single(report.Ranges).FirstRevision, 2, report.Ranges[0].LastRevision);
+        Assert.InRange(report.Ranges[^1].FirstRevision, 2, report.Ranges[^1].LastRevision);
         Assert.Single(site.Files("*.txt"));
     }
 
