@@ -61,6 +61,7 @@ internal static class ToolCommands
     private static RootCommand Create(ToolOutput output, IDictionary variables) => new("RaftKv")
     {
         StatusCommand.Create(output, new(variables)),
+        DoctorCommand.Create(output, new(variables)),
         TopCommand.Create(output, new(variables)),
         MemberCommands.Create(output, new(variables)),
         MemberCommands.MoveLeader(output, new(variables)),

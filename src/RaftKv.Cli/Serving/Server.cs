@@ -1,5 +1,6 @@
 using System.Net.Sockets;
 using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -30,7 +31,8 @@ internal sealed class Server(ServerSettings settings, JsonLog log, CancellationT
             using IDisposable? tracing = settings.Tracing?.Start();
             TellStart();
             ICertificateSource? certificates = settings.Tls.ForPeers(settings.Peers, loggers.CreateLogger<PemCertificateSource>());
-            ClientPorts ports = new(settings, settings.Tls.ForClients());
+            EtcdTls? clientTls = settings.Tls.ForClients();
+            ClientPorts ports = new(settings, clientTls);
             await new DirectoryTakeover(settings, certificates, log).RunAsync().ConfigureAwait(false);
             MemberIdentity identity = await ClusterEntrance.EnterAsync(settings, certificates).ConfigureAwait(false);
             IReadOnlyList<EtcdMember> founders = settings.Founders(identity);
@@ -44,6 +46,9 @@ internal sealed class Server(ServerSettings settings, JsonLog log, CancellationT
             settings.Peers.Follow(store);
             settings.Peers.Assume(founders);
             await library.FollowAsync(store).ConfigureAwait(false);
+            store.Diagnostics.NameOf = log.Numbers.Of;
+            if (clientTls is not null)
+                store.Diagnostics.AddCertificates("clients", () => ReadCertificates(clientTls));
             await using WebApplication app = ApiHost.Build(settings, store, founders, ports, loggers);
             return await ServeAsync(store, app, library).ConfigureAwait(false);
         }
@@ -56,6 +61,17 @@ internal sealed class Server(ServerSettings settings, JsonLog log, CancellationT
             log.Fatal("failed to start etcd", ("error", Describe(e)));
             return 1;
         }
+    }
+
+    // Of the roots the one that lasts longest: an old one may stay trusted for a while after a renewal.
+    private static X509Certificate2Collection ReadCertificates(EtcdTls tls)
+    {
+        X509Certificate2Collection own = [];
+        X509Certificate2Collection roots = [];
+        own.ImportFromPemFile(tls.CertificateFile);
+        if (tls.TrustedRootsFile is not null)
+            roots.ImportFromPemFile(tls.TrustedRootsFile);
+        return [.. own, .. roots.OrderBy(root => root.NotAfter).TakeLast(1)];
     }
 
     private void TellThatLogStays()

@@ -5,12 +5,11 @@ using Microsoft.AspNetCore.Routing;
 using RaftKv.Node;
 using RaftKv.Raft;
 using RaftKv.WebConsole.Answers;
-using RaftKv.WebConsole.Members;
 
 namespace RaftKv.WebConsole.Endpoints;
 
 /// <summary>What operators do: hand leadership over, remove a member, compact, back up.</summary>
-internal sealed class OperatorEndpoints(KeyValueStore store, LeadershipTransfer transfer, ConsoleGate gate, TimeProvider time)
+internal sealed class OperatorEndpoints(KeyValueStore store, ConsoleGate gate, TimeProvider time)
 {
     public void Map(RouteGroupBuilder console)
     {
@@ -25,8 +24,8 @@ internal sealed class OperatorEndpoints(KeyValueStore store, LeadershipTransfer 
         NodeId member = MemberOf(await ConsoleGate.ReadBodyAsync(context, ConsoleJson.Default.OperatorOrder).ConfigureAwait(false));
         if (store.Status.Health?.Absent.Contains(member) == true)
             throw new BadHttpRequestException($"Member {member} does not answer, so it cannot lead.", StatusCodes.Status409Conflict);
-        await transfer.HandOverAsync(member, context.RequestAborted).ConfigureAwait(false);
-        await DoneAsync(context, $"Member {member} leads.").ConfigureAwait(false);
+        await store.Members.MoveLeaderAsync(member, context.RequestAborted).ConfigureAwait(false);
+        await DoneAsync(context, $"Member {store.Diagnostics.NameOf(member)} leads.").ConfigureAwait(false);
     }
 
     private async Task RemoveAsync(HttpContext context)

@@ -9,8 +9,6 @@ internal sealed class ClusterMonitor(KeyValueStore store, TimeProvider time) : I
 
     public ChartRecorder Charts { get; } = new(store, time);
 
-    public LeadershipTransfer Transfer { get; } = new(store);
-
     public void Start(CancellationToken stopping)
     {
         _ = Task.Run(() => Events.FollowLeaderAsync(stopping), stopping);
@@ -26,7 +24,6 @@ internal sealed class ClusterMonitor(KeyValueStore store, TimeProvider time) : I
         {
             Events.Compare();
             Charts.Sample();
-            await Transfer.ObeyAsync(stopping).ConfigureAwait(false);
         }
         while (await timer.WaitForNextTickAsync(stopping).ConfigureAwait(false));
     }

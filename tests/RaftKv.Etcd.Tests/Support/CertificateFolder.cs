@@ -65,7 +65,7 @@ internal sealed class CertificateFolder : IDisposable
     }
 
     /// <summary>Writes <c>name.crt</c> and <c>name.key</c>; by default for this machine, and for servers and clients.</summary>
-    public void Issue(string name, string? host = null, bool isExpired = false, bool onlyServes = false)
+    public void Issue(string name, string? host = null, bool isExpired = false, bool onlyServes = false, DateTimeOffset? end = null)
     {
         using RSA key = RSA.Create(2048);
         CertificateRequest request = new($"CN={name}", key, HashAlgorithmName.SHA256, RSASignaturePadding.Pkcs1);
@@ -80,7 +80,7 @@ internal sealed class CertificateFolder : IDisposable
         }
         request.CertificateExtensions.Add(names.Build());
         using X509Certificate2 certificate =
-            request.Create(_root, Start.AddHours(1), isExpired ? Start.AddHours(2) : End.AddDays(-1), RandomNumberGenerator.GetBytes(8));
+            request.Create(_root, Start.AddHours(1), isExpired ? Start.AddHours(2) : end ?? End.AddDays(-1), RandomNumberGenerator.GetBytes(8));
         File.WriteAllText(this[$"{name}.crt"], certificate.ExportCertificatePem());
         File.WriteAllText(this[$"{name}.key"], key.ExportRSAPrivateKeyPem());
     }

@@ -1,0 +1,75 @@
+using System.CommandLine;
+using System.Text.Json.Nodes;
+using RaftKv.Cli.Clusters;
+using RaftKv.Cli.Tools;
+using RaftKv.Diagnostics;
+using static RaftKv.Diagnostics.Wording;
+
+namespace RaftKv.Cli.Live;
+
+/// <summary><c>raftkv doctor</c>: what is wrong with a running cluster, and the next step for each.</summary>
+internal static class DoctorCommand
+{
+    // 1 and 2 mean what they do for all commands.
+    private const int Warnings = 3;
+    private const int Critical = 4;
+
+    public static Command Create(ToolOutput output, ClusterOptions options)
+    {
+        Option<bool> skipsHashes = new("--skip-hashes") { Description = "do not have each member read its whole store" };
+        Command command = new("doctor", "find what is wrong with a running cluster; exits with 3 for warnings, 4 if critical") { skipsHashes };
+        return options.BindWithExitCode(command, async (cluster, parsed, format, cancellationToken) =>
+        {
+            (ClusterFacts facts, IReadOnlyList<Finding> findings, string[] hashed) =
+                await new ClusterExamination(cluster, output).RunAsync(!parsed.GetValue(skipsHashes), cancellationToken).ConfigureAwait(false);
+            output.Report(format, Describe(facts, findings, hashed), Lines(facts, findings, hashed));
+            return findings.Count == 0 ? 0 : findings.Any(finding => finding.IsCritical) ? Critical : Warnings;
+        });
+    }
+
+    private static JsonObject Describe(ClusterFacts facts, IReadOnlyList<Finding> findings, string[] hashed) => new()
+    {
+        ["cluster"] = facts.Cluster,
+        ["healthy"] = findings.Count == 0,
+        ["failuresTolerated"] = facts.FindHealth()?.FailuresTolerated,
+        ["lastBackupAgeSeconds"] = facts.FindBackup()?.AgeSeconds,
+        ["notExamined"] = List(NotExamined(facts)),
+        ["hashed"] = List(hashed),
+        ["findings"] = new JsonArray(
+        [
+            .. findings.Select(finding => new JsonObject
+            {
+                ["check"] = finding.Check,
+                ["severity"] = finding.Severity,
+                ["members"] = List(finding.Members),
+                ["text"] = finding.Text,
+                ["nextStep"] = finding.NextStep,
+            }),
+        ]),
+    };
+
+    // Also what was not looked at, so that no findings is not taken for more than it is.
+    private static IEnumerable<string> Lines(ClusterFacts facts, IReadOnlyList<Finding> findings, string[] hashed)
+    {
+        string bears = facts.FindHealth() is { } health ? $" and bears {Count(health.FailuresTolerated, "failure")}" : "";
+        yield return $"Cluster {facts.Cluster} has {Count(facts.Members.Count, "member")}{bears}.";
+        if (NotExamined(facts) is { Length: > 0 } silent)
+            yield return $"Not examined, for lack of an answer: {Members(silent)}.";
+        yield return hashed.Length > 0 ? $"Hashed: {Members(hashed)}." : "No hashes were made.";
+        yield return facts.FindBackup() switch
+        {
+            null => "No backups are set up.",
+            { AgeSeconds: { } age } => $"The last good backup is {Span(TimeSpan.FromSeconds(age))} old.",
+            _ => "There is no backup yet.",
+        };
+        foreach (Finding finding in findings)
+            yield return $"\n{finding.Severity} ({finding.Check}): {finding.Text}\n  Next step: {finding.NextStep}";
+        if (findings.Count == 0)
+            yield return "\nNo findings.";
+    }
+
+    private static string[] NotExamined(ClusterFacts facts) =>
+        [.. facts.Members.Where(member => facts.AnswerOf(member.Id) is null).Select(member => member.Name)];
+
+    private static JsonArray List(IEnumerable<string> names) => new([.. names.Select(name => JsonValue.Create(name))]);
+}
