@@ -69,7 +69,8 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         _leases = new StoreLeases(node, machine, _reader, _proposer, options.RequestTimeout, GivenLeaseTime);
         Watches = new WatchHub(_reader, machine.Signal, Memory, node.Time, machine.Waiting);
         (machine.Signal.Restarted, machine.Signal.Closed) = (Watches.Restart, Watches.End);
-        Diagnostics = new StoreDiagnostics(node, options.ClusterId, new MemberInspector(node, machine, _reader, options, AddFacts));
+        MemberInspector inspector = new(node, machine, _reader, options, AddFacts, () => BackupStatus);
+        Diagnostics = new StoreDiagnostics(node, options.ClusterId, inspector);
         node.ReceiveDatagrams(Hear);
         _leaderEvents = new LeaderEvents(this);
         Operations = new StoreOperations(options.ClusterId, () => Status, () => Members, Alarms);

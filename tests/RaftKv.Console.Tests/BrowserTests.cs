@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using Microsoft.Playwright;
 using RaftKv.Samples.Cluster.Processes;
 using RaftKv.Tests.Support;
@@ -26,6 +27,7 @@ public sealed class BrowserTests
         await shop.OrderForAsync(Browser.TakesPictures ? TimeSpan.FromSeconds(45) : TimeSpan.Zero);
         await ExpectHealthyAsync(page);
         await Assertions.Expect(page.Locator("tbody tr", new() { HasTextRegex = new(@"MiB.* free") })).ToHaveCountAsync(3);
+        await Assertions.Expect(page.Locator(".tiles")).ToContainTextAsync(new Regex(@"Last backup\d+ s agoUp to revision"));
         await Assertions.Expect(page.Locator(".chart .area")).Not.ToHaveCountAsync(0);
         await Browser.SaveAsync(page, "console-members");
         await ExpectHealthyAsync(phone);
@@ -164,6 +166,7 @@ public sealed class BrowserTests
         public void Start(int member) => _replicas[member - 1] = ShopProcess.Start(
             $"--Port={_ports[member - 1]}", $"--RaftKv:NodeId={member}", "--RaftKv:ClusterId=orders",
             $"--RaftKv:Members=1={AddressOf(1)},2={AddressOf(2)},3={AddressOf(3)}",
+            $"--RaftKv:Backup:Folder={Directory.CreateDirectory(Path.Combine(_folder.Path, "backups")).FullName}",
             $"--RaftKv:DataDirectory={Path.Combine(_folder.Path, $"{member}")}");
 
         public void Kill(int member)

@@ -13,9 +13,11 @@ namespace RaftKv.Diagnostics;
 /// <param name="machine">Its machine.</param>
 /// <param name="reader">Reads that.</param>
 /// <param name="options">How it is set up.</param>
-/// <param name="complete">Adds what the parts above the machine know.</param>
+/// <param name="complete">Adds what the parts above the machine know, without reading a file.</param>
+/// <param name="backups">Reads how the backups are.</param>
 internal sealed class MemberInspector(
-    IRaftNode node, KeyValueStateMachine machine, StoreReader reader, KeyValueStoreOptions options, Action<MemberFacts> complete)
+    IRaftNode node, KeyValueStateMachine machine, StoreReader reader, KeyValueStoreOptions options, Action<MemberFacts> complete,
+    Func<BackupStatus?> backups)
 {
     /// <summary>The most items of a list, so that the facts fit a datagram.</summary>
     public const int ItemsMax = 256;
@@ -71,6 +73,8 @@ internal sealed class MemberInspector(
         MemberFacts facts = Glance();
         (facts.DirectoryBytes, facts.FreeBytes) = _usage.Measure();
         AddCertificates(facts);
+        if (backups() is { } backup)
+            facts.Backup = new(backup.IsOverdue, backup.LastGood is null ? null : backup.Age.TotalSeconds, backup.Revision, backup.Failure);
         long budget = options.DivideMemory().BudgetBytes;
         if (hashRevision > 0 && (budget >= AmpleBudgetBytes || facts.StoreBytesUsed <= budget / 2))
             AddHash(facts, hashRevision);

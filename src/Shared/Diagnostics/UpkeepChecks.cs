@@ -51,6 +51,7 @@ internal static class UpkeepChecks
         string last = backup.AgeSeconds is { } age ? $"The last good backup is {Span(TimeSpan.FromSeconds(age))} old." : "There is no good backup.";
         yield return new Finding(
             Checks.Backup, backup.IsOverdue, [], backup.Failure is null ? last : $"{last} The last attempt failed: {backup.Failure}",
-            "See that every member can write to the folder of the backups, and that it has space. Meanwhile take one with `raftkv snapshot save`.");
+            "See that every member can write to the folder of `Backup` (server: `--backup-folder`), and that it has space. Meanwhile take one with "
+            + "`raftkv snapshot save`.");
     }
 }

@@ -178,7 +178,7 @@ public abstract partial class DoctorTests
         Directory.CreateDirectory(target);
 
         Assert.Contains(target, (string?)failing["text"], StringComparison.Ordinal);
-        Assert.NotNull((await ExpectHealthyAsync(cluster))["lastBackupAgeSeconds"]);
+        await ExamineUntilAsync(cluster, null, static (code, report) => code == 0 && report["lastBackupAgeSeconds"] is not null);
     }
 
     [Fact]
