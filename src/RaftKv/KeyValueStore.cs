@@ -125,11 +125,11 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <summary>Small named values beside the keys, for layers above the store.</summary>
     public StoreRecords Records { get; }
 
-    /// <summary>What operators ask of this member, by whichever tool.</summary>
-    public StoreOperations Operations { get; }
-
     /// <summary>How the cluster's backups are, from this member's own state; null without <see cref="KeyValueStoreOptions.Backup"/>.</summary>
     public BackupStatus? BackupStatus => _backups?.Status;
+
+    /// <summary>What operators ask of this member, by whichever tool.</summary>
+    public StoreOperations Operations { get; }
 
     /// <summary>Facts about all members, for <c>raftkv doctor</c> and the console.</summary>
     public StoreDiagnostics Diagnostics { get; }
