@@ -25,6 +25,8 @@ internal sealed class ClusterExamination(IOperatedCluster cluster, ToolOutput ou
         for (int look = 1; ; look++)
         {
             ClusterFacts facts = await LookAsync(reached, withHashes, cancellationToken).ConfigureAwait(false);
+            // As status has it: servers go by their cluster's id.
+            facts.Cluster = reached[0].Cluster;
             IReadOnlyList<Finding> findings = Diagnosis.Of(facts, earlier);
             if (withHashes)
                 hashed = [.. facts.Answers.Where(answer => answer.Hash is not null).Select(answer => facts.NameOf(answer.Id))];
