@@ -9,6 +9,7 @@ using RaftKv.Client.Messages;
 using RaftKv.Client.Observing;
 using RaftKv.Client.Settings;
 using RaftKv.Client.Watching;
+using RaftKv.Client.Writing;
 using RaftKv.Etcd.Wire;
 using RaftKv.Leases;
 using RaftKv.Transactions;
@@ -21,9 +22,9 @@ namespace RaftKv.Client;
 /// is written against <see cref="IKeyValueStore"/> works over it. One client serves a whole application.
 /// </summary>
 /// <remarks>
-/// Reads, and what concerns leases, are tried again at other members until <see cref="RaftKvClientOptions.RequestTimeout"/>. Writes are only when
-/// they have surely not happened; else they fail with <see cref="WriteOutcome.Unknown"/>. Messages name the endpoint and its reason. Watches
-/// outlive connections and members.
+/// Requests are tried again at other members until <see cref="RaftKvClientOptions.RequestTimeout"/>, and RaftKv applies each write once. With etcd
+/// and older servers a write is tried again only when it has surely not happened; else it fails with <see cref="WriteOutcome.Unknown"/>. Messages
+/// name the endpoint and its reason. Watches outlive connections and members.
 /// </remarks>
 public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable
 {
@@ -37,6 +38,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable
     private readonly Login _login;
     private readonly CallRunner _calls;
     private readonly SharedReads _reads;
+    private readonly Writer _writer;
     private readonly WatchHub _watches;
     private readonly PresentRevision _present;
     private int _isClosed;
@@ -54,6 +56,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable
         _login = new Login(read.User, read.Password);
         _calls = new CallRunner(_connections, _login, read.RequestTimeout, _metrics, _stopping.Token);
         _reads = new SharedReads(_calls);
+        _writer = new Writer(_calls, read.RequestTimeout, read.AnswerBytesMax, _stopping.Token);
         _watches = new WatchHub(_connections, _login, read.WatchBufferBytes, _metrics, log, _stopping.Token);
         _present = new PresentRevision(async range =>
             (await RangeAsync(KeyRange.Single(range.Start), CountOnly).ConfigureAwait(false)).Revision + 1);
@@ -81,8 +84,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable
     {
         PutRequest request = Requests.Put(key, value, options);
         await _present.SettleAsync(cancellationToken).ConfigureAwait(false);
-        PutResponse done = await _calls.RunAsync(
-            CallKind.Write, attempt => attempt.At.Keys.PutAsync(request, attempt.Options).ResponseAsync, cancellationToken).ConfigureAwait(false);
+        PutResponse done = (await _writer.WriteAsync(new SessionWrite { Put = request }, cancellationToken).ConfigureAwait(false)).Put;
         return Answers.Put(done, done.Header.Revision);
     }
 
@@ -162,9 +164,8 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable
     {
         DeleteRangeRequest request = Requests.Delete(range, options?.ReturnPrevious ?? false);
         await _present.SettleAsync(cancellationToken).ConfigureAwait(false);
-        DeleteRangeResponse done = await _calls.RunAsync(
-            CallKind.Write, attempt => attempt.At.Keys.DeleteRangeAsync(request, attempt.Options).ResponseAsync, cancellationToken)
-            .ConfigureAwait(false);
+        DeleteRangeResponse done =
+            (await _writer.WriteAsync(new SessionWrite { DeleteRange = request }, cancellationToken).ConfigureAwait(false)).DeleteRange;
         return Answers.Delete(done, done.Header.Revision);
     }
 
@@ -182,9 +183,10 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable
         await _present.SettleAsync(cancellationToken).ConfigureAwait(false);
         try
         {
-            TxnResponse done = await _calls.RunAsync(
-                transaction.IsReadOnly ? CallKind.Read : CallKind.Write,
-                attempt => attempt.At.Keys.TxnAsync(request, attempt.Options).ResponseAsync, cancellationToken).ConfigureAwait(false);
+            TxnResponse done = transaction.IsReadOnly
+                ? await _calls.RunAsync(CallKind.Read, attempt => attempt.At.Keys.TxnAsync(request, attempt.Options).ResponseAsync, cancellationToken)
+                    .ConfigureAwait(false)
+                : (await _writer.WriteAsync(new SessionWrite { Txn = request }, cancellationToken).ConfigureAwait(false)).Txn;
             if (transaction.Success.Count + transaction.Failure.Count == 0)
                 done.Responses.Clear();
             return Answers.Transact(done);

@@ -24,6 +24,13 @@ internal static class ApiCalls
         calls.AddDuplex<WatchRequest, WatchResponse>("/etcdserverpb.Watch/Watch", watches.Watch, "watch");
     }
 
+    public static void AddWrites(CallTable calls, WritesService writes)
+    {
+        calls.Add<OpenSessionRequest, OpenSessionResponse>("/raftkvpb.Writes/OpenSession", writes.OpenSession);
+        calls.AddCarrier<SessionWrite, SessionResult>("/raftkvpb.Writes/Write", writes.Write);
+        calls.AddDuplex<WriteBatch, ResultBatch>("/raftkvpb.Writes/Stream", writes.Stream);
+    }
+
     public static void AddMembers(CallTable calls, ClusterService cluster, MaintenanceService maintenance)
     {
         calls.Add<MemberAddRequest, MemberAddResponse>("/etcdserverpb.Cluster/MemberAdd", cluster.MemberAdd, "cluster/member/add");

@@ -55,7 +55,7 @@ public static class EtcdApiExtensions
         services.AddSingleton<CallGate>().AddSingleton<CallTable>().AddSingleton<MemberBook>().AddSingleton<Headers>();
         services.AddSingleton<IServiceMethodProvider<CallTable>>(static provider => provider.GetRequiredService<CallTable>());
         services.AddSingleton<EndlessStreams>().AddSingleton<Probes>().AddSingleton<JsonGateway>();
-        services.AddSingleton<KvService>().AddSingleton<WatchService>().AddSingleton<ClusterService>();
+        services.AddSingleton<KvService>().AddSingleton<WatchService>().AddSingleton<ClusterService>().AddSingleton<WritesService>();
         services.AddSingleton<Contest>().AddSingleton<LeaseService>().AddSingleton<LockService>().AddSingleton<ElectionService>();
         services.AddSingleton<EtcdMetrics>();
         services.AddSingleton<RequestAdmission>().AddSingleton<ResponseMemory>();
@@ -200,6 +200,7 @@ public static class EtcdApiExtensions
     private static void AddCalls(CallTable calls, IServiceProvider services)
     {
         ApiCalls.AddKeys(calls, services.GetRequiredService<KvService>(), services.GetRequiredService<WatchService>());
+        ApiCalls.AddWrites(calls, services.GetRequiredService<WritesService>());
         ApiCalls.AddMembers(calls, services.GetRequiredService<ClusterService>(), services.GetRequiredService<MaintenanceService>());
         ApiCalls.AddLeases(calls, services.GetRequiredService<LeaseService>());
         ApiCalls.AddContests(calls, services.GetRequiredService<LockService>(), services.GetRequiredService<ElectionService>());

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Runtime.CompilerServices;
 using RaftKv.Calls;
 using RaftKv.Commands;
@@ -397,6 +398,26 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         transaction is null or { IsReadOnly: true }
             ? ReadAsync(transaction!, serializable: false, cancellationToken)
             : _proposer.RunAsync<TransactionResult>(Operation.Nested(transaction), cancellationToken);
+
+    /// <summary>For servers in front of the store: opens a session for a remote caller, for <see cref="WriteOnceAsync"/> at any member.</summary>
+    /// <returns>Its number, which nobody can guess. There is no closing: the session that has not written for longest is forgotten.</returns>
+    /// <exception cref="RaftKvException">It was not opened in time.</exception>
+    [EditorBrowsable(EditorBrowsableState.Advanced)]
+    public ValueTask<long> OpenWriteSessionAsync(CancellationToken cancellationToken = default) => _proposer.OpenSessionAsync(cancellationToken);
+
+    /// <summary>For servers in front of the store: runs a remote caller's write once, however often and at whichever members it is given.</summary>
+    /// <param name="operation">A put, a deletion or a transaction; the same each time.</param>
+    /// <param name="id">Tells it from all other writes.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <returns>
+    /// What it did when it ran. Null when it was not run now, because the session was forgotten or the write is so large that it has no room for
+    /// its id. Whether it ran earlier is then unknown.
+    /// </returns>
+    /// <exception cref="InvalidRequestException">It breaks a limit; nothing was done.</exception>
+    /// <exception cref="RaftKvException">As for any write, of this attempt; or a later write has had its slot.</exception>
+    [EditorBrowsable(EditorBrowsableState.Advanced)]
+    public ValueTask<OperationResult?> WriteOnceAsync(Operation operation, WriteId id, CancellationToken cancellationToken = default) =>
+        _proposer.RunOnceAsync(operation, id, cancellationToken);
 
     /// <summary>Runs a transaction that only reads, all of it at one revision.</summary>
     /// <param name="transaction">The transaction.</param>

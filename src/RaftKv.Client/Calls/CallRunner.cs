@@ -85,7 +85,7 @@ internal sealed class CallRunner(ConnectionSet connections, Login login, TimeSpa
             if (Failures.InvalidRequest(failed) is { } invalid)
                 throw invalid;
             Verdict verdict = Failures.Judge(failed);
-            if (kind < CallKind.Repeatable)
+            if (kind < CallKind.Repeatable || failed is UnsentException)
                 verdict = verdict with { Outcome = WriteOutcome.NotApplied };
             mayHaveHappened |= verdict.Outcome == WriteOutcome.Unknown;
             if (stopping.IsCancellationRequested)

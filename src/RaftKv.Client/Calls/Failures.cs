@@ -40,6 +40,9 @@ internal static class Failures
         ["etcdserver: user name is empty"] = Refusal(RaftKvError.AccessDenied, Retry.WithToken),
         // etcd may notice only when it applies the write, which it then does all the same.
         ["etcdserver: mvcc: database space exceeded"] = new(RaftKvError.NoSpace, Retry.Never, WriteOutcome.Unknown),
+        [SessionWrites.NoSession] = Refusal(RaftKvError.Timeout),
+        [SessionWrites.AnswerTooLarge] = Refusal(RaftKvError.AnswerTooLarge),
+        [SessionWrites.AnswerNotKept] = new(RaftKvError.AnswerTooLarge, Retry.Never, WriteOutcome.Applied),
         ["etcdserver: server stopped"] = new(RaftKvError.Stopped, Retry.Later, WriteOutcome.Unknown),
     };
 

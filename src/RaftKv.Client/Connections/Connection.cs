@@ -62,6 +62,7 @@ internal sealed class Connection : IDisposable
             MaxSendMessageSize = null,
         });
         Keys = new KV.KVClient(_channel);
+        Writes = new Writes.WritesClient(_channel);
         Leases = new Lease.LeaseClient(_channel);
         Watches = new Etcd.Wire.Watch.WatchClient(_channel);
         Users = new Auth.AuthClient(_channel);
@@ -72,6 +73,8 @@ internal sealed class Connection : IDisposable
     public string Address { get; }
 
     public KV.KVClient Keys { get; }
+
+    public Writes.WritesClient Writes { get; }
 
     public Lease.LeaseClient Leases { get; }
 

@@ -48,6 +48,13 @@ internal sealed class CallTable(CallGate gate, JsonGateway gateway, EtcdMetrics 
             }));
     }
 
+    /// <summary>Adds a call of gRPC that only carries another one, and takes that through the gate itself.</summary>
+    public void AddCarrier<TRequest, TResponse>(string path, Func<TRequest, ServerCallContext, Task<TResponse>> call)
+        where TRequest : class, IMessage<TRequest>, new()
+        where TResponse : class, IMessage<TResponse>, new() =>
+        _entries.Add(context => context.AddUnaryMethod(
+            Method<TRequest, TResponse>(MethodType.Unary, path), [], (_, request, caller) => call(request, caller)));
+
     /// <summary>Adds a call that answers with a stream.</summary>
     /// <inheritdoc cref="Add"/>
     public void AddStream<TRequest, TResponse>(

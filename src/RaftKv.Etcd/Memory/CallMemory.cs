@@ -16,6 +16,8 @@ internal static class CallMemory
         context is GatewayContext gateway ? gateway.HttpContext : context.GetHttpContext();
 
     /// <summary>How long a call waits for memory. Less than its client does, who is so told that nothing has happened.</summary>
-    public static TimeSpan Patience(HttpContext http) =>
-        GatewayContext.Timeout(http.Request.Headers) * 0.75 is { } most && most < PatienceMax ? most : PatienceMax;
+    public static TimeSpan Patience(HttpContext http) => Patience(GatewayContext.Timeout(http.Request.Headers));
+
+    /// <inheritdoc cref="Patience(HttpContext)"/>
+    public static TimeSpan Patience(TimeSpan? timeout) => timeout * 0.75 is { } most && most < PatienceMax ? most : PatienceMax;
 }

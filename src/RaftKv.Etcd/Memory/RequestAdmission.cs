@@ -66,7 +66,7 @@ internal sealed class RequestAdmission
     public void Guard(EndpointBuilder endpoint)
     {
         if (endpoint is RouteEndpointBuilder { RoutePattern.RawText: { } path, RequestDelegate: { } call }
-            && path.Contains("etcdserverpb.KV/", StringComparison.Ordinal))
+            && (path.Contains("etcdserverpb.KV/", StringComparison.Ordinal) || path.EndsWith("raftkvpb.Writes/Write", StringComparison.Ordinal)))
         {
             endpoint.RequestDelegate = http => ServeGrpcAsync(http, call);
         }

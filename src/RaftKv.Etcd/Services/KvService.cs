@@ -59,8 +59,9 @@ internal sealed class KvService(
     public override async Task<PutResponse> Put(PutRequest request, ServerCallContext context)
     {
         PutOptions options = TransactionReader.Options(request);
-        PutResult done = await store.PutAsync(request.Key.Memory, request.Value.Memory, options, context.CancellationToken)
-            .ConfigureAwait(false);
+        PutResult done = context is WriteContext once
+            ? await WriteOnceAsync<PutResult>(Operation.Put(request.Key.Memory, request.Value.Memory, options), once).ConfigureAwait(false)
+            : await store.PutAsync(request.Key.Memory, request.Value.Memory, options, context.CancellationToken).ConfigureAwait(false);
         memory.Hold(context, done);
         return Conversions.Put(done, headers.At(done.Revision));
     }
@@ -70,8 +71,10 @@ internal sealed class KvService(
         if (request.Key.IsEmpty)
             throw EtcdStatus.KeyNotProvided.Error();
         DeleteOptions options = new() { ReturnPrevious = request.PrevKv };
-        DeleteResult done = await store.DeleteAsync(Conversions.Range(request.Key, request.RangeEnd), options, context.CancellationToken)
-            .ConfigureAwait(false);
+        KeyRange range = Conversions.Range(request.Key, request.RangeEnd);
+        DeleteResult done = context is WriteContext once
+            ? await WriteOnceAsync<DeleteResult>(Operation.Delete(range, options), once).ConfigureAwait(false)
+            : await store.DeleteAsync(range, options, context.CancellationToken).ConfigureAwait(false);
         memory.Hold(context, done);
         return Conversions.Delete(done, headers.At(done.Revision));
     }
@@ -81,6 +84,7 @@ internal sealed class KvService(
         Transaction transaction = TransactionReader.Read(request);
         TransactionResult done = transaction.IsReadOnly
             ? await memory.ReadAsync(context, transaction, Freshness.IsSerializable(request)).ConfigureAwait(false)
+            : context is WriteContext once ? await WriteOnceAsync<TransactionResult>(Operation.Nested(transaction), once).ConfigureAwait(false)
             : await store.TransactAsync(transaction, context.CancellationToken).ConfigureAwait(false);
         if (!transaction.IsReadOnly)
             memory.Hold(context, done);
@@ -91,6 +95,22 @@ internal sealed class KvService(
     {
         await store.CompactAsync(request.Revision, context.CancellationToken).ConfigureAwait(false);
         return new CompactionResponse { Header = headers.Now() };
+    }
+
+    // etcd has no words for what these clients must be told, who would send the write again and again.
+    private async ValueTask<T> WriteOnceAsync<T>(Operation operation, WriteContext context)
+        where T : OperationResult
+    {
+        try
+        {
+            return (T?)await store.WriteOnceAsync(operation, context.Id, context.CancellationToken).ConfigureAwait(false)
+                ?? throw new Status(StatusCode.FailedPrecondition, SessionWrites.NoSession).Error();
+        }
+        catch (RaftKvException failed) when (failed.Error == RaftKvError.AnswerTooLarge)
+        {
+            string text = failed.Outcome == WriteOutcome.Applied ? SessionWrites.AnswerNotKept : SessionWrites.AnswerTooLarge;
+            throw new Status(StatusCode.ResourceExhausted, text).Error();
+        }
     }
 
     // Null, with nothing kept, when it is large or there is no room for it.

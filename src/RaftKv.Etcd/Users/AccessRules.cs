@@ -34,7 +34,7 @@ internal sealed class AccessRules(Access access, ConfidentialAccess confidential
             case LeaseTimeToLiveRequest { Keys: true } look:
                 await CheckLeaseAsync(context, look.ID, Kind.Read).ConfigureAwait(false);
                 break;
-            case LeaseGrantRequest or LeaseTimeToLiveRequest or LeaseLeasesRequest or MemberListRequest or StatusRequest
+            case LeaseGrantRequest or LeaseTimeToLiveRequest or LeaseLeasesRequest or MemberListRequest or StatusRequest or OpenSessionRequest
                 or AlarmRequest { Action: AlarmRequest.Types.AlarmAction.Get }:
                 access.RequireUser(context);
                 break;

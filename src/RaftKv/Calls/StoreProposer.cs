@@ -45,6 +45,32 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
     public ValueTask<PutResult> RunAsync(PutCommand put, CancellationToken cancellationToken) =>
         AskAsync(put, put.Operation, static result => (PutResult)Accept(result).Operation!, cancellationToken);
 
+    /// <inheritdoc cref="KeyValueStore.OpenWriteSessionAsync"/>
+    /// <remarks>
+    /// Only this write says that its session is new. If those of the caller did, one that is sent again after the session was forgotten would
+    /// begin it anew, and run twice.
+    /// </remarks>
+    public async ValueTask<long> OpenSessionAsync(CancellationToken cancellationToken)
+    {
+        await RequireAsync(MachineFormat.Second, cancellationToken).InPlace();
+        SessionStamp first = new(node.DrawNumber() | 1, Slot: 0, Sequence: 1, IsNew: true);
+        await AskAsync(new OperationCommand(Operation.Nested(Transaction.Always())), null, Accept, cancellationToken, first).InPlace();
+        return first.Session;
+    }
+
+    /// <inheritdoc cref="KeyValueStore.WriteOnceAsync"/>
+    public ValueTask<OperationResult?> RunOnceAsync(Operation operation, WriteId id, CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(operation);
+        if (id is not { Session: not 0, Slot: >= 0 and < SessionStamp.SlotsMax - 1, Sequence: > 0 })
+            throw new ArgumentOutOfRangeException(nameof(id), id, "It needs a session, a slot from 0 to 131,070 and a sequence from 1.");
+        // The first slot has opened the session.
+        SessionStamp stamp = new(id.Session, id.Slot + 1, id.Sequence, IsNew: false);
+        return AskAsync(
+            new OperationCommand(operation), operation,
+            static result => result.Status == StoreStatus.SessionForgotten ? null : Accept(result).Operation, cancellationToken, stamp);
+    }
+
     /// <summary>Runs a command, and throws what it was refused for.</summary>
     public ValueTask<StoreResult> RunAsync(StoreCommand command, CancellationToken cancellationToken) =>
         AskAsync(command, null, Accept, cancellationToken);
@@ -54,24 +80,27 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
     public ValueTask<StoreResult> AskAsync(StoreCommand command, CancellationToken cancellationToken) =>
         AskAsync(command, null, static result => result, cancellationToken);
 
-    // All in one method: each that awaits another costs an object for every write.
+    // All in one method: each that awaits another costs an object for every write. A remote caller brings his own place in a session.
     [AsyncMethodBuilder(typeof(ReplyBuilder<>))]
     private async ValueTask<T> AskAsync<T>(
-        StoreCommand command, Operation? unjudged, Func<StoreResult, T> answer, CancellationToken cancellationToken)
+        StoreCommand command, Operation? unjudged, Func<StoreResult, T> answer, CancellationToken cancellationToken, SessionStamp given = default)
     {
+        bool isGiven = given.Session != 0;
         if (unjudged is not null)
             rules.Check(unjudged);
         guard.Admit(command);
         while (true)
         {
-            SessionStamp stamp = node.Status.ActiveFormat.Machine >= MachineFormat.Second ? _session.Take() ?? default : default;
+            SessionStamp stamp = isGiven || node.Status.ActiveFormat.Machine < MachineFormat.Second ? given : _session.Take() ?? default;
             bool wasAnswered = false;
             // The command's memory is this call's alone: the node copies it each time that it is asked.
             WireWriter writer = _writers.Take();
             int counted = 0;
             try
             {
-                ReadOnlyMemory<byte> payload = Encode(command, writer, ref stamp, ref counted);
+                ReadOnlyMemory<byte> payload = Encode(command, writer, isGiven, ref stamp, ref counted);
+                if (isGiven && stamp.Session == 0)
+                    return answer(new StoreResult { Status = StoreStatus.SessionForgotten, Revision = 0, CompactedRevision = 0 });
                 if (payload.Span[0] > node.Status.ActiveFormat.Machine)
                     await RequireAsync(payload.Span[0], cancellationToken).InPlace();
                 long start = node.Time.GetTimestamp();
@@ -87,7 +116,7 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
                         await AskAgainAsync(payload, stamp.Session != 0, failure, start, cancellationToken).InPlace();
                 }
                 wasAnswered = true;
-                if (result.Status != StoreStatus.SessionForgotten)
+                if (result.Status != StoreStatus.SessionForgotten || (isGiven && !mayHaveRun))
                 {
                     command.Answered();
                     return answer(result);
@@ -101,7 +130,7 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
                 _writers.GiveBack(writer);
                 if (counted > 0)
                     Interlocked.Add(ref _largeBytes, -counted);
-                if (stamp.Session != 0)
+                if (stamp.Session != 0 && !isGiven)
                     _session.Return(stamp, wasAnswered);
             }
         }
@@ -149,6 +178,7 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
         StoreStatus.FutureRevision => throw new FutureRevisionException(result.RequestedRevision, result.Revision),
         StoreStatus.AnswerTooLarge => throw TooLarge($"The answer would be larger than {AnswerSize.BytesMax} bytes; nothing was changed."),
         StoreStatus.AppliedUnanswered => throw TooLarge("The write has happened, but its answer was too large to be kept.", WriteOutcome.Applied),
+        StoreStatus.GivenUp => throw new RaftKvException("A later write has had this one's place in its session.", WriteOutcome.Unknown),
         StoreStatus.LeaseNotFound => throw LeaseNotFound(result.RequestedRevision),
         StoreStatus.LeaseTaken => throw Refusal(RaftKvError.LeaseTaken, $"There is a lease {result.RequestedRevision} already."),
         StoreStatus.Alarmed => throw StoreGuard.Refusal((AlarmKind)result.RequestedRevision),
@@ -161,12 +191,13 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
         Refusal(RaftKvError.LeaseNotFound, $"There is no lease {id}: it has ended, or was never granted.");
 
     // A request of the very largest size has no room for its place in a session, and goes without.
-    private ReadOnlyMemory<byte> Encode(StoreCommand command, WireWriter writer, ref SessionStamp stamp, ref int counted)
+    private ReadOnlyMemory<byte> Encode(StoreCommand command, WireWriter writer, bool isGiven, ref SessionStamp stamp, ref int counted)
     {
         CommandCodec.Measure(command, writer, stamp);
         if (writer.Length > rules.RequestBytesMax && stamp.Session != 0)
         {
-            _session.Return(stamp, wasAnswered: false);
+            if (!isGiven)
+                _session.Return(stamp, wasAnswered: false);
             stamp = default;
             writer.Reuse();
             CommandCodec.Measure(command, writer, stamp);

@@ -1,0 +1,37 @@
+using Grpc.Core;
+using RaftKv.Client.Calls;
+using RaftKv.Etcd.Wire;
+
+namespace RaftKv.Client.Writing;
+
+/// <summary>One attempt of a write on a stream. Either it is taken for sending or it fails unsent, never both.</summary>
+internal sealed class StreamedWrite(SessionWrite write, int bytes)
+    : TaskCompletionSource<SessionResult>(TaskCreationOptions.RunContinuationsAsynchronously)
+{
+    private const int Waiting = 0;
+    private const int Taken = 1;
+    private const int Dropped = 2;
+
+    private int _state;
+
+    public SessionWrite Write => write;
+
+    public int Bytes => bytes;
+
+    /// <summary>False when it is not to be sent any more.</summary>
+    public bool TryTake() => Interlocked.CompareExchange(ref _state, Taken, Waiting) == Waiting;
+
+    /// <summary>Its caller waits no longer.</summary>
+    public void GiveUp()
+    {
+        Status status = new(StatusCode.Cancelled, "");
+        TrySetException(TryDrop() ? new UnsentException(status) : new RpcException(status));
+    }
+
+    /// <summary>The stream has ended without its result. Why it did says nothing of a write that was sent.</summary>
+    public void Lose(Status status) => TrySetException(TryDrop()
+        ? new UnsentException(status)
+        : new RpcException(new Status(StatusCode.Unavailable, $"The stream of writes has ended: {status.Detail}", status.DebugException)));
+
+    private bool TryDrop() => Interlocked.CompareExchange(ref _state, Dropped, Waiting) != Taken;
+}

@@ -1,0 +1,191 @@
+using System.Collections.Concurrent;
+using System.Diagnostics;
+using System.Diagnostics.CodeAnalysis;
+using Grpc.Core;
+using RaftKv.Client.Calls;
+using RaftKv.Client.Connections;
+using RaftKv.Etcd.Wire;
+
+namespace RaftKv.Client.Writing;
+
+/// <summary>
+/// Sends puts, deletions and transactions. Where the servers have sessions, a write has a place in one and is sent until it is answered, to any
+/// member: the store applies it once. Elsewhere it is sent as etcd takes it, and never again if it may have arrived.
+/// </summary>
+[SuppressMessage("Design", "CA1001", Justification = "A semaphore without a wait handle holds nothing.")]
+internal sealed class Writer(CallRunner calls, TimeSpan timeout, int answerBytesMax, CancellationToken stopping)
+{
+    // Servers are upgraded while clients run.
+    private static readonly TimeSpan AskAgainAfter = TimeSpan.FromMinutes(1);
+
+    private readonly ConcurrentDictionary<Connection, WriteStream> _streams = [];
+    private readonly SemaphoreSlim _opening = new(1);
+    private readonly Lock _lock = new();
+    private ClientSession? _session;
+
+    // When a server last turned out to have no sessions; 0 for never.
+    private long _refusedAt;
+
+    private bool AreSessionsOff => Volatile.Read(ref _refusedAt) is not 0 and var at && TimeProvider.System.GetElapsedTime(at) < AskAgainAfter;
+
+    /// <summary>Has a write answered.</summary>
+    /// <exception cref="RpcException">As with <see cref="CallRunner"/>.</exception>
+    public async ValueTask<SessionResult> WriteAsync(SessionWrite write, CancellationToken cancellationToken)
+    {
+        long since = TimeProvider.System.GetTimestamp();
+        if (!AreSessionsOff)
+        {
+            Progress progress = new(this, write);
+            try
+            {
+                return await calls.RunAsync(CallKind.Repeatable, progress.SendAsync, only: null, since, cancellationToken).ConfigureAwait(false);
+            }
+            catch (NoSessionException)
+            {
+                // It has not happened, and goes without.
+            }
+            finally
+            {
+                progress.LeaveSession();
+            }
+        }
+        return await calls.RunAsync(CallKind.Write, attempt => SendPlainAsync(write, attempt), only: null, since, cancellationToken)
+            .ConfigureAwait(false);
+    }
+
+    private static async Task<SessionResult> SendPlainAsync(SessionWrite write, Attempt attempt)
+    {
+        KV.KVClient keys = attempt.At.Keys;
+        return write.RequestCase switch
+        {
+            SessionWrite.RequestOneofCase.Put => new() { Put = await keys.PutAsync(write.Put, attempt.Options).ConfigureAwait(false) },
+            SessionWrite.RequestOneofCase.Txn => new() { Txn = await keys.TxnAsync(write.Txn, attempt.Options).ConfigureAwait(false) },
+            _ => new() { DeleteRange = await keys.DeleteRangeAsync(write.DeleteRange, attempt.Options).ConfigureAwait(false) },
+        };
+    }
+
+    private async Task<ClientSession> OpenAsync(Attempt attempt)
+    {
+        try
+        {
+            await _opening.WaitAsync(attempt.Options.CancellationToken).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException)
+        {
+            throw new UnsentException(new Status(StatusCode.Cancelled, ""));
+        }
+        try
+        {
+            if (Volatile.Read(ref _session) is { } opened)
+                return opened;
+            if (AreSessionsOff)
+                throw new NoSessionException();
+            OpenSessionResponse answer =
+                await attempt.At.Writes.OpenSessionAsync(new OpenSessionRequest(), attempt.Options).ConfigureAwait(false);
+            return _session = new ClientSession(answer.Session);
+        }
+        catch (RpcException failed) when (failed.Status.DebugException is null && Failures.Judge(failed).Retry is Retry.Never or Retry.Elsewhere)
+        {
+            // etcd, an older release, or a proxy that passes only etcd's calls. Any other reason is the write's too, which then tells it.
+            throw TurnSessionsOff();
+        }
+        catch (RpcException failed)
+        {
+            throw new UnsentException(failed.Status);
+        }
+        catch (Exception e) when (e is IOException or HttpRequestException)
+        {
+            throw new UnsentException(new Status(StatusCode.Unavailable, e.Message, e));
+        }
+        finally
+        {
+            _opening.Release();
+        }
+    }
+
+    private NoSessionException TurnSessionsOff()
+    {
+        Volatile.Write(ref _refusedAt, TimeProvider.System.GetTimestamp());
+        return new NoSessionException();
+    }
+
+    // A stream has the token that it was begun with.
+    private WriteStream StreamTo(Connection at, Metadata headers)
+    {
+        if (_streams.TryGetValue(at, out WriteStream? stream) && !stream.IsClosed && stream.Headers == headers)
+            return stream;
+        lock (_lock)
+        {
+            if (_streams.TryGetValue(at, out stream) && !stream.IsClosed && stream.Headers == headers)
+                return stream;
+            stream?.Close();
+            return _streams[at] = new WriteStream(at, headers, timeout, stopping);
+        }
+    }
+
+    private async ValueTask<SessionResult> SendAsync(SessionWrite write, Attempt attempt)
+    {
+        // A write that is traced keeps a call of its own, which carries its trace to the server.
+        int bytes = write.CalculateSize();
+        if (bytes > WriteStream.WriteBytesMax || !SessionWrites.HasSmallAnswer(write) || Activity.Current is { Recorded: true }
+            || answerBytesMax < WriteStream.AnswerBytesMin)
+        {
+            return await attempt.At.Writes.WriteAsync(write, attempt.Options).ConfigureAwait(false);
+        }
+        StreamedWrite streamed = new(write, bytes);
+        if (!StreamTo(attempt.At, attempt.Options.Headers!).TrySend(streamed))
+            throw new UnsentException(new Status(StatusCode.Unavailable, "The stream of writes has ended."));
+        using CancellationTokenRegistration late =
+            attempt.Options.CancellationToken.UnsafeRegister(static state => ((StreamedWrite)state!).GiveUp(), streamed);
+        return await streamed.Task.ConfigureAwait(false);
+    }
+
+    // One write through its attempts. It keeps its place as long as one of them may have happened.
+    private sealed class Progress(Writer owner, SessionWrite write)
+    {
+        private ClientSession? _session;
+        private bool _wasForgotten;
+        private bool _wasTried;
+
+        public async Task<SessionResult> SendAsync(Attempt attempt)
+        {
+            while (true)
+            {
+                // An earlier attempt may still be on its way out, and is not to change meanwhile.
+                if (_wasTried)
+                    write = write.Clone();
+                _wasTried = true;
+                if (_session is null)
+                {
+                    ClientSession session = Volatile.Read(ref owner._session) ?? await owner.OpenAsync(attempt).ConfigureAwait(false);
+                    _session = session.TryPlace(write) ? session : throw new NoSessionException();
+                }
+                try
+                {
+                    return await owner.SendAsync(write, attempt).ConfigureAwait(false);
+                }
+                catch (RpcException failed) when (failed.Status.Detail == SessionWrites.NoSession)
+                {
+                    Interlocked.CompareExchange(ref owner._session, null, _session);
+                    if (attempt.IsRepeated)
+                        throw;
+                    LeaveSession();
+                    // Where more clients write than the store keeps sessions, one may be forgotten before it is used.
+                    if (_wasForgotten)
+                        throw new NoSessionException();
+                    _wasForgotten = true;
+                }
+                catch (RpcException failed) when (failed.StatusCode == StatusCode.Unimplemented && !attempt.IsRepeated)
+                {
+                    throw owner.TurnSessionsOff();
+                }
+            }
+        }
+
+        public void LeaveSession()
+        {
+            _session?.Release(write);
+            _session = null;
+        }
+    }
+}

@@ -1,0 +1,52 @@
+using Grpc.Core;
+using RaftKv.Etcd.Calls;
+using RaftKv.Etcd.Errors;
+using RaftKv.Etcd.Memory;
+using RaftKv.Etcd.Wire;
+
+namespace RaftKv.Etcd.Services;
+
+/// <summary>Writes that a client may send again. Each passes the gate as the put, deletion or transaction that it is.</summary>
+internal sealed class WritesService(
+    KeyValueStore store, KvService keys, CallGate gate, EndlessStreams streams, RequestAdmission admission, TimeProvider time) : Writes.WritesBase
+{
+    private static readonly Status Malformed = new(StatusCode.InvalidArgument, "raftkv: the write has no request, or no place in a session");
+
+    private readonly Func<PutRequest, ServerCallContext, Task<PutResponse>> _put = keys.Put;
+    private readonly Func<DeleteRangeRequest, ServerCallContext, Task<DeleteRangeResponse>> _delete = keys.DeleteRange;
+    private readonly Func<TxnRequest, ServerCallContext, Task<TxnResponse>> _transact = keys.Txn;
+
+    public override async Task<OpenSessionResponse> OpenSession(OpenSessionRequest request, ServerCallContext context) =>
+        new() { Session = await store.OpenWriteSessionAsync(context.CancellationToken).ConfigureAwait(false) };
+
+    public override Task<SessionResult> Write(SessionWrite request, ServerCallContext context) =>
+        RunAsync(request, context, WriteContext.StateOf(context), context.Deadline, context.CancellationToken);
+
+    public override async Task Stream(
+        IAsyncStreamReader<WriteBatch> requestStream, IServerStreamWriter<ResultBatch> responseStream, ServerCallContext context)
+    {
+        IDictionary<object, object> state = WriteContext.StateOf(context);
+        using WriteStream stream = new(
+            requestStream, responseStream, context, admission.Pool, time,
+            (write, deadline, token) => RunAsync(write, context, state, deadline, token));
+        await streams.RunAsync(context, stream.ServeAsync).ConfigureAwait(false);
+    }
+
+    private async Task<SessionResult> RunAsync(
+        SessionWrite write, ServerCallContext carrier, IDictionary<object, object> state, DateTime deadline, CancellationToken token)
+    {
+        if (write is not { Session: not 0, Slot: >= 0 and < SessionWrites.SlotsMax, Sequence: > 0 })
+            throw Malformed.Error();
+        WriteId id = new(write.Session, write.Slot, write.Sequence);
+        SessionResult result = new() { Id = write.Id };
+        if (write.Put is { } put)
+            result.Put = await gate.RunAsync(As("/etcdserverpb.KV/Put"), put, _put).ConfigureAwait(false);
+        else if (write.DeleteRange is { } delete)
+            result.DeleteRange = await gate.RunAsync(As("/etcdserverpb.KV/DeleteRange"), delete, _delete).ConfigureAwait(false);
+        else
+            result.Txn = await gate.RunAsync(As("/etcdserverpb.KV/Txn"), write.Txn ?? throw Malformed.Error(), _transact).ConfigureAwait(false);
+        return result;
+
+        WriteContext As(string method) => new(carrier, state, method, id, deadline, token);
+    }
+}

@@ -1,0 +1,201 @@
+using System.Globalization;
+using System.Net;
+using Google.Protobuf;
+using Grpc.Core;
+using Grpc.Net.Client;
+using RaftKv.Client.Tests.Support;
+using RaftKv.Etcd.Tests.Support;
+using RaftKv.Etcd.Wire;
+using RaftKv.Node.Tests.Support;
+using RaftKv.Testing.Network;
+using RaftKv.Transactions;
+
+namespace RaftKv.Client.Tests;
+
+/// <summary>Between this client and RaftKv a write is sent until it is answered, and applied once.</summary>
+public sealed class SessionWriteTests(Homes homes)
+{
+    private const int SessionsMax = 1000;
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(30_000)]
+    public async Task A_put_whose_answer_is_lost_is_answered_on_the_next_connection(int bytes)
+    {
+        string key = $"once/{bytes}";
+
+        PutResult put = await LoseAnswerAsync(key, client => client.PutAsync(KeyRange.Single(key).Start, new byte[bytes]));
+
+        KeyValue pair = (await (await homes.OpenAsync(Home.Server)).GetAsync(key))!;
+        Assert.Equal((2, put.Revision), (pair.Version, pair.ModRevision));
+    }
+
+    [Fact]
+    public async Task A_deletion_and_a_transaction_are_answered_with_what_they_did_the_first_time()
+    {
+        DeleteResult deleted = await LoseAnswerAsync("once/gone", static client => client.DeleteAsync("once/gone"));
+        Transaction swap = Transaction.When(Transactions.Compare.Version("once/swap").Equal(1))
+            .Then(Operation.Put("once/swap", "new")).Else(Operation.Get("once/swap"));
+        TransactionResult swapped = await LoseAnswerAsync("once/swap", client => client.TransactAsync(swap));
+
+        Assert.Equal((1, true), (deleted.Deleted, swapped.Succeeded));
+    }
+
+    [Fact]
+    public async Task A_lost_answer_that_was_too_large_to_be_kept_says_that_the_write_has_happened()
+    {
+        RaftKvException failed = await Assert.ThrowsAsync<RaftKvException>(() => LoseAnswerAsync(
+            "once/large", static client => client.PutAsync("once/large", "new", new PutOptions { ReturnPrevious = true })));
+
+        Assert.Equal((RaftKvError.AnswerTooLarge, WriteOutcome.Applied), (failed.Error, failed.Outcome));
+    }
+
+    [Fact]
+    public async Task A_write_in_doubt_whose_session_is_forgotten_is_unknown_and_not_applied_again()
+    {
+        RaftKvException failed = await Assert.ThrowsAsync<RaftKvException>(
+            () => LoseAnswerAsync("once/doubt", static client => client.PutAsync("once/doubt", "new"), ForgetSessionsAsync));
+
+        Assert.Equal(WriteOutcome.Unknown, failed.Outcome);
+        // That client's session was forgotten too, which it does not notice.
+        IKeyValueStore other = await homes.OpenAsync(Home.Server);
+        await other.PutAsync("once/doubt", "last");
+        Assert.Equal(3, (await other.GetAsync("once/doubt"))!.Version);
+    }
+
+    [Fact]
+    public async Task Writes_of_many_callers_count_once_while_members_lose_their_connections_and_one_is_killed()
+    {
+        TestServer[] servers = await TestServer.StartThreeAsync();
+        FaultProxy[] proxies = [.. servers.Select(static server => new FaultProxy(new IPEndPoint(IPAddress.Loopback, server.Port), seed: 1))];
+        try
+        {
+            await using RaftKvClient client = new(new RaftKvClientOptions
+            {
+                EndPoints = string.Join(',', proxies.Select(static proxy => proxy.EndPoint)),
+                RequestTimeout = Until.Patience,
+            });
+            int written = 0;
+            await Task.WhenAll(Enumerable.Range(0, 50).Select(async _ =>
+            {
+                for (int i = 0; i < 40; i++)
+                {
+                    await client.PutAsync("counted", "");
+                    int count = Interlocked.Increment(ref written);
+                    if (count % 100 == 0)
+                        proxies[count / 100 % 3].Break();
+                    if (count == 1000)
+                        await servers[0].KillAsync();
+                }
+            }));
+
+            Assert.Equal(2000, (await client.GetAsync("counted"))!.Version);
+        }
+        finally
+        {
+            foreach (IAsyncDisposable one in proxies.Concat<IAsyncDisposable>(servers))
+                await one.DisposeAsync();
+        }
+    }
+
+    [Fact]
+    public async Task Writes_share_one_stream_and_are_counted_as_the_calls_that_they_stand_for()
+    {
+        await using TestServer server = await TestServer.StartAsync();
+        await using RaftKvClient client = new(new RaftKvClientOptions { EndPoints = server.Url, RequestTimeout = Until.Patience });
+
+        await Task.WhenAll(Enumerable.Range(0, 5000).Select(i => client.PutAsync($"many/{i}", "v").AsTask()));
+        await Assert.ThrowsAsync<RaftKvException>(async () => await client.PutAsync("many", "v", new PutOptions { Lease = 7 }));
+
+        using HttpClient http = new();
+        string[] lines = (await http.GetStringAsync(new Uri($"{server.Url}/metrics"))).Split('\n');
+        double Count(string name, params string[] labels) => lines
+            .Where(line => line.StartsWith(name, StringComparison.Ordinal) && labels.All(label => line.Contains(label, StringComparison.Ordinal)))
+            .Sum(static line => double.Parse(line.Split(' ')[^1], CultureInfo.InvariantCulture));
+        Assert.Equal(1, Count("grpc_server_started_total", "\"Stream\"", "raftkvpb.Writes"));
+        Assert.Equal(5000, Count("grpc_server_handled_total", "\"Put\"", "\"OK\""));
+        Assert.Equal(1, Count("grpc_server_handled_total", "\"Put\"", "\"NotFound\""));
+    }
+
+    [Fact]
+    public async Task Rights_are_judged_for_each_write_of_a_stream()
+    {
+        await using TestServer server = await TestServer.StartAsync("--bcrypt-cost=4");
+        await using RaftKvClient root = new(new RaftKvClientOptions { EndPoints = server.Url, User = "root", Password = "r" });
+        using GrpcChannel channel = GrpcChannel.ForAddress(server.Url);
+        Auth.AuthClient auth = new(channel);
+        foreach (string name in (string[])["root", "clerk"])
+        {
+            await auth.UserAddAsync(new AuthUserAddRequest { Name = name, Password = name[..1] });
+            await auth.RoleAddAsync(new AuthRoleAddRequest { Name = name });
+            await auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = name, Role = name });
+        }
+        Permission own = new() { PermType = Permission.Types.Type.Write, Key = ByteString.CopyFromUtf8("own") };
+        await auth.RoleGrantPermissionAsync(new AuthRoleGrantPermissionRequest { Name = "clerk", Perm = own });
+        await using RaftKvClient clerk = new(new RaftKvClientOptions { EndPoints = server.Url, User = "clerk", Password = "c" });
+        await clerk.PutAsync("foreign", "before users count");
+        await auth.AuthEnableAsync(new AuthEnableRequest());
+
+        await clerk.PutAsync("own", "1");
+        RaftKvException foreign = await Assert.ThrowsAsync<RaftKvException>(async () => await clerk.PutAsync("foreign", "1"));
+        string token = (await auth.AuthenticateAsync(new AuthenticateRequest { Name = "root", Password = "r" })).Token;
+        await auth.UserRevokeRoleAsync(new AuthUserRevokeRoleRequest { Name = "clerk", Role = "clerk" }, new Metadata { { "token", token } });
+        RaftKvException revoked = await Assert.ThrowsAsync<RaftKvException>(async () => await clerk.PutAsync("own", "2"));
+
+        Assert.All(
+            [foreign, revoked], static refused => Assert.Equal((RaftKvError.AccessDenied, WriteOutcome.NotApplied), (refused.Error, refused.Outcome)));
+        Assert.Equal("1", (await root.GetAsync("own"))!.ValueText);
+        await Assert.ThrowsAsync<RpcException>(async () => await new Writes.WritesClient(channel).OpenSessionAsync(new OpenSessionRequest()));
+    }
+
+    [Fact]
+    public async Task A_write_without_a_place_fails_alone_and_one_that_asks_for_pairs_ends_its_stream()
+    {
+        using GrpcChannel channel = GrpcChannel.ForAddress(await homes.AddressAsync(Home.Server));
+        using AsyncDuplexStreamingCall<WriteBatch, ResultBatch> call = new Writes.WritesClient(channel).Stream();
+        PutRequest put = new() { Key = ByteString.CopyFromUtf8("once/never") };
+        await call.ResponseStream.MoveNext();
+
+        foreach ((int slot, StatusCode code) in ((int, StatusCode)[])[(-1, StatusCode.InvalidArgument), (0, StatusCode.FailedPrecondition)])
+        {
+            SessionWrite write = new() { Session = 5, Slot = slot, Sequence = 1, Put = put };
+            await call.RequestStream.WriteAsync(new WriteBatch { Writes = { write } });
+            await call.ResponseStream.MoveNext();
+            Assert.Equal((int)code, call.ResponseStream.Current.Results.Single().Failure.Code);
+        }
+        put.PrevKv = true;
+        await call.RequestStream.WriteAsync(new WriteBatch { Writes = { new SessionWrite { Put = put } } });
+
+        Assert.Equal(StatusCode.InvalidArgument, (await Assert.ThrowsAsync<RpcException>(call.ResponseStream.MoveNext)).StatusCode);
+        Assert.Null(await (await homes.OpenAsync(Home.Server)).GetAsync("once/never"));
+    }
+
+    private async Task ForgetSessionsAsync()
+    {
+        using GrpcChannel channel = GrpcChannel.ForAddress(await homes.AddressAsync(Home.Server));
+        Writes.WritesClient writes = new(channel);
+        await Task.WhenAll(Enumerable.Range(0, SessionsMax).Select(_ => writes.OpenSessionAsync(new OpenSessionRequest()).ResponseAsync));
+    }
+
+    // Puts 2,000 bytes under the key. Then the write is applied while no answer passes, and the connection breaks.
+    private async Task<T> LoseAnswerAsync<T>(string key, Func<RaftKvClient, ValueTask<T>> write, Func<Task>? meanwhile = null)
+    {
+        IKeyValueStore direct = await homes.OpenAsync(Home.Server);
+        await direct.PutAsync("once/direct", "");
+        await using FaultProxy proxy = new(new IPEndPoint(IPAddress.Loopback, (await homes.AddressAsync(Home.Server)).Port), seed: 1);
+        await using RaftKvClient client = new(new RaftKvClientOptions
+        {
+            EndPoints = $"{proxy.EndPoint}",
+            RequestTimeout = Until.Patience,
+            KeepAliveInterval = Until.Patience,
+        });
+        long before = (await client.PutAsync(key, new string('x', 2000))).Revision;
+        proxy.Faults = new ProxyFaults { StallsBack = true };
+        Task<T> writing = write(client).AsTask();
+        await Until.True(async () => (await direct.GetAsync(key))?.ModRevision != before, "the write is applied");
+        await (meanwhile?.Invoke() ?? Task.CompletedTask);
+        proxy.Break();
+        proxy.Faults = ProxyFaults.None;
+        return await writing;
+    }
+}
