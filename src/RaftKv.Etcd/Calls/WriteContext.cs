@@ -4,13 +4,11 @@ namespace RaftKv.Etcd.Calls;
 
 /// <summary>Shows a write in a session as the call of etcd's API that it stands for, so that it is judged, counted and refused as that is.</summary>
 /// <param name="carrier">The call that brought it.</param>
-/// <param name="state">From <see cref="StateOf"/>.</param>
 /// <param name="method">The path of the call that it stands for.</param>
 /// <param name="id">Its place in its session.</param>
 /// <param name="deadline">Until when the client waits.</param>
 /// <param name="cancellationToken">Cancelled then, or when the client has gone.</param>
-internal sealed class WriteContext(
-    ServerCallContext carrier, IDictionary<object, object> state, string method, WriteId id, DateTime deadline, CancellationToken cancellationToken)
+internal sealed class WriteContext(ServerCallContext carrier, string method, WriteId id, DateTime deadline, CancellationToken cancellationToken)
     : ServerCallContext
 {
     public WriteId Id => id;
@@ -35,10 +33,8 @@ internal sealed class WriteContext(
 
     protected override AuthContext AuthContextCore => carrier.AuthContext;
 
-    protected override IDictionary<object, object> UserStateCore => state;
-
-    /// <summary>Where gRPC looks for the HTTP request of a context that is not its own. All writes of a call share it.</summary>
-    public static IDictionary<object, object> StateOf(ServerCallContext carrier) =>
+    // That is where gRPC looks for the HTTP request of a context that is not its own.
+    protected override IDictionary<object, object> UserStateCore { get; } =
         new Dictionary<object, object> { ["__HttpContext"] = carrier.GetHttpContext() };
 
     protected override Task WriteResponseHeadersAsyncCore(Metadata responseHeaders) => Task.CompletedTask;

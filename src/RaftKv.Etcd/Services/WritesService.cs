@@ -20,20 +20,17 @@ internal sealed class WritesService(
         new() { Session = await store.OpenWriteSessionAsync(context.CancellationToken).ConfigureAwait(false) };
 
     public override Task<SessionResult> Write(SessionWrite request, ServerCallContext context) =>
-        RunAsync(request, context, WriteContext.StateOf(context), context.Deadline, context.CancellationToken);
+        RunAsync(request, context, context.Deadline, context.CancellationToken);
 
     public override async Task Stream(
         IAsyncStreamReader<WriteBatch> requestStream, IServerStreamWriter<ResultBatch> responseStream, ServerCallContext context)
     {
-        IDictionary<object, object> state = WriteContext.StateOf(context);
         using WriteStream stream = new(
-            requestStream, responseStream, context, admission.Pool, time,
-            (write, deadline, token) => RunAsync(write, context, state, deadline, token));
+            requestStream, responseStream, context, admission.Pool, time, (write, deadline, token) => RunAsync(write, context, deadline, token));
         await streams.RunAsync(context, stream.ServeAsync).ConfigureAwait(false);
     }
 
-    private async Task<SessionResult> RunAsync(
-        SessionWrite write, ServerCallContext carrier, IDictionary<object, object> state, DateTime deadline, CancellationToken token)
+    private async Task<SessionResult> RunAsync(SessionWrite write, ServerCallContext carrier, DateTime deadline, CancellationToken token)
     {
         if (write is not { Session: not 0, Slot: >= 0 and < SessionWrites.SlotsMax, Sequence: > 0 })
             throw Malformed.Error();
@@ -47,6 +44,6 @@ internal sealed class WritesService(
             result.Txn = await gate.RunAsync(As("/etcdserverpb.KV/Txn"), write.Txn ?? throw Malformed.Error(), _transact).ConfigureAwait(false);
         return result;
 
-        WriteContext As(string method) => new(carrier, state, method, id, deadline, token);
+        WriteContext As(string method) => new(carrier, method, id, deadline, token);
     }
 }
