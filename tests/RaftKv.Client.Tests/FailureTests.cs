@@ -47,6 +47,33 @@ public sealed class FailureTests(Homes homes)
             Assert.Equal("2", (await both.GetAsync("lost"))!.ValueText);
     }
 
+    [Fact]
+    public async Task A_quiet_watch_that_has_missed_nothing_outlives_a_compaction_and_its_connection()
+    {
+        // With the default of ten minutes between reports to each watch.
+        await using TestServer server = await TestServer.StartAsync();
+        await using FaultProxy proxy = new(new IPEndPoint(IPAddress.Loopback, server.Port), seed: 1);
+        await using RaftKvClient direct = new(server.Url);
+        await using RaftKvClient client = new($"{proxy.EndPoint}");
+        using CancellationTokenSource patience = new(TimeSpan.FromMinutes(1));
+        long first = (await direct.PutAsync("quiet", "1")).Revision;
+        await using IAsyncEnumerator<WatchBatch> quiet =
+            client.WatchAsync(KeyRange.Single("quiet"), new WatchOptions { FromRevision = first }, patience.Token).GetAsyncEnumerator();
+        await quiet.MoveNextAsync();
+        await direct.PutAsync("other", "1");
+        long last = (await direct.PutAsync("other", "2")).Revision;
+        // Another watch of the stream shows when the server has told how far they are.
+        WatchOptions told = new() { FromRevision = first, ReportsProgress = true };
+        await client.WatchAsync(KeyRange.Single("nothing"), told, patience.Token).FirstAsync(batch => batch.Revision >= last);
+
+        await direct.CompactAsync(last);
+        proxy.Break();
+        await direct.PutAsync("quiet", "2");
+
+        await quiet.MoveNextAsync();
+        Assert.Equal("2", quiet.Current.Events.Single().Current!.ValueText);
+    }
+
     [Theory, MemberData(nameof(Homes.Remote), MemberType = typeof(Homes))]
     public async Task A_watch_outlives_its_connections_and_a_consumer_who_takes_his_time(Home home)
     {

@@ -142,8 +142,9 @@ internal sealed class WatchGroup(
     private async Task FollowAsync(Connection at, Login.Headers headers, Action answered, CancellationToken stopping)
     {
         using CancellationTokenSource ending = CancellationTokenSource.CreateLinkedTokenSource(stopping);
-        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call =
-            at.Watches.Watch(new CallOptions(headers.WithLeader, cancellationToken: ending.Token));
+        // RaftKv then tells once a second how far all watches are, so that a quiet one is not resumed from what was compacted long since.
+        Metadata asked = [.. headers.WithLeader, new Metadata.Entry("raftkv-progress", "true")];
+        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call = at.Watches.Watch(new CallOptions(asked, cancellationToken: ending.Token));
         metrics.StreamBegun(at.Address);
         WatchStream stream = new(at);
         lock (guard)

@@ -9,6 +9,8 @@ namespace RaftKv.Client.Watching;
 /// <summary>What one server was asked to watch, on one stream. The hub's lock guards it.</summary>
 internal sealed class WatchStream(Connection at)
 {
+    private const long AllWatches = -1;
+
     // Holds at most a creation and a cancellation for each watch between two writes.
     private readonly Channel<WatchRequest> _requests = Channel.CreateUnbounded<WatchRequest>(new UnboundedChannelOptions { SingleReader = true });
     private readonly Dictionary<long, RemoteWatch> _watches = [];
@@ -51,6 +53,14 @@ internal sealed class WatchStream(Connection at)
             id = _asked.Dequeue();
             if (!response.Canceled)
                 return null;
+        }
+        else if (id == AllWatches && !response.Canceled)
+        {
+            // Of those that the server had when it said so.
+            long unknown = _asked.TryPeek(out long first) ? first : long.MaxValue;
+            foreach (RemoteWatch known in _watches.Values.Where(known => known.Id < unknown))
+                known.Receive(response);
+            return null;
         }
         if (!_watches.TryGetValue(id, out RemoteWatch? watch))
             return null;

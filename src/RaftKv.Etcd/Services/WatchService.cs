@@ -2,6 +2,7 @@ using Grpc.Core;
 using Microsoft.Extensions.Options;
 using RaftKv.Etcd.Calls;
 using RaftKv.Etcd.Errors;
+using RaftKv.Etcd.Gateway;
 using RaftKv.Etcd.Members;
 using RaftKv.Etcd.Memory;
 using RaftKv.Etcd.Observing;
@@ -19,6 +20,8 @@ internal sealed class WatchService(
     // What clients accept beyond the largest request.
     private const int FragmentSlack = 512 * 1024;
 
+    private static readonly TimeSpan ProgressInterval = TimeSpan.FromSeconds(1);
+
     public override async Task Watch(
         IAsyncStreamReader<WatchRequest> requestStream, IServerStreamWriter<WatchResponse> responseStream, ServerCallContext context)
     {
@@ -28,8 +31,9 @@ internal sealed class WatchService(
         metrics.Watches.Add(stream.Look);
         try
         {
-            await streams.RunAsync(context, stream.FollowAsync, token => ReadAsync(requestStream, stream, token), token => ReportAsync(stream, token))
-                .ConfigureAwait(false);
+            await streams.RunAsync(
+                context, stream.FollowAsync, token => ReadAsync(requestStream, stream, token), token => ReportAsync(stream, token),
+                token => ReportAllAsync(stream, context, token)).ConfigureAwait(false);
         }
         finally
         {
@@ -58,6 +62,20 @@ internal sealed class WatchService(
             await stream.HandleAsync(requests.Current, cancellationToken).ConfigureAwait(false);
         // A client that has no more to ask goes on listening.
         await Task.Delay(Timeout.InfiniteTimeSpan, cancellationToken).ConfigureAwait(false);
+    }
+
+    // Our client resumes a quiet watch from where it was last told, and the history may begin later by then. It cannot ask, for some releases
+    // of etcd answer before they have sent everything.
+    private async Task ReportAllAsync(WatchStream stream, ServerCallContext context, CancellationToken cancellationToken)
+    {
+        using PeriodicTimer timer = new(context.Header("raftkv-progress") is null ? Timeout.InfiniteTimeSpan : ProgressInterval);
+        for (long told = 0; await timer.WaitForNextTickAsync(cancellationToken).ConfigureAwait(false);)
+        {
+            long revision = store.Status.Revision;
+            if (revision != told)
+                await stream.ReportAllAsync(cancellationToken).ConfigureAwait(false);
+            told = revision;
+        }
     }
 
     private async Task ReportAsync(WatchStream stream, CancellationToken cancellationToken)

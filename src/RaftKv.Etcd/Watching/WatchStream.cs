@@ -88,6 +88,10 @@ internal sealed class WatchStream(
     public Task ReportEachAsync(CancellationToken cancellationToken) =>
         TakeTurnAsync(token => ReportAsync(isAsked: false, token), cancellationToken);
 
+    /// <summary>Tells how far all watches have come, as if the client had asked.</summary>
+    public Task ReportAllAsync(CancellationToken cancellationToken) =>
+        TakeTurnAsync(token => ReportAsync(isAsked: true, token), cancellationToken);
+
     public void Dispose()
     {
         _watches.Dispose();
