@@ -143,7 +143,8 @@ public sealed class SessionWriteTests(Homes homes)
         RaftKvException revoked = await Assert.ThrowsAsync<RaftKvException>(async () => await clerk.PutAsync("own", "2"));
 
         Assert.All(
-            [foreign, revoked], static refused => Assert.Equal((RaftKvError.AccessDenied, WriteOutcome.NotApplied), (refused.Error, refused.Outcome)));
+            [foreign, revoked],
+            static refused => Assert.Equal((RaftKvError.AccessDenied, WriteOutcome.NotApplied), (refused.Error, refused.Outcome)));
         Assert.Equal("1", (await root.GetAsync("own"))!.ValueText);
         await Assert.ThrowsAsync<RpcException>(async () => await new Writes.WritesClient(channel).OpenSessionAsync(new OpenSessionRequest()));
     }
