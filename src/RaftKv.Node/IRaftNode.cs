@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.ComponentModel;
 using System.Security.Cryptography;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
@@ -78,6 +79,7 @@ public interface IRaftNode
     }
 
     /// <inheritdoc cref="RaftNode.ServeOperators"/>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     void ServeOperators(OperatorHandler handler)
     {
         // None ever connects.

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Net;
 using System.Net.Sockets;
 using RaftKv.Node.Transport;
@@ -6,6 +7,7 @@ using RaftKv.Raft;
 namespace RaftKv.Node;
 
 /// <summary>What an operator shows to the members of a cluster, on their port for members. It is what they show each other.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class OperatorAccess
 {
     /// <summary>The cluster's name.</summary>
@@ -16,6 +18,9 @@ public sealed class OperatorAccess
 
     /// <summary>A certificate that names the cluster, such as <c>raftkv://cluster/operator</c>; null when the members have none.</summary>
     public ICertificateSource? Certificates { get; init; }
+
+    /// <summary>Dials members that are not reached by TCP; null for those that are.</summary>
+    public IConnectionProvider? Connections { get; init; }
 
     /// <summary>Connects to whichever member is at an address, always by TLS. The calling thread waits.</summary>
     /// <param name="address">Where other members reach it.</param>
@@ -56,6 +61,7 @@ public sealed class OperatorAccess
             ClusterId = ClusterId,
             Peers = new Dictionary<NodeId, EndPoint>(),
             Listener = unused,
+            Connections = Connections,
             Certificates = isSecured ? Certificates : null,
             SharedSecret = isSecured ? SharedSecret : null,
             EncryptsBySecret = isSecured && SharedSecret is not null,
@@ -96,7 +102,9 @@ public sealed class OperatorAccess
             _ when said == FrameReader.Describe(FrameStatus.WrongCluster) => $"is not of cluster {ClusterId}. Name the ClusterId that it has",
             // A refusal that comes in another cluster's frame cannot be read.
             SecretHandshake.NotShown or SecretHandshake.NotAsked => $"is not of cluster {ClusterId}, or is secured by another secret or certificate",
-            _ => isRefusal ? $"refused the connection: {said}" : null,
+            _ when isRefusal => $"refused the connection: {said}",
+            _ when lacksTls && Connections is null => $"does not answer as members do: {reason.TrimEnd('.')}. An HTTP port is named http://{place}",
+            _ => null,
         };
         return advice is null
             ? Failure(RaftKvError.Timeout, $"The member at {place} cannot be reached: {reason.TrimEnd('.')}.")

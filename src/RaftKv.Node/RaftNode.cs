@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Net;
 using RaftKv.Node.Persistence;
 using RaftKv.Node.Start;
@@ -220,6 +221,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     /// certificate of the cluster. Groups that share a host have one handler, the last that was named.
     /// </summary>
     /// <param name="handler">Serves one connection.</param>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public void ServeOperators(OperatorHandler handler) => _parts.Host.Operators = handler;
 
     /// <summary>How the disk has done lately.</summary>

@@ -7,7 +7,7 @@ using RaftKv.Operations;
 
 namespace RaftKv;
 
-/// <summary>Answers a <see cref="RemoteMember"/>. It waits on the connection's own thread, so it works while the pool is blocked.</summary>
+/// <summary>Answers <c>raftkv</c>. It waits on the connection's own thread, so it works while the pool is blocked.</summary>
 /// <param name="store">The store.</param>
 /// <param name="beginCopy">Opens it for a backup.</param>
 /// <param name="logger">Hears who asks for what. Keys and values stay out of it.</param>

@@ -5,7 +5,6 @@ using RaftKv.Housekeeping;
 using RaftKv.Node;
 using RaftKv.Node.Tests.Support;
 using RaftKv.Node.Transport;
-using RaftKv.Operations;
 using RaftKv.Raft;
 
 namespace RaftKv.Etcd.Tests;
@@ -94,10 +93,6 @@ public sealed class EmbeddedToolTests
         Assert.Equal(("leader", "The alarm NoSpace is on."), ((string?)watched["role"], (string?)watched["errors"]));
         Assert.Equal("""{"ended":["NoSpace"]}""", await cluster.SucceedAsync("disarm", "-o", "json"));
         Assert.Empty(store.Alarms.Current);
-
-        Assert.True(MemberEndPoint.TryParse(cluster.AddressOf(1), out EndPoint? address));
-        RemoteMember member = new(address, new OperatorAccess { ClusterId = "raftkv", SharedSecret = EmbeddedMembers.Secret });
-        Assert.NotNull(JsonNode.Parse(await member.CollectFactsAsync(withHashes: true, Cancel)));
     }
 
     [Fact]
@@ -110,7 +105,7 @@ public sealed class EmbeddedToolTests
         await cluster.FailAsync("has another shared secret", "put", "a", "1", "--secret=a typing error");
         await cluster.FailAsync("is not of cluster orders", "status", "--cluster-id=orders");
         await cluster.FailAsync("cannot be reached", "status", $"--peers=127.0.0.1:{TestServer.FreePort()}");
-        await cluster.FailAsync("is no address of a member", "status", $"--peers=http://{cluster.AddressOf(1)}");
+        await cluster.FailAsync("is no address of a member", "status", $"--peers=tcp://{cluster.AddressOf(1)}");
         cluster.Variables.Remove("RAFTKV_SECRET");
         await cluster.FailAsync("give RAFTKV_SECRET", "put", "a", "1");
         Assert.Equal(1, cluster.Stores[0].Status.Revision);
@@ -125,7 +120,7 @@ public sealed class EmbeddedToolTests
     {
         await using EmbeddedMembers cluster = await new EmbeddedMembers { SharedSecret = null }.StartAsync(1);
         await cluster.FailAsync("neither a shared secret nor certificates", "put", "a", "1");
-        Assert.Equal(RaftKvError.AccessDenied, (await WithoutCredentialsAsync(cluster)).Error);
+        Assert.Equal(RaftKvError.AccessDenied, WithoutCredentials(cluster).Error);
     }
 
     [Fact]
@@ -147,13 +142,11 @@ public sealed class EmbeddedToolTests
         string roots = $"--cacert={own["ca.crt"]}";
         await cluster.SucceedAsync("put", "a", "1", roots, $"--cert={own["client.crt"]}", $"--key={own["client.key"]}");
         await cluster.FailAsync("certificate", "put", "a", "2", roots, $"--cert={other["client.crt"]}", $"--key={other["client.key"]}");
-        Assert.Equal(RaftKvError.AccessDenied, (await WithoutCredentialsAsync(cluster)).Error);
+        Assert.Equal(RaftKvError.AccessDenied, WithoutCredentials(cluster).Error);
         Assert.Equal(2, cluster.Stores[0].Status.Revision);
     }
 
-    private static Task<RaftKvException> WithoutCredentialsAsync(EmbeddedMembers cluster)
-    {
-        RemoteMember member = new(IPEndPoint.Parse(cluster.AddressOf(1)), new OperatorAccess { ClusterId = "raftkv" });
-        return Assert.ThrowsAsync<RaftKvException>(() => member.GetStatusAsync(Cancel));
-    }
+    // The tool does not even try that.
+    private static RaftKvException WithoutCredentials(EmbeddedMembers cluster) => Assert.Throws<RaftKvException>(
+        () => new OperatorAccess { ClusterId = "raftkv" }.Connect(IPEndPoint.Parse(cluster.AddressOf(1)), Until.Patience, Cancel));
 }

@@ -21,7 +21,7 @@ internal sealed class ClusterOptions
 
     private readonly Option<string?> _peers = new("--peers")
     {
-        Description = "applications: where members reach each other, host:port, separated by commas; one is enough",
+        Description = "applications: where members reach each other, host:port or the URL of an HTTP port, separated by commas; one is enough",
     };
 
     private readonly Option<string?> _clusterId = new("--cluster-id") { Description = "applications: their ClusterId, if they set one" };
@@ -67,10 +67,14 @@ internal sealed class ClusterOptions
             throw new IOException("Give --peers for an application or --endpoints for servers, not both.");
         if (_server.AreNamed(parsed) || Read(parsed, _peers) is not { } peers)
             return new ServerCluster(_server.Urls(parsed), _server.Credentials(parsed));
-        EndPoint[] addresses = [.. peers.Split([',', ';'], StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries).Select(Address)];
+        string[] named = peers.Split([',', ';'], StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
+        EndPoint[] addresses = [.. named.Select(Address)];
+        string clusterId = Read(parsed, _clusterId) ?? Variable("RaftKv__ClusterId") ?? new KeyValueStoreOptions().ClusterId;
         OperatorAccess access = new()
         {
-            ClusterId = Read(parsed, _clusterId) ?? Variable("RaftKv__ClusterId") ?? new KeyValueStoreOptions().ClusterId,
+            ClusterId = clusterId,
+            // The members of one cluster are all reached in the same way.
+            Connections = named.Any(peer => UrlOf(peer) is not null) ? new HttpPorts(clusterId) : null,
             SharedSecret = Secret(parsed),
             Certificates = Certificates(_server.Credentials(parsed)),
         };
@@ -101,12 +105,16 @@ internal sealed class ClusterOptions
     // The settings Peers and Members of an application are both taken as they are.
     private static EndPoint Address(string peer)
     {
-        string place = peer[(peer.IndexOf('=', StringComparison.Ordinal) + 1)..].Trim();
+        string place = UrlOf(peer) is { } url
+            ? FormattableString.Invariant($"{url.Host}:{url.Port}")
+            : peer[(peer.IndexOf('=', StringComparison.Ordinal) + 1)..].Trim();
         return MemberEndPoint.TryParse(place, out EndPoint? address)
             && (address is not DnsEndPoint name || Uri.CheckHostName(name.Host) == UriHostNameType.Dns)
                 ? address
                 : throw new IOException($"'{peer}' in --peers is no address of a member; write host:port. Servers are named by --endpoints.");
     }
+
+    private static Uri? UrlOf(string peer) => Uri.TryCreate(peer, UriKind.Absolute, out Uri? url) && url.Scheme is "http" or "https" ? url : null;
 
     private string? Read(ParseResult parsed, Option<string?> option) => parsed.GetValue(option) ?? VariableOf(option);
 

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Security.Cryptography;
 using Google.Protobuf;
 using Grpc.Core;
@@ -102,6 +103,7 @@ public sealed class ClusterAdministration
     /// <param name="withHashes">Whether each hashes its store, which takes time.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <exception cref="RaftKvException"><see cref="RaftKvError.FormatNotSpoken"/>: it is an etcd, or runs an older release.</exception>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public async Task<string> CollectFactsAsync(bool withHashes, CancellationToken cancellationToken = default)
     {
         FactsRequest request = new() { WithHashes = withHashes };

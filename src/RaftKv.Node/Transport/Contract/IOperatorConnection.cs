@@ -1,7 +1,10 @@
+using System.ComponentModel;
+
 namespace RaftKv.Node.Transport;
 
 /// <summary>Carries messages between an operator and a member, in order. For one thread at a time, which waits in the calls.</summary>
 /// <remarks>What the network or the other side does ends a call with an <see cref="IOException"/>.</remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public interface IOperatorConnection : IDisposable
 {
     /// <summary>Where the other side is, in words.</summary>

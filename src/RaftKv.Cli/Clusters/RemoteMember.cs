@@ -3,17 +3,18 @@ using System.Text.Json;
 using RaftKv.Housekeeping;
 using RaftKv.Node;
 using RaftKv.Node.Transport;
+using RaftKv.Operations;
 
-namespace RaftKv.Operations;
+namespace RaftKv.Cli.Clusters;
 
-/// <summary>A member inside another process, operated through its port for members. This is how <c>raftkv</c> reaches an application.</summary>
+/// <summary>A member inside another process, operated through its port for members.</summary>
 /// <remarks>
-/// Each call has a connection and a thread of its own, so it is for tools and not for an application's traffic. Calls fail with
-/// <see cref="RaftKvException"/>: as <see cref="OperatorAccess.Connect"/> does, or with what the member said. A write is never sent twice.
+/// Each call has a connection and a thread of its own. Calls fail with <see cref="RaftKvException"/>:
+/// as <see cref="OperatorAccess.Connect"/> does, or with what the member said. A write is never sent twice.
 /// </remarks>
 /// <param name="address">Where other members reach it.</param>
 /// <param name="access">What it is shown.</param>
-public sealed class RemoteMember(EndPoint address, OperatorAccess access)
+internal sealed class RemoteMember(EndPoint address, OperatorAccess access)
 {
     private static readonly TimeSpan StatusPatience = TimeSpan.FromSeconds(5);
 
@@ -24,59 +25,52 @@ public sealed class RemoteMember(EndPoint address, OperatorAccess access)
     public EndPoint Address => address;
 
     /// <inheritdoc cref="StoreOperations.GetStatus"/>
-    public async Task<MemberStatus> GetStatusAsync(CancellationToken cancellationToken = default) =>
+    public async Task<MemberStatus> GetStatusAsync(CancellationToken cancellationToken) =>
         (await ReadAsync(new(OperatorRequest.Status), cancellationToken).ConfigureAwait(false)).Status!;
 
     /// <inheritdoc cref="StoreOperations.ChangeMembersAsync"/>
-    public Task ChangeMembersAsync(MembershipOrder order, CancellationToken cancellationToken = default) =>
+    public Task ChangeMembersAsync(MembershipOrder order, CancellationToken cancellationToken) =>
         WriteAsync(new(OperatorRequest.ChangeMembers) { Order = order }, cancellationToken);
 
     /// <inheritdoc cref="StoreOperations.MoveLeaderAsync"/>
-    public Task MoveLeaderAsync(long member, CancellationToken cancellationToken = default) =>
+    public Task MoveLeaderAsync(long member, CancellationToken cancellationToken) =>
         WriteAsync(new(OperatorRequest.MoveLeader) { Member = member }, cancellationToken);
 
     /// <inheritdoc cref="StoreOperations.DisarmAsync"/>
-    public async Task<IReadOnlyList<AlarmKind>> DisarmAsync(CancellationToken cancellationToken = default) =>
+    public async Task<IReadOnlyList<AlarmKind>> DisarmAsync(CancellationToken cancellationToken) =>
         (await WriteAsync(new(OperatorRequest.Disarm), cancellationToken).ConfigureAwait(false)).Alarms!;
 
     /// <summary>Has the member collect facts about all members: <c>KeyValueStore.Diagnostics</c>.</summary>
     /// <param name="withHashes">Whether each hashes its store, which takes time.</param>
     /// <param name="cancellationToken">Gives up.</param>
-    public async Task<string> CollectFactsAsync(bool withHashes, CancellationToken cancellationToken = default) =>
+    public async Task<string> CollectFactsAsync(bool withHashes, CancellationToken cancellationToken) =>
         (await ReadAsync(new(OperatorRequest.Diagnose) { WithHashes = withHashes }, cancellationToken).ConfigureAwait(false)).Facts!;
 
     /// <summary>Stores a value under a key.</summary>
-    public async Task<PutResult> PutAsync(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, CancellationToken cancellationToken = default)
+    public async Task<PutResult> PutAsync(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, CancellationToken cancellationToken)
     {
         OperatorResponse done = await WriteAsync(new(OperatorRequest.Put) { Key = key, Value = value }, cancellationToken).ConfigureAwait(false);
         return new PutResult { Revision = done.Revision };
     }
 
     /// <summary>Deletes every key of a range, at one revision.</summary>
-    public async Task<DeleteResult> DeleteAsync(KeyRange range, CancellationToken cancellationToken = default)
+    public async Task<DeleteResult> DeleteAsync(KeyRange range, CancellationToken cancellationToken)
     {
-        ArgumentNullException.ThrowIfNull(range);
         OperatorResponse done = await WriteAsync(OperatorRequest.About(OperatorRequest.Delete, range), cancellationToken).ConfigureAwait(false);
         return new DeleteResult { Revision = done.Revision, Deleted = done.Count };
     }
 
     /// <summary>Counts the keys of a range.</summary>
-    public async Task<long> CountAsync(KeyRange range, CancellationToken cancellationToken = default)
-    {
-        ArgumentNullException.ThrowIfNull(range);
-        return (await ReadAsync(OperatorRequest.About(OperatorRequest.Count, range), cancellationToken).ConfigureAwait(false)).Count;
-    }
+    public async Task<long> CountAsync(KeyRange range, CancellationToken cancellationToken) =>
+        (await ReadAsync(OperatorRequest.About(OperatorRequest.Count, range), cancellationToken).ConfigureAwait(false)).Count;
 
     /// <summary>Reads a range of any size, as of one moment and in the order of its keys.</summary>
     /// <param name="range">The keys.</param>
     /// <param name="options">Its revision, its limit, whether it is serializable and whether keys are enough count; the rest does not.</param>
     /// <param name="take">Takes each pair. The member gives up if it waits for a minute.</param>
     /// <param name="cancellationToken">Gives up.</param>
-    public Task ReadAsync(KeyRange range, RangeOptions options, Action<KeyValue> take, CancellationToken cancellationToken = default)
+    public Task ReadAsync(KeyRange range, RangeOptions options, Action<KeyValue> take, CancellationToken cancellationToken)
     {
-        ArgumentNullException.ThrowIfNull(range);
-        ArgumentNullException.ThrowIfNull(options);
-        ArgumentNullException.ThrowIfNull(take);
         OperatorRequest request = OperatorRequest.About(OperatorRequest.Read, range) with
         {
             Revision = options.Revision,
@@ -93,24 +87,23 @@ public sealed class RemoteMember(EndPoint address, OperatorAccess access)
     }
 
     /// <summary>Gives up the history before a revision, on all members.</summary>
-    public Task CompactAsync(long revision, CancellationToken cancellationToken = default) =>
+    public Task CompactAsync(long revision, CancellationToken cancellationToken) =>
         WriteAsync(new(OperatorRequest.Compact) { Revision = revision }, cancellationToken);
 
     /// <summary>Writes what the member's own <c>BackupAsync</c> writes.</summary>
     /// <param name="destination">Takes it. What was written before an exception is no backup.</param>
     /// <param name="serializable">Whether it is of what this member has, possibly stale, even without a leader.</param>
-    /// <param name="progress">Hears how many bytes of how many have come; null for none.</param>
+    /// <param name="progress">Hears how many bytes of how many have come.</param>
     /// <param name="cancellationToken">Gives up.</param>
     public async Task<BackupResult> BackupAsync(
-        Stream destination, bool serializable = false, Action<long, long>? progress = null, CancellationToken cancellationToken = default)
+        Stream destination, bool serializable, Action<long, long> progress, CancellationToken cancellationToken)
     {
-        ArgumentNullException.ThrowIfNull(destination);
         (long done, long total) = (0, 0);
         void TakePiece(ReadOnlyMemory<byte> piece)
         {
             destination.Write(piece.Span);
             done += piece.Length;
-            progress?.Invoke(done, total);
+            progress(done, total);
         }
         OperatorRequest request = new(OperatorRequest.Backup) { Serializable = serializable };
         OperatorResponse end =

@@ -1,0 +1,38 @@
+using System.Text.Json.Nodes;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+using RaftKv.Cli;
+
+namespace RaftKv.Hosting.Tests;
+
+/// <summary><c>raftkv</c> on members that talk over their application's HTTP port.</summary>
+public sealed class HttpPortToolTests
+{
+    private static CancellationToken Cancel => TestContext.Current.CancellationToken;
+
+    [Theory]
+    [InlineData(HttpProtocols.Http1AndHttp2, "http")]
+    [InlineData(HttpProtocols.Http2, "https")]
+    public async Task A_url_leads_to_all_members_and_the_secret_is_needed_there_too(HttpProtocols protocols, string scheme)
+    {
+        await using HttpCluster cluster = new(protocols, scheme == "https");
+        await cluster.StartFoundersAsync(2);
+        Dictionary<string, string> variables =
+            new() { ["RAFTKV_PEERS"] = $"{scheme}://{cluster.Addresses[0]}", ["RAFTKV_SECRET"] = HttpCluster.Secret };
+        async Task<string> RunAsync(int exitCode, params string[] command)
+        {
+            using StringWriter output = new();
+            int ended = await CommandLine.RunAsync("raftkv", command, new Surroundings(output, output, variables, Cancel));
+            Assert.True(ended == exitCode, $"raftkv {command[0]} ended with {ended}:\n{output}");
+            return output.ToString().TrimEnd();
+        }
+
+        Assert.Equal(2, JsonNode.Parse(await RunAsync(0, "status", "--voters=2", "-o", "json"))!["members"]!.AsArray().Count);
+        string value = new('v', 600_000);
+        await RunAsync(0, "put", "k", value);
+        Assert.Equal(value, await RunAsync(0, "get", "k"));
+        Assert.EndsWith("has another shared secret.", await RunAsync(1, "get", "k", "--secret=another"), StringComparison.Ordinal);
+        string bare = $"{cluster.Addresses[0]}";
+        if (scheme == "http")
+            Assert.Contains($"named http://{bare}", await RunAsync(1, "status", $"--peers={bare}"), StringComparison.Ordinal);
+    }
+}
