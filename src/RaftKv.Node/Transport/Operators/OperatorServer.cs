@@ -31,6 +31,7 @@ internal sealed class OperatorServer(TcpTransportOptions options)
             using OperatorConnection admitted = new(connection, remote, options.Clock, Patience, stopping);
             admitted.Send([]);
             handler!(admitted, stopping);
+            admitted.AwaitEnd();
             return "";
         }
         finally
