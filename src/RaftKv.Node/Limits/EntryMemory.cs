@@ -39,7 +39,10 @@ internal sealed class EntryMemory(long heldBytesMax, long unwrittenBytesMax, lon
     public long Unwritten => _unwritten.Used;
 
     /// <summary>Whether the disk has so much to do that no group takes entries.</summary>
-    public bool IsFull => Unwritten >= UnwrittenBytesMax - pieceBytesMax;
+    public bool IsFull => Unwritten >= UnwrittenBytesAlone;
+
+    /// <summary>How many may be on their way to the disk of a group that is alone, before it takes no more.</summary>
+    public long UnwrittenBytesAlone => UnwrittenBytesMax - pieceBytesMax;
 
     /// <summary>Whether some is left of what is for whoever needs it.</summary>
     public bool HasRoom => Held < heldBytesMax / 2;
@@ -56,11 +59,11 @@ internal sealed class EntryMemory(long heldBytesMax, long unwrittenBytesMax, lon
         long window = heldBytesMax / 4 / groups;
         long least = Math.Max(1, heldBytesMax / 4 / PartsOfApply / groups);
         long left = heldBytesMax / 2 - (Held - own.Held);
-        long unwritten = UnwrittenBytesMax - pieceBytesMax - (Unwritten - own.Unwritten);
+        long unwritten = UnwrittenBytesAlone - (Unwritten - own.Unwritten);
         return new EntryLimits(
             Math.Min(WindowBytesMax, window),
             Math.Clamp(left / 2 / PartsOfApply, least, Math.Max(least, _applyBytesMax)),
-            Math.Max(0, unwritten / 2));
+            Math.Max(0, groups == 1 ? unwritten : unwritten / 2));
     }
 
     /// <summary>Whether a group was told less than it could use.</summary>

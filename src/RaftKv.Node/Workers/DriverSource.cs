@@ -8,6 +8,8 @@ namespace RaftKv.Node.Workers;
 internal sealed class DriverSource(
     GroupId id, RaftNodeOptions options, HostParts host, EntryStore store, GroupMachine machine, ILogSink log, StatusBoard board)
 {
+    private static readonly long InflightBytesMax = new RaftOptions { Self = default }.InflightBytesMax;
+
     private readonly SplittableRandom _random = new((ulong)RandomNumber.Next());
 
     /// <summary>Whether this member belongs to the group by the last driver made, as far as its own log can tell.</summary>
@@ -82,5 +84,7 @@ internal sealed class DriverSource(
         EntryBytesMax = Command.PayloadBytesLimit + CommandEnvelope.HeaderBytes,
         PendingReadsMax = options.PendingReadsMax,
         ForwardedProposalsMax = options.PendingProposalsMax,
+        // A follower with the same memory would drop what is beyond this, and all behind it would be read from the log and sent again.
+        InflightBytesMax = Math.Min(InflightBytesMax, host.Memory.Entries.UnwrittenBytesAlone),
     };
 }

@@ -5,7 +5,8 @@ namespace RaftKv.Storage.Wal;
 /// <summary>Reads entries back from where they lie, many with one read where they lie close, and checks every byte.</summary>
 internal sealed class EntryReader(long group, IBlockCodec codec, long maxBytes, List<WalEntry> into)
 {
-    private const int PieceBytesMax = 256 << 10;
+    // Larger arrays are freed only by collections of the whole heap.
+    private const int PieceBytesMax = 80 << 10;
     private const int GapBytesMax = 4 << 10;
 
     private long _bytes;

@@ -59,6 +59,14 @@ public sealed class EntryMemoryTests
         Assert.Equal((Unwritten - Piece) / 2, memory.LimitsFor(in two).UnwrittenBytes);
     }
 
+    [Fact]
+    public void A_group_that_is_alone_takes_all_that_its_leader_may_have_in_flight()
+    {
+        EntryMemory memory = Of(1);
+        Assert.Equal(Unwritten - Piece, memory.UnwrittenBytesAlone);
+        Assert.Equal(memory.UnwrittenBytesAlone, memory.LimitsFor(default).UnwrittenBytes);
+    }
+
     private static EntryMemory Of(int groups)
     {
         EntryMemory memory = new(Held, Unwritten, Piece);
