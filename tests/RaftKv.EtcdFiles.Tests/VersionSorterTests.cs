@@ -64,6 +64,31 @@ public sealed class VersionSorterTests : IDisposable
     }
 
     [Fact]
+    public void Merging_many_parts_takes_no_memory_for_the_values_of_each()
+    {
+        const int PartBytes = 200_000;
+        byte[] value = new byte[60_000];
+        using VersionSorter sorter = VersionSorter.OnDisk(_folder.FullName, PartBytes);
+        KeyWriter writer = new(sorter);
+        for (int at = 600; at > 0; at--)
+            writer.Put((at, 0), "key"u8, value, 1, at, 0);
+        sorter.Complete();
+
+        long allocated = 0;
+        BoltWriter.Write(Stream.Null, BoltWriter.Measure(Fill), Fill);
+        Assert.InRange(allocated, 1, 10 * PartBytes);
+
+        void Fill(BoltWriter database)
+        {
+            database.BeginBucket(EtcdDatabase.Keys);
+            long before = GC.GetAllocatedBytesForCurrentThread();
+            sorter.WriteTo(database);
+            allocated = GC.GetAllocatedBytesForCurrentThread() - before;
+            database.EndBucket();
+        }
+    }
+
+    [Fact]
     public void Those_who_sort_at_the_same_time_share_the_memory()
     {
         SortingMemory memory = new(100);

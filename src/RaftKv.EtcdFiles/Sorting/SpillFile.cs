@@ -9,7 +9,7 @@ internal sealed class SpillFile(string folder) : IDisposable
 {
     private const int WriteBytes = 1 << 20;
 
-    private readonly byte[] _gathered = new byte[WriteBytes];
+    private byte[] _gathered = new byte[WriteBytes];
     private int _gatheredLength;
     private FileStream? _file;
     private long _length;
@@ -42,6 +42,15 @@ internal sealed class SpillFile(string folder) : IDisposable
             destination = destination[count..];
             from += count;
         }
+    }
+
+    /// <summary>Reads bytes that must be there, into memory that is good until the next call.</summary>
+    public ReadOnlySpan<byte> Read(long from, int count)
+    {
+        if (_gathered.Length < count)
+            _gathered = new byte[Math.Max(count, 2L * _gathered.Length)];
+        Read(from, _gathered.AsSpan(0, count));
+        return _gathered.AsSpan(0, count);
     }
 
     public void Dispose() => _file?.Dispose();

@@ -7,26 +7,33 @@ namespace RaftKv.EtcdFiles.Sorting;
 /// <param name="bufferBytes">How much to read at a time.</param>
 internal sealed class StretchReader(SpillFile file, long from, long to, int bufferBytes)
 {
-    private byte[] _buffer = [];
+    private readonly byte[] _buffer = new byte[Math.Min(bufferBytes, to - from)];
     private int _start;
     private int _end;
 
-    /// <summary>The next bytes, which must be there; good until the next call.</summary>
+    /// <summary>The next bytes, which must be there; good until the next call, of this or another reader of the file.</summary>
     public ReadOnlySpan<byte> Take(int count)
     {
+        if (count > _buffer.Length)
+            return TakeLong(count);
         if (_end - _start < count)
-            Fill(count);
+            Fill();
         _start += count;
         return _buffer.AsSpan(_start - count, count);
     }
 
-    private void Fill(int count)
+    // There may be thousands of readers, and each would keep memory for the longest record that it has met.
+    private ReadOnlySpan<byte> TakeLong(int count)
+    {
+        long at = from - (_end - _start);
+        (from, _start, _end) = (at + count, 0, 0);
+        return file.Read(at, count);
+    }
+
+    private void Fill()
     {
         int left = _end - _start;
-        byte[] old = _buffer;
-        if (_buffer.Length < count || _buffer.Length == 0)
-            _buffer = new byte[Math.Max(count, bufferBytes)];
-        old.AsSpan(_start, left).CopyTo(_buffer);
+        _buffer.AsSpan(_start, left).CopyTo(_buffer);
         int more = (int)Math.Min(_buffer.Length - left, to - from);
         file.Read(from, _buffer.AsSpan(left, more));
         from += more;

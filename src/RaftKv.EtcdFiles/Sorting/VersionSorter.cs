@@ -12,8 +12,8 @@ public sealed class VersionSorter : IEntryTarget, IDisposable
 
     // What all parts in the file may read ahead together.
     private const int AheadBytes = 48 << 20;
-    private const int AheadBytesMin = 16 << 10;
     private const int AheadBytesMax = 512 << 10;
+    private const int HeadsAheadBytesMax = 16 << 10;
 
     private readonly SortingMemory _memory;
     private readonly SpillFile _file;
@@ -106,13 +106,13 @@ public sealed class VersionSorter : IEntryTarget, IDisposable
 
     private PriorityQueue<SortedPart, VersionHead> Begin(bool isMeasuring)
     {
-        int ahead = Math.Clamp((int)Math.Min(AheadBytes, 2L * _partBytes) / Math.Max(1, _inFile.Count), AheadBytesMin, AheadBytesMax);
+        int ahead = Math.Min((int)Math.Min(AheadBytes, 3L * _partBytes / 2) / Math.Max(1, _inFile.Count), AheadBytesMax);
         IEnumerable<SortedPart> parts =
         [
             new PartInMemory(_filling),
             .. _inMemory.Select(part => new PartInMemory(part)),
             .. _inFile.Select(part => new PartInFile(
-                new StretchReader(_file, part.Heads, part.Records, AheadBytesMin),
+                new StretchReader(_file, part.Heads, part.Records, Math.Min(ahead / 4, HeadsAheadBytesMax)),
                 isMeasuring ? null : new StretchReader(_file, part.Records, part.End, ahead),
                 part.Count)),
         ];
