@@ -497,7 +497,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
 
     /// <summary>A fingerprint of the history up to a revision; equal on all members that have reached it.</summary>
     /// <param name="revision">The revision; 0 for the newest one here.</param>
-    public uint Hash(long revision = 0) => _reader.Hash(revision);
+    public uint Hash(long revision = 0) => _reader.Hash(revision, Memory.AnswerBytes);
 
     /// <summary>
     /// Writes a backup of the whole store, history included, beside reads and writes; <see cref="StoreRecovery.Restore"/> makes a

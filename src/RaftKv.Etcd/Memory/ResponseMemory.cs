@@ -21,10 +21,9 @@ internal sealed class ResponseMemory(KeyValueStore store, TimeProvider time)
     private const int PairBytes = 64;
     private const long AmpleBytes = 512L * 1024 * 1024;
 
-    public MemoryPool Pool { get; } = new(store.Memory.AnswerBytes, waitingMax: int.MaxValue, time);
+    private readonly MemoryPool? _sorting = store.Memory.AnswerBytes < AmpleBytes ? new(store.Memory.AnswerBytes, int.MaxValue, time) : null;
 
-    /// <summary>Where memory is tight, snapshots are made one at a time, with as much again as there is for answers; else null.</summary>
-    public MemoryPool? Snapshots { get; } = store.Memory.AnswerBytes < AmpleBytes ? new(store.Memory.AnswerBytes, int.MaxValue, time) : null;
+    public MemoryPool Pool { get; } = new(store.Memory.AnswerBytes, waitingMax: int.MaxValue, time);
 
     /// <summary>How much is read without asking.</summary>
     public int UnaskedBytes => (int)Math.Clamp(Pool.BytesMax / 64, 64 * 1024, 4 * 1024 * 1024);
@@ -62,6 +61,12 @@ internal sealed class ResponseMemory(KeyValueStore store, TimeProvider time)
     /// <exception cref="RpcException">There was none in time.</exception>
     public ValueTask<Reservation> ReserveAsync(ServerCallContext context, long bytes) =>
         Pool.ReserveAsync(Cost(context, bytes), CallMemory.Patience(context.Http()), context.CancellationToken);
+
+    /// <summary>Where memory is tight, snapshots and hashes take turns in as much again as there is for answers; else null at once.</summary>
+    /// <exception cref="RpcException">Its turn did not come in time.</exception>
+    public async ValueTask<Reservation?> ReserveSortingAsync(ServerCallContext context) => _sorting is null
+        ? null
+        : await _sorting.ReserveAsync(_sorting.BytesMax, CallMemory.Patience(context.Http()), context.CancellationToken).ConfigureAwait(false);
 
     /// <summary>Runs a transaction that only reads, whose answer is built whole.</summary>
     /// <exception cref="RpcException">There is no room for it now, or never will be.</exception>

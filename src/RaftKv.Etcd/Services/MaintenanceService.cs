@@ -78,14 +78,14 @@ internal sealed class MaintenanceService(
 
     public override async Task<HashResponse> Hash(HashRequest request, ServerCallContext context) => new()
     {
-        Hash = await Task.Run(() => store.Hash(), context.CancellationToken).ConfigureAwait(false),
+        Hash = await HashAsync(revision: 0, context).ConfigureAwait(false),
         Header = headers.Now(),
     };
 
     public override async Task<HashKVResponse> HashKV(HashKVRequest request, ServerCallContext context)
     {
         long revision = request.Revision == 0 ? store.Status.Revision : request.Revision;
-        uint hash = await Task.Run(() => store.Hash(revision), context.CancellationToken).ConfigureAwait(false);
+        uint hash = await HashAsync(revision, context).ConfigureAwait(false);
         long compacted = store.Status.CompactedRevision;
         return new HashKVResponse { Header = headers.Now(), Hash = hash, HashRevision = revision, CompactRevision = compacted == 0 ? -1 : compacted };
     }
@@ -94,9 +94,7 @@ internal sealed class MaintenanceService(
     public override async Task Snapshot(
         SnapshotRequest request, IServerStreamWriter<SnapshotResponse> responseStream, ServerCallContext context)
     {
-        using Reservation? turn = memory.Snapshots is { } turns
-            ? await turns.ReserveAsync(turns.BytesMax, CallMemory.Patience(context.Http()), context.CancellationToken).ConfigureAwait(false)
-            : null;
+        using Reservation? turn = await memory.ReserveSortingAsync(context).ConfigureAwait(false);
         SnapshotStream snapshot =
             await SnapshotStream.BeginAsync(store, options.Value.TemporaryFolder, (int?)turn?.Bytes, context.CancellationToken).ConfigureAwait(false);
         await using ConfiguredAsyncDisposable ended = snapshot.ConfigureAwait(false);
@@ -137,5 +135,11 @@ internal sealed class MaintenanceService(
         {
             throw EtcdStatus.TransferTimedOut.Error();
         }
+    }
+
+    private async Task<uint> HashAsync(long revision, ServerCallContext context)
+    {
+        using Reservation? turn = await memory.ReserveSortingAsync(context).ConfigureAwait(false);
+        return await Task.Run(() => store.Hash(revision), context.CancellationToken).ConfigureAwait(false);
     }
 }

@@ -168,13 +168,25 @@ public sealed class MvccReadTransaction : IDisposable
     /// <param name="revision">The revision; 0 or less: the newest.</param>
     /// <param name="transient">These values are left out, for whether they are there depends on later revisions.</param>
     /// <param name="hash">The hash.</param>
-    public RevisionStatus TryHash(long revision, IReadOnlyList<TransientValues> transient, out uint hash)
+    public RevisionStatus TryHash(long revision, IReadOnlyList<TransientValues> transient, out uint hash) =>
+        TryHash(revision, transient, long.MaxValue, out hash);
+
+    /// <summary>The same within a bound on memory.</summary>
+    /// <param name="revision">The revision; 0 or less: the newest.</param>
+    /// <param name="transient">These values are left out.</param>
+    /// <param name="memoryBytesMax">
+    /// The most memory for sorting; no more than 384 MiB are used. A version takes 48 bytes, and those that do not fit take further passes.
+    /// </param>
+    /// <param name="hash">The hash.</param>
+    public RevisionStatus TryHash(long revision, IReadOnlyList<TransientValues> transient, long memoryBytesMax, out uint hash)
     {
+        ArgumentOutOfRangeException.ThrowIfNegativeOrZero(memoryBytesMax);
         VersionReader versions = Versions;
         _reader.Pin();
         try
         {
-            return new RevisionHash(versions) { Transient = new(_store.File) { Rules = transient } }.TryCompute(revision, out hash);
+            RevisionHash hashing = new(versions, memoryBytesMax) { Transient = new(_store.File) { Rules = transient } };
+            return hashing.TryCompute(revision, out hash);
         }
         finally
         {

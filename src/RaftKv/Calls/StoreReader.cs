@@ -94,9 +94,9 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
 
     public long Count(KeyRange keys, long revision) => Range(Queries.Count(keys, revision)).Count;
 
-    public uint Hash(long revision) => Read(snapshot =>
+    public uint Hash(long revision, long memoryBytesMax) => Read(snapshot =>
     {
-        RevisionStatus status = snapshot.TryHash(revision, TransientRecords.Read(snapshot), out uint hash);
+        RevisionStatus status = snapshot.TryHash(revision, TransientRecords.Read(snapshot), memoryBytesMax, out uint hash);
         Require(status, revision, snapshot);
         return hash;
     });

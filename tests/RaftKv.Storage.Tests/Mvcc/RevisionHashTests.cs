@@ -32,6 +32,8 @@ public class RevisionHashTests
                 using MvccReadTransaction view = store.BeginRead();
                 Assert.Equal(RevisionStatus.Ok, view.TryHash(0, out uint hash));
                 Assert.Equal(Reference(scenario.Model, scenario.Model.Revision), hash);
+                Assert.Equal(RevisionStatus.Ok, view.TryHash(0, [], memoryBytesMax: 1, out uint inPasses));
+                Assert.Equal(hash, inPasses);
                 long middle = (scenario.Model.Compacted + scenario.Model.Revision) / 2;
                 Assert.Equal(RevisionStatus.Ok, view.TryHash(middle, out uint older));
                 Assert.Equal(Reference(scenario.Model, middle), older);

@@ -23,13 +23,16 @@ internal sealed class RecordSums(long recordsMax)
         public int CompareTo(Sum other) => Revision != other.Revision ? Revision.CompareTo(other.Revision) : Order.CompareTo(other.Order);
     }
 
+    /// <summary>Whether a record at a place may count in this pass.</summary>
+    public bool Takes((long Revision, int Order) place) => place.CompareTo(_done) > 0 && place.CompareTo(_end) <= 0;
+
     /// <summary>Adds a record; one that was there already changes nothing.</summary>
     /// <param name="place">Its place.</param>
     /// <param name="length">Its bytes.</param>
     /// <param name="checksum">Their CRC-32C.</param>
     public void Add((long Revision, int Order) place, int length, uint checksum)
     {
-        if (place.CompareTo(_done) <= 0 || place.CompareTo(_end) > 0)
+        if (!Takes(place))
             return;
         _sums.Add(new Sum(place.Revision, place.Order, length, checksum));
         if (_sums.Count < recordsMax)

@@ -1,16 +1,21 @@
 using System.Buffers.Binary;
+using System.Numerics;
 using RaftKv.Storage.Trees;
 
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>etcd's HashKV: CRC-32C over "key" and the records of the history in order, as etcd would store them.</summary>
 /// <remarks>Each record is summed where it lies, for to look them up in their order would read a page for each.</remarks>
-internal sealed class RevisionHash(VersionReader versions, int recordsMax = RevisionHash.RecordsMax)
+internal sealed class RevisionHash(VersionReader versions, long memoryBytesMax)
 {
     private const int EtcdKeyBytesMax = 18;
-    private const int RecordsMax = 8 << 20;     // of 24 bytes each
+    private const int RecordsMin = 16;
+    private const int RecordsMax = 8 << 20;
 
-    private readonly RecordSums _sums = new(recordsMax);
+    // A sum has 24 bytes, and their list leaves as much garbage as it grows.
+    private const int BytesPerRecord = 48;
+
+    private readonly RecordSums _sums = new(1L << BitOperations.Log2((ulong)Math.Clamp(memoryBytesMax / BytesPerRecord, RecordsMin, RecordsMax)));
     private readonly byte[] _etcdKey = new byte[EtcdKeyBytesMax];
     private byte[] _etcdValue = new byte[4096];
 
@@ -36,6 +41,9 @@ internal sealed class RevisionHash(VersionReader versions, int recordsMax = Revi
 
     private void Add(ReadOnlySpan<byte> key, in VersionRecord version)
     {
+        // So a value is read in about one pass, and not in each.
+        if (!_sums.Takes(version.Place))
+            return;
         BinaryPrimitives.WriteInt64BigEndian(_etcdKey, version.ModRevision);
         _etcdKey[8] = (byte)'_';
         BinaryPrimitives.WriteInt64BigEndian(_etcdKey.AsSpan(9), version.Order);
