@@ -50,6 +50,17 @@ public sealed class MemoryLimitTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Thousands_of_small_puts_at_once_are_applied_or_refused()
+    {
+        KV.KVClient keys = new(Connect());
+        ByteString value = UnsafeByteOperations.UnsafeWrap(Large.Memory[..15_000]);
+
+        bool[] applied = await Task.WhenAll(Enumerable.Range(0, 3000).Select(i => IsTakenAsync(() => PutAsync(keys, $"k{i}", value))));
+        Assert.Equal(applied.Count(true), (await keys.RangeAsync(new RangeRequest(All()) { CountOnly = true })).Count);
+        AssertSound();
+    }
+
+    [Fact]
     public async Task Large_puts_in_JSON_wait_too()
     {
         await Task.WhenAll(Enumerable.Range(0, 40).Select(i => Until.True(
@@ -123,20 +134,20 @@ public sealed class MemoryLimitTests : IAsyncLifetime
     private static async Task PutAsync(KV.KVClient keys, string key, ByteString value) =>
         await keys.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8(key), Value = value });
 
-    private static Task AgainAsync(Func<Task> call) => Until.True(
-        async () =>
+    private static Task AgainAsync(Func<Task> call) => Until.True(() => IsTakenAsync(call), "it is taken").WaitAsync(Until.Patience);
+
+    private static async Task<bool> IsTakenAsync(Func<Task> call)
+    {
+        try
         {
-            try
-            {
-                await call();
-                return true;
-            }
-            catch (RpcException refusal) when (refusal.Status.Detail == "etcdserver: too many requests")
-            {
-                return false;
-            }
-        },
-        "it is taken").WaitAsync(Until.Patience);
+            await call();
+            return true;
+        }
+        catch (RpcException refusal) when (refusal.Status.Detail == "etcdserver: too many requests")
+        {
+            return false;
+        }
+    }
 
     private GrpcChannel Connect()
     {

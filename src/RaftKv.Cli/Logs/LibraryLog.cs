@@ -111,6 +111,7 @@ internal sealed class LibraryLog(JsonLog log, TimeProvider time) : ILoggerProvid
     private sealed class Logger(LibraryLog library, string category) : ILogger
     {
         private const string Template = "{OriginalFormat}";
+        private const string GrpcCalls = "Grpc.AspNetCore.Server.ServerCallHandler";
 
         public IDisposable? BeginScope<TState>(TState state) where TState : notnull => null;
 
@@ -118,6 +119,9 @@ internal sealed class LibraryLog(JsonLog log, TimeProvider time) : ILoggerProvid
 
         public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
         {
+            // gRPC takes a client that gives up while its request is read for an error, and in an overload there are thousands of them.
+            if (exception is IOException or OperationCanceledException && category == GrpcCalls)
+                logLevel = LogLevel.Debug;
             if (!IsEnabled(logLevel))
                 return;
             IEnumerable<(string, object?)> fields = (state as IReadOnlyList<KeyValuePair<string, object?>> ?? [])

@@ -1,4 +1,5 @@
 using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.DependencyInjection;
@@ -24,6 +25,7 @@ internal static class ApiHost
         // Without what ASP.NET Core reads from files and variables of its own: the flags say everything.
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.WebHost.UseKestrelCore();
+        builder.Services.AddSingleton<IMemoryPoolFactory<byte>>(new BlockPool(Math.Min(store.Memory.BudgetBytes / 6, 32 << 20)));
         builder.Services.AddSingleton(loggers);
         builder.Services.AddSingleton(store);
         builder.Services.AddEtcdApi(api =>
@@ -35,7 +37,7 @@ internal static class ApiHost
         builder.Services.AddSingleton<IHostLifetime, QuietLifetime>();
         builder.Services.Configure<SocketTransportOptions>(sockets =>
         {
-            // A buffer of 4 KiB for a connection on which nothing happens spares one system call for each that something does.
+            // A buffer for a connection on which nothing happens spares one system call for each that something does.
             sockets.WaitForDataBeforeAllocatingBuffer = false;
             sockets.CreateBoundListenSocket = ports.Bind;
         });

@@ -42,14 +42,20 @@ internal sealed class MemoryPool(long bytesMax, int waitingMax, TimeProvider tim
 
     /// <summary>Waits for room.</summary>
     /// <exception cref="Grpc.Core.RpcException">Too many wait, or there was none in time.</exception>
-    public async ValueTask<Reservation> ReserveAsync(long bytes, TimeSpan patience, CancellationToken cancellationToken)
+    public async ValueTask<Reservation> ReserveAsync(long bytes, TimeSpan patience, CancellationToken cancellationToken) =>
+        await TryReserveAsync(bytes, patience, cancellationToken).ConfigureAwait(false) ?? throw EtcdStatus.NoMemory.Error();
+
+    /// <summary>Waits for room; null if too many wait, or there was none in time.</summary>
+    public async ValueTask<Reservation?> TryReserveAsync(long bytes, TimeSpan patience, CancellationToken cancellationToken)
     {
         LinkedListNode<Waiter> waiter;
         lock (_lock)
         {
             if (TryReserve(bytes) is { } free)
                 return free;
-            waiter = _waiting.Count < waitingMax ? _waiting.AddLast(new Waiter(bytes)) : throw EtcdStatus.NoMemory.Error();
+            if (_waiting.Count >= waitingMax)
+                return null;
+            waiter = _waiting.AddLast(new Waiter(bytes));
         }
         Task<Reservation> granted = waiter.Value.Task;
         for (long start = time.GetTimestamp(); ;)
@@ -67,7 +73,7 @@ internal sealed class MemoryPool(long bytesMax, int waitingMax, TimeProvider tim
                 Grant();
             }
             cancellationToken.ThrowIfCancellationRequested();
-            throw EtcdStatus.NoMemory.Error();
+            return null;
         }
         return await granted.ConfigureAwait(false);
     }

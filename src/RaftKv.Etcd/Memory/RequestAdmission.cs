@@ -8,14 +8,16 @@ using Microsoft.AspNetCore.Routing;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.Options;
+using RaftKv.Etcd.Errors;
 using RaftKv.Etcd.Gateway;
 
 namespace RaftKv.Etcd.Memory;
 
 /// <summary>
-/// Has a large request for keys wait for memory before it is read; flow control holds its client back meanwhile. Small requests, renewals of
-/// leases and probes never wait here.
+/// Has a request for keys wait for memory before it is read; flow control holds its client back meanwhile. Renewals of leases and probes never
+/// wait here.
 /// </summary>
+/// <remarks>Small requests pass the large ones until they are very many. Reads and writes are counted apart, for writes wait for disks.</remarks>
 internal sealed class RequestAdmission
 {
     private const int GrpcHeaderBytes = 5;
@@ -24,11 +26,22 @@ internal sealed class RequestAdmission
     private const int GrpcCopies = 4;
     private const int JsonCopies = 12;
 
+    // What Kestrel, gRPC and the store keep for a call, whatever it asks.
+    private const int CallBytes = 8 * 1024;
+
+    // What three members admit together must fit the leader's memory for unwritten entries. Beyond it writes are sent again and again and the log
+    // is read back, so that less gets done. It counts for the start of a request only: of large ones few are under way, and more than one should be.
+    private const int LeaderCopies = 8;
+
     private const int WindowBytesMin = 64 * 1024;
     private const int WindowBytesUsual = 768 * 1024;
 
+    private static readonly string RefusalCode = EtcdStatus.NoMemory.StatusCode.ToString("D");
+
     private readonly int _requestBytesMax;
     private readonly int _waitingMax;
+    private readonly Allowance _smallReads;
+    private readonly Allowance _smallWrites;
 
     public RequestAdmission(KeyValueStore store, IOptions<EtcdApiOptions> options, TimeProvider time)
     {
@@ -37,6 +50,7 @@ internal sealed class RequestAdmission
         WindowBytes = (int)Math.Clamp(bytes / 512, WindowBytesMin, WindowBytesUsual);
         _waitingMax = (int)Math.Min(1024, bytes / WindowBytes);
         Pool = new MemoryPool(bytes, _waitingMax, time);
+        (_smallReads, _smallWrites) = (new Allowance(bytes / 2), new Allowance(bytes / 2));
     }
 
     public MemoryPool Pool { get; }
@@ -68,7 +82,8 @@ internal sealed class RequestAdmission
         if (endpoint is RouteEndpointBuilder { RoutePattern.RawText: { } path, RequestDelegate: { } call }
             && path.Contains("etcdserverpb.KV/", StringComparison.Ordinal))
         {
-            endpoint.RequestDelegate = http => ServeGrpcAsync(http, call);
+            Allowance small = path.Contains("/Range", StringComparison.Ordinal) ? _smallReads : _smallWrites;
+            endpoint.RequestDelegate = http => ServeGrpcAsync(http, call, small);
         }
     }
 
@@ -80,37 +95,66 @@ internal sealed class RequestAdmission
         long bytes = http.Request.ContentLength ?? await PeekAsync(http, JsonLength).ConfigureAwait(false) ?? 0;
         if (bytes <= CallMemory.SmallBytes)
             return null;
-        return await ReserveAsync(http, JsonCopies * Math.Min(bytes, 2L * _requestBytesMax)).ConfigureAwait(false);
+        return await TryReserveAsync(http, JsonCopies * Math.Min(bytes, 2L * _requestBytesMax)).ConfigureAwait(false)
+            ?? throw EtcdStatus.NoMemory.Error();
     }
 
-    private async Task ServeGrpcAsync(HttpContext http, RequestDelegate call)
+    private async Task ServeGrpcAsync(HttpContext http, RequestDelegate call, Allowance small)
     {
         Reservation? held = null;
+        long cost;
         try
         {
-            if (await PeekAsync(http, MessageLength).ConfigureAwait(false) is > CallMemory.SmallBytes and long bytes)
-                held = await ReserveAsync(http, GrpcCopies * Math.Min(bytes, _requestBytesMax)).ConfigureAwait(false);
-        }
-        catch (RpcException refusal)
-        {
-            http.Response.ContentType = "application/grpc";
-            http.Response.Headers.GrpcStatus = refusal.StatusCode.ToString("D");
-            http.Response.Headers.GrpcMessage = refusal.Status.Detail;
-            return;
+            long bytes = await PeekAsync(http, MessageLength).ConfigureAwait(false) ?? 0;
+            cost = CallBytes + (GrpcCopies * Math.Min(bytes, _requestBytesMax)) + (LeaderCopies * Math.Min(bytes, WindowBytesMin));
+            if (bytes > CallMemory.SmallBytes || !small.TryTake(cost))
+            {
+                held = await TryReserveAsync(http, cost).ConfigureAwait(false);
+                if (held is null)
+                {
+                    await RefuseAsync(http, bytes).ConfigureAwait(false);
+                    return;
+                }
+            }
         }
         catch (Exception gone) when (gone is OperationCanceledException or IOException)
         {
             http.Abort();
             return;
         }
-        using (held)
+        try
+        {
             await call(http).ConfigureAwait(false);
+        }
+        finally
+        {
+            if (held is null)
+                small.Return(cost);
+            held?.Dispose();
+        }
     }
 
-    private async ValueTask<Reservation> ReserveAsync(HttpContext http, long bytes)
+    // Without an exception: in an overload most calls end here, and what they cost is taken from those that are served.
+    private async ValueTask RefuseAsync(HttpContext http, long bytes)
     {
-        Reservation held = await Pool.ReserveAsync(bytes, CallMemory.Patience(http), http.RequestAborted).ConfigureAwait(false);
-        held.AwaitClient(http.Abort);
+        // Kestrel keeps a stream that was answered before its request's end for five seconds, and looks at all those after each read. What fits
+        // the window is on its way anyway.
+        PipeReader body = http.Request.BodyReader;
+        for (long left = bytes <= WindowBytes ? GrpcHeaderBytes + bytes : -1; left >= 0;)
+        {
+            ReadResult read = await body.ReadAsync(CancellationToken.None).ConfigureAwait(false);
+            left = read.IsCompleted || read.IsCanceled ? -1 : left - read.Buffer.Length;
+            body.AdvanceTo(read.Buffer.End);
+        }
+        http.Response.ContentType = "application/grpc";
+        http.Response.Headers.GrpcStatus = RefusalCode;
+        http.Response.Headers.GrpcMessage = EtcdStatus.NoMemory.Detail;
+    }
+
+    private async ValueTask<Reservation?> TryReserveAsync(HttpContext http, long bytes)
+    {
+        Reservation? held = await Pool.TryReserveAsync(bytes, CallMemory.Patience(http), http.RequestAborted).ConfigureAwait(false);
+        held?.AwaitClient(http.Abort);
         http.Features.Set(held);
         return held;
     }
