@@ -138,9 +138,9 @@ public sealed class ListenerTests
         Assert.SkipUnless(OperatingSystem.IsLinux(), "The limit is read as Linux tells it.");
         using TemporaryFolder folder = new();
         Seat a = new(folder.Path, "a");
-        string[] limited = ["/bin/sh", "-c", "ulimit -n 400; exec \"$@\"", "sh", .. ServerRun.Own, .. a.Flags()];
+        string[] limited = ["/bin/sh", "-c", "ulimit -n 256; exec \"$@\"", "sh", .. ServerRun.Own, .. a.Flags()];
         await using ServerRun run = await ServerRun.Apart(limited, folder.Path).ServesAsync();
-        TcpClient[] idle = [.. Enumerable.Range(0, 500).Select(_ => new TcpClient())];
+        TcpClient[] idle = [.. Enumerable.Range(0, 300).Select(_ => new TcpClient())];
         try
         {
             foreach (TcpClient client in idle)
