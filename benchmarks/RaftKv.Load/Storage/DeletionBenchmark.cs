@@ -11,7 +11,7 @@ internal sealed class DeletionBenchmark(string root, int keys, List<Figure> repo
 {
     private const int Rounds = 7;
     private const int KeysPerLoad = 1000;
-    private const int KeysAtOnce = 1024;     // as the façade deletes them
+    private const int KeysAtOnce = 4096;     // as the façade deletes them
     private const long CacheBytes = 64L << 20;
 
     private readonly Workload _workload = new(keys, scattered: true);

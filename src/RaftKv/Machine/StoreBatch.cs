@@ -8,8 +8,8 @@ namespace RaftKv.Machine;
 /// <param name="goesOn">Called between parts of what may take long; throws when the batch is to be given up.</param>
 internal sealed class StoreBatch(MvccWriteTransaction transaction, LeaseBook leases, Action? goesOn = null) : IStoreView, IStoreWriter
 {
-    // Less than a millisecond of work.
-    private const int KeysAtOnce = 1024;
+    // About a millisecond of work.
+    private const int KeysAtOnce = 4096;
 
     public long Revision => transaction.Revision;
 

@@ -28,20 +28,28 @@ public class KeyEraserTests(ITestOutputHelper output)
         }
     }
 
-    [Fact]
-    public void Deleting_many_keys_looks_for_a_leaf_once_for_many_of_them()
+    // From the second round on the history has an earlier deletion between each two new ones.
+    [Theory]
+    [InlineData(1)]
+    [InlineData(3)]
+    public void Deleting_many_keys_looks_for_a_leaf_once_for_many_of_them(int rounds)
     {
         const int keys = 20_000;
         using MvccStore store = Open(new SplittableRandom(1), 4096);
-        using MvccWriteTransaction batch = store.BeginWrite();
-        for (int key = 0; key < keys; key++)
-            batch.Put(Encoding.ASCII.GetBytes($"key{key * 7919L % keys:D13}"), new byte[32]);
-        Assert.Equal(keys, batch.Range(new RangeQuery { Key = All, RangeEnd = All, CountOnly = true }).Count);
-        long before = store.Trees.Writer.Path.Descents;
-        Assert.Equal(keys, batch.DeleteRange(All, All));
-        double each = (store.Trees.Writer.Path.Descents - before) / (double)keys;
-        output.WriteLine($"{each:F3} leaves looked for, for each key");
-        Assert.InRange(each, 0, 0.05);
+        for (int round = 0; round < rounds; round++)
+        {
+            using MvccWriteTransaction batch = store.BeginWrite();
+            for (int key = 0; key < keys; key++)
+                batch.Put(Encoding.ASCII.GetBytes($"key{key * 7919L % keys:D13}"), new byte[32]);
+            Assert.Equal(keys, batch.Range(new RangeQuery { Key = All, RangeEnd = All, CountOnly = true }).Count);
+            long before = store.Trees.Writer.Path.Descents;
+            Assert.Equal(keys, batch.DeleteRange(All, All));
+            double each = (store.Trees.Writer.Path.Descents - before) / (double)keys;
+            output.WriteLine($"{each:F3} leaves looked for, for each key");
+            Assert.InRange(each, 0, round == 0 ? 0.05 : 0.15);
+            batch.Commit(default);
+        }
+        Assert.Empty(store.Check().Defects);
     }
 
     private static void Run(ulong seed)
@@ -55,7 +63,7 @@ public class KeyEraserTests(ITestOutputHelper output)
         for (int round = 0; round < 8; round++)
         {
             List<(byte[] Key, byte[] Value, long Lease)> puts = Enumerable.Range(0, random.Next(keySpace))
-                .Select(_ => Put(random, keySpace, prefixBytes, pageSizeBytes)).ToList();
+                .Select(_ => Put(random, keySpace, prefixBytes, pageSizeBytes, hasLongKeys: seed % 2 == 0)).ToList();
             (byte[] from, byte[] to) = (Key(random.Next(keySpace), prefixBytes, 0), Key(random.Next(keySpace), prefixBytes, 0));
             if (random.Chance(0.3))
                 (from, to) = (All, All);
@@ -70,10 +78,11 @@ public class KeyEraserTests(ITestOutputHelper output)
         }
     }
 
-    private static (byte[] Key, byte[] Value, long Lease) Put(SplittableRandom random, int keySpace, int prefixBytes, int pageSizeBytes)
+    private static (byte[] Key, byte[] Value, long Lease) Put(
+        SplittableRandom random, int keySpace, int prefixBytes, int pageSizeBytes, bool hasLongKeys)
     {
         // Some keys are long in the history alone, some values lie in runs.
-        int longer = random.Chance(0.01) ? random.Next(pageSizeBytes / 4) : 0;
+        int longer = hasLongKeys && random.Chance(0.01) ? random.Next(pageSizeBytes / 4) : 0;
         int valueBytes = random.Chance(0.02) ? random.Next(2 * pageSizeBytes) : random.Next(60);
         return (Key(random.Next(keySpace), prefixBytes, longer), new byte[valueBytes], random.Chance(0.1) ? 1 + random.Next(3) : 0);
     }

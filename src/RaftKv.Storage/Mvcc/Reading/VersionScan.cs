@@ -45,9 +45,14 @@ internal sealed class VersionScan
     public ReadOnlySpan<byte> Key => _candidate.AsSpan(0, _keyLength);
 
     /// <summary>The present version; valid until the scan moves or another operation begins.</summary>
-    public VersionRecord Record => _onKeys
-        ? Newest()
-        : VersionRecord.Parse(_record.AsSpan(0, _recordLength), _recordIsRun);
+    public VersionRecord Record => VersionRecord.Parse(Stored(out bool isRun), isRun);
+
+    /// <summary>The same as it is stored, and whether its value lies in a run.</summary>
+    public ReadOnlySpan<byte> Stored(out bool isRun)
+    {
+        isRun = _recordIsRun;
+        return _onKeys ? Newest(out isRun) : _record.AsSpan(0, _recordLength);
+    }
 
     public bool MoveNext() => _history is null ? MoveNewest() : MoveOlder(_history);
 
@@ -61,10 +66,15 @@ internal sealed class VersionScan
     }
 
     // Of the key that the cursor over the keys stands on.
-    private VersionRecord Newest()
-        => _waiting is not null && _waiting.Has(Key)
-            ? VersionRecord.Parse(_waiting.Version, isRun: false)
-            : VersionRecord.Parse(_keys.Value, _keys.IsRun);
+    private ReadOnlySpan<byte> Newest(out bool isRun)
+    {
+        isRun = false;
+        if (_waiting is not null && _waiting.Has(Key))
+            return _waiting.Version;
+        NodePage leaf = _keys.Entry(out int index);
+        isRun = (leaf.ValueInfo(index) & NodePage.RunFlag) != 0;
+        return leaf.Value(index);
+    }
 
     private bool MoveNewest()
     {
@@ -145,7 +155,7 @@ internal sealed class VersionScan
         (long Revision, int Order)? newest = null;
         if (inKeys)
         {
-            VersionRecord record = Newest();
+            VersionRecord record = VersionRecord.Parse(Newest(out bool isRun), isRun);
             if (record.ModRevision <= _revision)
                 return Take(record);
             newest = record.Place;
@@ -160,10 +170,18 @@ internal sealed class VersionScan
         return HistoryKey.WriteGrouped(_historyKey, key);
     }
 
-    private static int Copy(TreeCursor cursor, ref byte[] buffer)
+    private static unsafe int Copy(TreeCursor cursor, ref byte[] buffer)
     {
-        Scratch.Reserve(ref buffer, cursor.KeyLength);
-        return cursor.CopyKey(buffer);
+        NodePage leaf = cursor.Entry(out int index);
+        int length = leaf.KeyLength(index);
+        fixed (byte* key = Scratch.Reserve(ref buffer, length))
+        {
+            if (leaf.IsLong(index))
+                return cursor.CopyKey(buffer);
+            ShortCopy.Copy(leaf.At + leaf.PrefixOffset, key, leaf.PrefixLength);
+            ShortCopy.Copy(leaf.At + leaf.CellOffset(index) + NodePage.LeafCellBytes, key + leaf.PrefixLength, length - leaf.PrefixLength);
+        }
+        return length;
     }
 
     private bool Take(in VersionRecord record)

@@ -1,4 +1,5 @@
 using System.Numerics;
+using System.Runtime.CompilerServices;
 using System.Runtime.Intrinsics;
 using RaftKv.Storage.Pages;
 
@@ -71,6 +72,23 @@ internal readonly ref struct VersionRecord
         return bytes;
     }
 
+    /// <summary>Only the lease of a version as it is stored.</summary>
+    public static long LeaseOf(ReadOnlySpan<byte> bytes)
+    {
+        // It is the last of the numbers, and only 0 ends with a byte of 0.
+        return bytes[bytes.Length - ValueOf(bytes).Length - 1] == 0 ? 0 : Parse(bytes, isRun: false).Lease;
+    }
+
+    /// <summary>Writes a deletion and returns the length.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public static int WriteDeletion(Span<byte> destination, long revision, int order)
+    {
+        int at = PutNumber(destination, (ulong)revision);
+        at += PutNumber(destination[at..], (ulong)order);
+        destination[at] = destination[at + 1] = destination[at + 2] = 0;
+        return at + 3;
+    }
+
     /// <summary>Writes everything but the value and returns the length.</summary>
     public int WriteHeader(Span<byte> destination)
     {
@@ -119,6 +137,7 @@ internal readonly ref struct VersionRecord
         throw new InvariantViolationException("a number in a record ends within ten bytes");
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static int PutNumber(Span<byte> destination, ulong number)
     {
         int at = 0;

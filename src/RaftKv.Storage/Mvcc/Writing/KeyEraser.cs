@@ -4,19 +4,22 @@ using RaftKv.Storage.Trees;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>
-/// Deletes the keys of a range, some hundred in a pass: first what they leave behind is written, leaf by leaf, then they go from the tree of keys
+/// Deletes the keys of a range, some thousand in a pass: first what they leave behind is written, leaf by leaf, then they go from the tree of keys
 /// together, whose leaves need not be copied for that. Owned by the writer.
 /// </summary>
 internal sealed class KeyEraser(TreeStore store, VersionWriter writer, WaitingVersions waiting)
 {
-    private const int KeysPerPass = 512;
+    private const int KeysPerPass = 4096;
     private const int BytesPerPass = 1 << 20;
+
+    // A key that has to go by itself takes those of its pass with it, so such a pass is short.
+    private const int KeysPerSlowPass = 512;
 
     // Fewer are quicker to delete one by one.
     private const int KeysTogetherMin = 8;
 
-    private readonly List<Victim> _victims = new(KeysPerPass);
-    private readonly NodeEntry[] _entries = new NodeEntry[KeysPerPass];
+    private readonly List<Victim> _victims = [];
+    private NodeEntry[] _entries = [];
     private byte[] _bytes = [];
     private byte[] _leaseKey = [];
     private int _length;
@@ -59,21 +62,26 @@ internal sealed class KeyEraser(TreeStore store, VersionWriter writer, WaitingVe
         bool fitsCells = versions.Format >= StoreFormat.Carrying;
         versions.Reader.Pin();
         VersionScan scan = versions.Scan(interval, versions.Revision);
-        while (_victims.Count < keysMax && _length < BytesPerPass && scan.MoveNext())
+        int inlineKeyBytesMax = TreeLimits.InlineKeyBytesMax(store.PageSizeBytes);
+        bool hasTransient = writer.Transient.Rules.Count > 0;
+        while (_victims.Count < keysMax && (fitsCells || _victims.Count < KeysPerSlowPass) && _length < BytesPerPass && scan.MoveNext())
         {
-            Victim victim = Keep(scan.Key, scan.Record, revision, order + _victims.Count);
-            _victims.Add(victim);
-            fitsCells &= !writer.Transient.Concern(Key(victim))
+            Victim victim = Keep(scan.Key, scan.Stored(out bool isRun), isRun, revision, order + _victims.Count);
+            bool fits = !(hasTransient && writer.Transient.Concern(Key(victim)))
                 && RevisionEntry.CanCarry(store.PageSizeBytes, victim.KeyLength, victim.RecordLength)
-                && HistoryKey.Length(victim.KeyLength) <= TreeLimits.InlineKeyBytesMax(store.PageSizeBytes);
+                && HistoryKey.Length(victim.KeyLength) <= inlineKeyBytesMax;
+            if (!fits && _victims.Count >= KeysPerSlowPass)
+                break;
+            _victims.Add(victim);
+            fitsCells &= fits;
         }
         return fitsCells;
     }
 
-    private Victim Keep(ReadOnlySpan<byte> key, in VersionRecord record, long revision, int order)
+    private Victim Keep(ReadOnlySpan<byte> key, ReadOnlySpan<byte> record, bool isRun, long revision, int order)
     {
-        int bytesMax = HistoryKey.SuffixBytes + RevisionEntry.HeadBytesMax + key.Length + record.Value.Length + HistoryKey.Length(key.Length)
-            + 2 * VersionRecord.HeaderBytesMax;
+        int bytesMax = HistoryKey.SuffixBytes + RevisionEntry.HeadBytesMax + key.Length + record.Length + HistoryKey.Length(key.Length)
+            + VersionRecord.HeaderBytesMax;
         if (_length + bytesMax > _bytes.Length)
             Array.Resize(ref _bytes, Math.Max(_length + bytesMax, 2 * _bytes.Length));
         Span<byte> bytes = _bytes.AsSpan(_length);
@@ -82,11 +90,11 @@ internal sealed class KeyEraser(TreeStore store, VersionWriter writer, WaitingVe
         keyStart += RevisionEntry.WriteCarryingHead(bytes[keyStart..], (ChangeKind.Delete, false), key.Length);
         key.CopyTo(bytes[keyStart..]);
         int end = keyStart + key.Length;
-        int recordLength = record.Write(bytes[end..]);
-        end += recordLength;
+        record.CopyTo(bytes[end..]);
+        end += record.Length;
         int deletionLength = HistoryKey.Write(bytes[end..], key, revision, order);
-        deletionLength += new VersionRecord { ModRevision = revision, Order = order }.WriteHeader(bytes[(end + deletionLength)..]);
-        var victim = new Victim(_length, _length + keyStart, key.Length, recordLength, deletionLength, record.IsRun, record.Lease);
+        deletionLength += VersionRecord.WriteDeletion(bytes[(end + deletionLength)..], revision, order);
+        var victim = new Victim(_length, _length + keyStart, key.Length, record.Length, deletionLength, isRun, VersionRecord.LeaseOf(record));
         _length += end + deletionLength;
         return victim;
     }
@@ -103,6 +111,8 @@ internal sealed class KeyEraser(TreeStore store, VersionWriter writer, WaitingVe
 
     private unsafe void PutTogether(TreeTransaction transaction)
     {
+        if (_entries.Length < _victims.Count)
+            _entries = new NodeEntry[_victims.Capacity];
         Span<NodeEntry> entries = _entries.AsSpan(0, _victims.Count);
         fixed (byte* bytes = _bytes)
         {

@@ -160,16 +160,26 @@ internal readonly unsafe struct NodePage(byte* at)
     /// <summary>What a branch says of this page: the entries in the leaves below, or in it, and whether all are without runs.</summary>
     public long Summarize()
     {
-        long count = IsLeaf ? Count : 0;
+        if (IsLeaf)
+            return SummarizeLeaf();
+        long count = 0;
         long runFree = RunFreeFlag;
         for (int i = 0; i < Count; i++)
         {
-            if (!IsLeaf)
-                count += ChildCount(i);
-            if (HasRun(i) || (!IsLeaf && !IsRunFree(i)))
+            count += ChildCount(i);
+            if (IsLong(i) || !IsRunFree(i))
                 runFree = 0;
         }
         return count | runFree;
+    }
+
+    private long SummarizeLeaf()
+    {
+        int count = Count;
+        int flags = 0;
+        for (int i = 0; i < count; i++)
+            flags |= (*(ushort*)(Slot(i) + 6) & LongFlag) | (ValueInfo(i) & RunFlag);
+        return flags == 0 ? (uint)count | RunFreeFlag : count;
     }
 
     public int CellLength(int index)
@@ -318,6 +328,7 @@ internal readonly unsafe struct NodePage(byte* at)
         return at + cell;
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void SetSlot(int index, ReadOnlySpan<byte> rest, bool isLong, int cell)
     {
         byte* slot = Slot(index);

@@ -72,8 +72,11 @@ internal sealed unsafe class NodeBuilder : IDisposable
             page.PrefixLength = prefix;
             page.CellsStart = offset;
         }
-        for (int i = 0; i < entries.Length; i++)
-            Append(page, entries[i], i, prefix, leaf);
+        if (leaf)
+            WriteLeafCells(page, entries, prefix);
+        else
+            WriteBranchCells(page, entries, prefix);
+        page.Count = entries.Length;
         page.ClearGap();
         return page;
     }
@@ -82,29 +85,42 @@ internal sealed unsafe class NodeBuilder : IDisposable
     public void Place(int scratchPage, NodePage page)
         => Buffer.MemoryCopy(_scratch + scratchPage * _pageSizeBytes, page.At, _pageSizeBytes, _pageSizeBytes);
 
-    private static void Append(NodePage page, in NodeEntry entry, int index, int prefix, bool leaf)
+    private static void WriteLeafCells(NodePage page, ReadOnlySpan<NodeEntry> entries, int prefix)
     {
-        int stored = StoredLength(entry, index, prefix, leaf);
-        int cellLength = page.CellHeaderBytes + stored + (leaf ? entry.PayloadLength : 0);
-        int offset = page.CellsStart - cellLength;
-        Invariant.Check(page.Gap >= cellLength + NodePage.SlotBytes);
-        byte* cell = page.At + offset;
-        byte* rest = cell + page.CellHeaderBytes;
-        if (stored > 0)
+        int slotsEnd = NodePage.HeaderBytes + entries.Length * NodePage.SlotBytes;
+        int offset = page.CellsStart;
+        for (int i = 0; i < entries.Length; i++)
+        {
+            ref readonly NodeEntry entry = ref entries[i];
+            int stored = entry.StoredLength(prefix);
+            offset -= NodePage.LeafCellBytes + stored + entry.PayloadLength;
+            Invariant.Check(offset >= slotsEnd);
+            byte* rest = page.At + offset + NodePage.LeafCellBytes;
+            *(ushort*)(page.At + offset) = (ushort)entry.Info;
             entry.CopyStored(prefix, rest);
-        if (leaf)
-        {
-            *(ushort*)cell = (ushort)entry.Info;
-            entry.Payload.CopyTo(new Span<byte>(rest + stored, entry.PayloadLength));
-        }
-        else
-        {
-            entry.Payload.CopyTo(new Span<byte>(cell, NodePage.BranchCellBytes));
+            entry.CopyPayload(rest + stored);
+            page.SetSlot(i, new ReadOnlySpan<byte>(rest, entry.InlineLength - prefix), entry.IsLong, offset);
         }
         page.CellsStart = offset;
-        page.Count = index + 1;
-        bool isLong = entry.IsLong && stored > 0;
-        page.SetSlot(index, new ReadOnlySpan<byte>(rest, isLong ? stored - RunReference.Bytes : stored), isLong, offset);
+    }
+
+    private static void WriteBranchCells(NodePage page, ReadOnlySpan<NodeEntry> entries, int prefix)
+    {
+        int slotsEnd = NodePage.HeaderBytes + entries.Length * NodePage.SlotBytes;
+        int offset = page.CellsStart;
+        for (int i = 0; i < entries.Length; i++)
+        {
+            ref readonly NodeEntry entry = ref entries[i];
+            int stored = StoredLength(entry, i, prefix, leaf: false);
+            offset -= NodePage.BranchCellBytes + stored;
+            Invariant.Check(offset >= slotsEnd);
+            byte* rest = page.At + offset + NodePage.BranchCellBytes;
+            entry.Payload.CopyTo(new Span<byte>(page.At + offset, NodePage.BranchCellBytes));
+            if (stored > 0)
+                entry.CopyStored(prefix, rest);
+            page.SetSlot(i, new ReadOnlySpan<byte>(rest, stored > 0 ? entry.InlineLength - prefix : 0), entry.IsLong && stored > 0, offset);
+        }
+        page.CellsStart = offset;
     }
 
     private static int StoredLength(in NodeEntry entry, int index, int prefix, bool leaf)

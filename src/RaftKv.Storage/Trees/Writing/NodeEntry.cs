@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using RaftKv.Storage.Pages;
 
 namespace RaftKv.Storage.Trees;
@@ -41,6 +42,7 @@ internal readonly unsafe struct NodeEntry
 
     public ReadOnlySpan<byte> Payload => new(_payload, PayloadLength);
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static NodeEntry FromPage(NodePage page, int index)
     {
         byte* cell = page.At + page.CellOffset(index);
@@ -77,7 +79,20 @@ internal readonly unsafe struct NodeEntry
     }
 
     /// <summary>Copies what a cell has of the key from byte <paramref name="skip"/> on, with the reference to its run.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void CopyStored(int skip, byte* destination)
+    {
+        if (skip >= _prefixLength && !IsLong)
+            ShortCopy.Copy(_rest + skip - _prefixLength, destination, InlineLength - skip);
+        else
+            CopyStoredParts(skip, destination);
+    }
+
+    /// <summary>Copies the payload.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public void CopyPayload(byte* destination) => ShortCopy.Copy(_payload, destination, PayloadLength);
+
+    private void CopyStoredParts(int skip, byte* destination)
     {
         int fromPrefix = Math.Max(0, _prefixLength - skip);
         int restSkip = Math.Max(0, skip - _prefixLength);

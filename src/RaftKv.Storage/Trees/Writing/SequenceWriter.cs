@@ -15,6 +15,8 @@ internal sealed class SequenceWriter(int pageSizeBytes, NodeBuilder builder, Tre
     private const int LongPrefixMax = TreeLimits.LongInlineBytesMin - NodePage.LongRestBytesMin;
 
     private readonly NodeEntry[] _entries = builder.Entries;
+    private int[] _places = [];
+    private NodeEntry[] _merged = [];
 
     /// <summary>Puts the first entries into the leaf at the end of the path, where the first one belongs, and behind it; how many.</summary>
     public int Put(ReadOnlySpan<NodeEntry> added)
@@ -25,6 +27,8 @@ internal sealed class SequenceWriter(int pageSizeBytes, NodeBuilder builder, Tre
         int count = CountBeforeNext(leaf, index, added);
         if (count >= TogetherMin)
             return PutTogether(leaf, index, added[..count]);
+        if (index > 0 && added.Length >= TogetherMin && Merge(leaf, added) is > 0 and int merged)
+            return merged;
         Note(added[..1]);
         spreader.Insert(path.Depth, index, added[..1]);
         return 1;
@@ -74,6 +78,55 @@ internal sealed class SequenceWriter(int pageSizeBytes, NodeBuilder builder, Tre
         if (behind > 0)
             cuts[++pieces] = all.Length;
         spreader.Spread(path.Depth, all, cuts[..(pieces + 1)], full);
+        return count;
+    }
+
+    // Puts those that lie between the leaf's first and last entry, and so have its prefix; none if they are few. They fill a page at most, so
+    // that three pages take all.
+    private int Merge(NodePage leaf, ReadOnlySpan<NodeEntry> added)
+    {
+        int count = FindPlaces(leaf, added);
+        if (count < TogetherMin)
+            return 0;
+        if (_merged.Length == 0)
+            _merged = new NodeEntry[_entries.Length];
+        int length = 0;
+        for (int own = 0, next = 0; own < leaf.Count; own++)
+        {
+            // The prefix of pages with long keys is another matter.
+            if (leaf.IsLong(own))
+                return 0;
+            while (next < count && _places[next] == own)
+                _merged[length++] = added[next++];
+            _merged[length++] = NodeEntry.FromPage(leaf, own);
+        }
+        Span<int> cuts = stackalloc int[NodeSpreader.PagesMax + 1];
+        cuts.Clear();
+        if (Pack(0, _merged.AsSpan(0, length), cuts, out int full) < length)
+            return 0;
+        Note(added[..count]);
+        cuts[full + 1] = length;
+        if (full == 0)
+            builder.Build(leaf, _entries.AsSpan(0, length), leaf.Number, 0, path.Transaction.Number);
+        else
+            spreader.Spread(path.Depth, _entries.AsSpan(0, length), cuts[..(full + 2)], full: 0);
+        return count;
+    }
+
+    private int FindPlaces(NodePage leaf, ReadOnlySpan<NodeEntry> added)
+    {
+        if (_places.Length == 0)
+            _places = new int[pageSizeBytes / NodePage.SlotBytes];
+        int count = 0;
+        for (int bytes = NodePage.HeaderBytes; count < added.Length; count++)
+        {
+            int place = leaf.LowerBound(added[count].Rest, path.File, out bool isThere);
+            Invariant.Check(!isThere);
+            bytes += Bytes(added[count]) - leaf.PrefixLength;
+            if (place == leaf.Count || bytes > pageSizeBytes)
+                break;
+            _places[count] = place;
+        }
         return count;
     }
 

@@ -43,13 +43,14 @@ internal static class Queries
     };
 
     /// <summary>Asks for the next pairs of a range that is read in parts, in the order of keys.</summary>
-    public static RangeQuery Part(KeyRange rest, RangeOptions options, long limit, bool keysOnly, long bytesMax) => new()
+    public static RangeQuery Part(KeyRange rest, RangeOptions options, long limit, bool keysOnly, long bytesMax, Memory<byte> buffer) => new()
     {
         Key = Start(rest),
         RangeEnd = End(rest),
         Revision = options.Revision,
         Limit = limit,
         BytesMax = bytesMax,
+        Buffer = buffer,
         KeysOnly = keysOnly,
         SkipsCount = true,
         ModRevisionMin = options.ModRevisionMin,

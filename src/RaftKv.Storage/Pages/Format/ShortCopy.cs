@@ -1,0 +1,45 @@
+using System.Runtime.CompilerServices;
+using System.Runtime.Intrinsics;
+
+namespace RaftKv.Storage.Pages;
+
+/// <summary>Copies the few bytes of a key or a small value, where the call of the usual way costs more than the copy.</summary>
+internal static unsafe class ShortCopy
+{
+    /// <summary>Copies bytes to a place that they do not overlap, and touches no others.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public static void Copy(byte* from, byte* to, int length)
+    {
+        if (length > 64)
+        {
+            Buffer.MemoryCopy(from, to, length, length);
+        }
+        else if (length >= 32)
+        {
+            BothEnds<Vector256<byte>>(from, to, length);
+        }
+        else if (length >= 16)
+        {
+            BothEnds<Vector128<byte>>(from, to, length);
+        }
+        else if (length >= sizeof(long))
+        {
+            BothEnds<long>(from, to, length);
+        }
+        else if (length >= sizeof(int))
+        {
+            BothEnds<int>(from, to, length);
+        }
+        else if (length > 0)
+        {
+            (to[0], to[length >> 1], to[length - 1]) = (from[0], from[length >> 1], from[length - 1]);
+        }
+    }
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private static void BothEnds<T>(byte* from, byte* to, int length) where T : unmanaged
+    {
+        Unsafe.WriteUnaligned(to, Unsafe.ReadUnaligned<T>(from));
+        Unsafe.WriteUnaligned(to + length - sizeof(T), Unsafe.ReadUnaligned<T>(from + length - sizeof(T)));
+    }
+}
