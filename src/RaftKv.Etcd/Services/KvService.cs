@@ -14,6 +14,9 @@ namespace RaftKv.Etcd.Services;
 internal sealed class KvService(
     KeyValueStore store, Headers headers, ResponseMemory memory, EtcdMetrics metrics, IOptions<EtcdApiOptions> api, TimeProvider time) : KV.KVBase
 {
+    // So much of a list is read in vain if it turns out longer.
+    private const int WholeBytesMax = 128 * 1024;
+
     public override async Task<RangeResponse> Range(RangeRequest request, ServerCallContext context)
     {
         if (request.Key.IsEmpty)
@@ -96,7 +99,7 @@ internal sealed class KvService(
     // Null, with nothing kept, when it is large or there is no room for it.
     private RangeResult? TryReadWhole(RangeReader reader, ServerCallContext context)
     {
-        IReadOnlyList<KeyValue> pairs = reader.Read(memory.UnaskedBytes);
+        IReadOnlyList<KeyValue> pairs = reader.Read(Math.Min(memory.UnaskedBytes, WholeBytesMax));
         return reader.IsDone && memory.TryHold(context, ResponseMemory.Bytes(pairs))
             ? new RangeResult { Revision = reader.Revision, Items = pairs, Count = reader.Count(), More = reader.More }
             : null;

@@ -95,8 +95,9 @@ internal sealed class LargeRange(RangeReader reader, ResponseHeader header, bool
 
     private void WritePart(bool isFirst)
     {
+        using IMemoryOwner<byte> buffer = MemoryPool<byte>.Shared.Rent(PartBytes);
         RangeResponse part = new();
-        part.Kvs.AddRange(reader.Read(PartBytes).Select(pair => Conversions.Pair(pair, hidesLeases)));
+        part.Kvs.AddRange(reader.Read(buffer.Memory[..PartBytes]).Select(pair => Conversions.Pair(pair, hidesLeases)));
         if (!_isJson)
             part.WriteTo(Body);
         for (int i = 0; _isJson && i < part.Kvs.Count; i++)

@@ -53,6 +53,14 @@ public sealed class RangeReader : IDisposable
         return Queries.Pairs(Next(_options.KeysOnly, bytesMax));
     }
 
+    /// <summary>The same into the caller's memory, which leaves less garbage. The pairs are good until that is used again.</summary>
+    /// <param name="buffer">Its length bounds them as in <see cref="Read(int)"/>. A first pair that is longer gets memory of its own.</param>
+    public IReadOnlyList<KeyValue> Read(Memory<byte> buffer)
+    {
+        ArgumentOutOfRangeException.ThrowIfZero(buffer.Length, nameof(buffer));
+        return Queries.Pairs(Next(_options.KeysOnly, buffer.Length, buffer));
+    }
+
     /// <summary>Goes through the pairs that are left without reading their values, for who must know the size of the whole beforehand.</summary>
     /// <param name="visit">Takes each pair without its value, and the length that the value has when it is read.</param>
     public void Skim(Action<KeyValue, int> visit)
@@ -71,11 +79,12 @@ public sealed class RangeReader : IDisposable
     /// <summary>Lets go of that moment.</summary>
     public void Dispose() => _view.Dispose();
 
-    private IReadOnlyList<Storage.Mvcc.KeyValue> Next(bool keysOnly, int bytesMax)
+    private IReadOnlyList<Storage.Mvcc.KeyValue> Next(bool keysOnly, int bytesMax, Memory<byte> buffer = default)
     {
         if (_rest is not { } rest)
             return [];
-        Storage.Mvcc.RangeResult part = Find(Queries.Part(rest, _options, _options.Limit > 0 ? _options.Limit - _given : 0, keysOnly, bytesMax));
+        long limit = _options.Limit > 0 ? _options.Limit - _given : 0;
+        Storage.Mvcc.RangeResult part = Find(Queries.Part(rest, _options, limit, keysOnly, bytesMax, buffer));
         _given += part.Items.Count;
         _rest = part.IsCut ? rest.After(part.Items[^1].Key) : null;
         More = part is { IsCut: false, More: true };

@@ -78,7 +78,7 @@ public sealed class MemoryBudgetTests
             reader.Rewind();
             List<KeyValue> pairs = [];
             while (!reader.IsDone)
-                pairs.AddRange(reader.Read(1 + random.Next(1000)));
+                pairs.AddRange(random.Chance(0.5) ? reader.Read(1 + random.Next(1000)) : reader.Read(new byte[1 + random.Next(1000)]));
 
             Assert.Equal(
                 Text.Of(whole), Text.Of(new RangeResult { Revision = reader.Revision, Items = pairs, Count = reader.Count(), More = reader.More }));

@@ -23,6 +23,12 @@ public sealed class RangeQuery
     /// </summary>
     public long BytesMax { get; init; }
 
+    /// <summary>
+    /// Memory that the pairs of a range in the order of keys may lie in, for a caller who is done with them before it is used again; default none.
+    /// Pairs that do not fit get memory of their own.
+    /// </summary>
+    public Memory<byte> Buffer { get; init; }
+
     /// <summary>Only count; limit and filters are ignored.</summary>
     public bool CountOnly { get; init; }
 

@@ -87,6 +87,7 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
         long limit = query.Limit > 0 ? query.Limit : long.MaxValue;
         long bytesLeft = query.BytesMax > 0 ? query.BytesMax : long.MaxValue;
         var items = new List<KeyValue>();
+        Memory<byte> buffer = query.Buffer;
         long count = 0;
         while (scan.MoveNext())
         {
@@ -100,7 +101,7 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
                 long total = query.SkipsCount ? items.Count : KeyCount.At(this, interval, revision);
                 return new RangeResult(RevisionStatus.Ok, items, total, more: true) { IsCut = items.Count < limit };
             }
-            items.Add(Materialize(scan.Key, record, query.KeysOnly));
+            items.Add(Materialize(scan.Key, record, query.KeysOnly, ref buffer));
         }
         return new RangeResult(RevisionStatus.Ok, items, count, more: false);
     }
@@ -108,13 +109,20 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
     /// <summary>Copies a version out of its page; key and value share one array.</summary>
     public KeyValue Materialize(ReadOnlySpan<byte> key, in VersionRecord record, bool keysOnly)
     {
-        int valueLength = keysOnly ? 0 : checked((int)record.ValueLength);
-        var bytes = new byte[key.Length + valueLength];
-        key.CopyTo(bytes);
+        Memory<byte> none = default;
+        return Materialize(key, record, keysOnly, ref none);
+    }
+
+    private KeyValue Materialize(ReadOnlySpan<byte> key, in VersionRecord record, bool keysOnly, ref Memory<byte> buffer)
+    {
+        int length = key.Length + (keysOnly ? 0 : checked((int)record.ValueLength));
+        Memory<byte> bytes = length <= buffer.Length ? buffer[..length] : new byte[length];
+        if (length <= buffer.Length)
+            buffer = buffer[length..];
+        key.CopyTo(bytes.Span);
         if (!keysOnly)
-            record.CopyValue(store.File, bytes.AsSpan(key.Length));
-        return new KeyValue(bytes.AsMemory(0, key.Length), bytes.AsMemory(key.Length), record.CreateRevision, record.ModRevision,
-            record.Version, record.Lease)
+            record.CopyValue(store.File, bytes.Span[key.Length..]);
+        return new KeyValue(bytes[..key.Length], bytes[key.Length..], record.CreateRevision, record.ModRevision, record.Version, record.Lease)
         {
             ValueLength = record.ValueLength,
         };
