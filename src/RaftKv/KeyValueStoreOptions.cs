@@ -217,6 +217,9 @@ public sealed class KeyValueStoreOptions
     /// <inheritdoc cref="RaftNodeOptions.OpenTransport"/>
     public Func<TransportSetup, ITransport>? OpenTransport { get; init; }
 
+    /// <inheritdoc cref="RaftNodeOptions.Connections"/>
+    public IConnectionProvider? Connections { get; init; }
+
     /// <inheritdoc cref="RaftNodeOptions.ActivatesFormats"/>
     public bool ActivatesFormats { get; init; } = NodeDefaults.ActivatesFormats;
 
@@ -312,6 +315,7 @@ public sealed class KeyValueStoreOptions
     /// elections that a test could want to pace.
     /// </summary>
     internal TimeProvider MemberTime => Listen is null && ListenSocket is null && OpenTransport is null && Peers is null && PeerSource is null
+        && Connections is null
         ? TimeProvider.System
         : TimeProvider;
 
@@ -347,6 +351,7 @@ public sealed class KeyValueStoreOptions
         LogBytesKeptMax = LogBytesKeptMax,
         LogSegmentBytes = LogSegmentBytes,
         OpenTransport = OpenTransport,
+        Connections = Connections,
         PayloadBytesMax = RequestBytesMax,
         MemoryBytesMax = DivideMemory().NodeBytes,
         FormatMin = MachineFormat.First,
