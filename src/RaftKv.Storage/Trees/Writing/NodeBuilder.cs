@@ -97,9 +97,8 @@ internal sealed unsafe class NodeBuilder : IDisposable
             Invariant.Check(offset >= slotsEnd);
             byte* rest = page.At + offset + NodePage.LeafCellBytes;
             *(ushort*)(page.At + offset) = (ushort)entry.Info;
-            entry.CopyStored(prefix, rest);
+            page.SetSlot(i, entry.CopyStored(prefix, rest), entry.IsLong, offset);
             entry.CopyPayload(rest + stored);
-            page.SetSlot(i, new ReadOnlySpan<byte>(rest, entry.InlineLength - prefix), entry.IsLong, offset);
         }
         page.CellsStart = offset;
     }
@@ -116,9 +115,7 @@ internal sealed unsafe class NodeBuilder : IDisposable
             Invariant.Check(offset >= slotsEnd);
             byte* rest = page.At + offset + NodePage.BranchCellBytes;
             entry.Payload.CopyTo(new Span<byte>(page.At + offset, NodePage.BranchCellBytes));
-            if (stored > 0)
-                entry.CopyStored(prefix, rest);
-            page.SetSlot(i, new ReadOnlySpan<byte>(rest, stored > 0 ? entry.InlineLength - prefix : 0), entry.IsLong && stored > 0, offset);
+            page.SetSlot(i, stored > 0 ? entry.CopyStored(prefix, rest) : default, entry.IsLong && stored > 0, offset);
         }
         page.CellsStart = offset;
     }

@@ -79,13 +79,17 @@ internal readonly unsafe struct NodeEntry
     }
 
     /// <summary>Copies what a cell has of the key from byte <paramref name="skip"/> on, with the reference to its run.</summary>
+    /// <returns>These bytes of the key, if possible where they came from: to read what was just written in pieces stalls the processor.</returns>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public void CopyStored(int skip, byte* destination)
+    public ReadOnlySpan<byte> CopyStored(int skip, byte* destination)
     {
-        if (skip >= _prefixLength && !IsLong)
-            ShortCopy.Copy(_rest + skip - _prefixLength, destination, InlineLength - skip);
-        else
+        if (skip < _prefixLength || IsLong)
+        {
             CopyStoredParts(skip, destination);
+            return new ReadOnlySpan<byte>(destination, InlineLength - skip);
+        }
+        ShortCopy.Copy(_rest + skip - _prefixLength, destination, InlineLength - skip);
+        return new ReadOnlySpan<byte>(_rest + skip - _prefixLength, InlineLength - skip);
     }
 
     /// <summary>Copies the payload.</summary>
