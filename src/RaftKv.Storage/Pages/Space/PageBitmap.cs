@@ -8,8 +8,12 @@ namespace RaftKv.Storage.Pages;
 /// </summary>
 internal sealed class PageBitmap
 {
+    private const uint RunLengthsKnown = 64;
+
     private ulong[] _words;
     private uint _lowest;      // no page below is set
+    private uint[]? _lowestRuns;                // by length: as of the last search, no such run of set pages begins below
+    private uint _lowestSet = uint.MaxValue;    // since that search
 
     public PageBitmap(uint pageCount)
     {
@@ -55,6 +59,7 @@ internal sealed class PageBitmap
         Invariant.Check(page < PageCount && !this[page]);
         _words[page >> 6] |= 1UL << (int)(page & 63);
         _lowest = Math.Min(_lowest, page);
+        _lowestSet = Math.Min(_lowestSet, page);
         Count++;
     }
 
@@ -101,29 +106,32 @@ internal sealed class PageBitmap
     {
         if (Count < length)
             return 0;
-        uint start = 0;
-        uint found = 0;
-        for (uint page = 0; page < Math.Min(before, PageCount); page++)
+        uint end = Math.Min(before, PageCount);
+        uint start = FindRun(length, end);
+        if ((long)start + length > end)
+            return 0;
+        for (uint page = start; page < start + length; page++)
+            Clear(page);
+        return start;
+    }
+
+    // Goes on where the last search for that length ended, or each large value would cost a walk over all gaps of the file.
+    private uint FindRun(uint length, uint end)
+    {
+        _lowestRuns ??= new uint[RunLengthsKnown + 1];
+        for (uint known = 1; _lowestSet != uint.MaxValue && known <= RunLengthsKnown; known++)
+            _lowestRuns[known] = Math.Min(_lowestRuns[known], _lowestSet - Math.Min(_lowestSet, known));
+        _lowestSet = uint.MaxValue;
+        uint page = _lowestRuns[Math.Min(length, RunLengthsKnown)];
+        while (page < end)
         {
-            if ((page & 63) == 0 && _words[page >> 6] == 0)
-            {
-                page += 63;
-                found = 0;
-                continue;
-            }
-            if (!this[page])
-            {
-                found = 0;
-                continue;
-            }
-            if (found++ == 0)
-                start = page;
-            if (found < length)
-                continue;
-            for (uint taken = start; taken <= page; taken++)
-                Clear(taken);
-            return start;
+            uint next = EndOfRun(page);
+            if (this[page] && next - page >= length)
+                break;
+            page = next;
         }
-        return 0;
+        if (length <= RunLengthsKnown)
+            _lowestRuns[length] = page;
+        return page;
     }
 }

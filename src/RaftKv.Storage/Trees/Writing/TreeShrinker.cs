@@ -109,8 +109,11 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
         NodePage page = transaction.Reader.Get(pointer);
         if (page.IsLeaf)
         {
-            if (pointer.Page >= _target || HasFarRun(page))
+            long farPages = CountFarRunPages(page);
+            if (pointer.Page >= _target || farPages > 0)
                 _moves.Add(low);
+            // The values of one leaf may be megabytes, and writers wait for the slice.
+            _movesMax = (int)Math.Max(0, _movesMax - farPages);
             return true;
         }
         for (int i = page.FindChild(_position, store.File); i < page.Count; i++)
@@ -136,17 +139,20 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
         return true;
     }
 
-    private bool HasFarRun(NodePage leaf)
+    private long CountFarRunPages(NodePage leaf)
     {
+        long pages = 0;
         for (int i = 0; i < leaf.Count; i++)
         {
-            if (leaf.IsLong(i) && IsFar(leaf.KeyRun(i)))
-                return true;
-            if ((leaf.ValueInfo(i) & NodePage.RunFlag) != 0 && IsFar(RunReference.FromEnd(leaf.Value(i))))
-                return true;
+            if (leaf.IsLong(i))
+                pages += FarPages(leaf.KeyRun(i));
+            if ((leaf.ValueInfo(i) & NodePage.RunFlag) != 0)
+                pages += FarPages(RunReference.FromEnd(leaf.Value(i)));
         }
-        return false;
+        return pages;
     }
+
+    private uint FarPages(RunReference run) => IsFar(run) ? run.PageCount(store.PageSizeBytes) : 0;
 
     private bool IsFar(RunReference run) => run.Page + run.PageCount(store.PageSizeBytes) > _target;
 
