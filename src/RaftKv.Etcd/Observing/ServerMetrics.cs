@@ -42,13 +42,13 @@ internal sealed class ServerMetrics : IDisposable
         _listener.InstrumentPublished = (instrument, listener) =>
         {
             // Other stores may run in the same process.
-            if (instrument.Meter.Name is "RaftKv" or "RaftKv.Node" && _followed.ContainsKey(instrument.Name)
+            if (instrument.Meter.Name is "RaftKv" or "RaftKv.Node" && _followed.TryGetValue(instrument.Name, out Action<double, string, long>? follow)
                 && instrument.Meter.Tags?.Any(tag => tag.Key == "raftkv.node" && Equals(tag.Value, node)) == true)
-                listener.EnableMeasurementEvents(instrument);
+                listener.EnableMeasurementEvents(instrument, follow);
         };
-        _listener.SetMeasurementEventCallback<double>((instrument, value, tags, _) => Follow(instrument, value, tags));
-        _listener.SetMeasurementEventCallback<long>((instrument, value, tags, _) => Follow(instrument, value, tags));
-        _listener.SetMeasurementEventCallback<int>((instrument, value, tags, _) => Follow(instrument, value, tags));
+        _listener.SetMeasurementEventCallback<double>(static (_, value, tags, follow) => Follow(follow!, value, tags));
+        _listener.SetMeasurementEventCallback<long>(static (_, value, tags, follow) => Follow(follow!, value, tags));
+        _listener.SetMeasurementEventCallback<int>(static (_, value, tags, follow) => Follow(follow!, value, tags));
         _listener.Start();
     }
 
@@ -112,6 +112,11 @@ internal sealed class ServerMetrics : IDisposable
                 ? compacted.At
                 : (compacted = (status.CompactedRevision, TimeProvider.System.GetUtcNow().ToUnixTimeSeconds())).At);
         Tell("etcd_debugging_mvcc_pending_events_total", "Always 0: nothing is queued for a watch.", _ => 0);
+        if (_store.BackupStatus is not null)
+        {
+            Tell("raftkv_backup_age_seconds", "How old the last good backup is.", _ => _store.BackupStatus!.Age.TotalSeconds);
+            Tell("raftkv_backup_failing", "Whether saving backups fails.", _ => _store.BackupStatus!.Failure is null ? 0 : 1);
+        }
         Tell("etcd_disk_defrag_inflight", "Always 0: space is given back while the store runs.", _ => 0);
         Histogram commits = Durations("etcd_disk_backend_commit_duration_seconds", "How long a batch took in the store.");
         _followed["raftkv.apply.duration"] = (value, _, _) => commits.Observe(value);
@@ -179,7 +184,7 @@ internal sealed class ServerMetrics : IDisposable
     }
 
     // On the threads that do the work.
-    private void Follow(Instrument instrument, double value, ReadOnlySpan<KeyValuePair<string, object?>> tags)
+    private static void Follow(object follow, double value, ReadOnlySpan<KeyValuePair<string, object?>> tags)
     {
         (string outcome, long peer) = ("", 0);
         foreach ((string name, object? tag) in tags)
@@ -189,7 +194,7 @@ internal sealed class ServerMetrics : IDisposable
             else if (name == "raftkv.peer" && tag is long number)
                 peer = number;
         }
-        _followed[instrument.Name](value, outcome, peer);
+        ((Action<double, string, long>)follow)(value, outcome, peer);
     }
 
     private Histogram Durations(string name, string help) => OperationMetrics.Seconds(_families, name, help, 0.001, 14);
