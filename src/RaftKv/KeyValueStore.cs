@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Runtime.CompilerServices;
 using RaftKv.Backups;
 using RaftKv.Calls;
@@ -69,7 +70,8 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         _leases = new StoreLeases(node, machine, _reader, _proposer, options.RequestTimeout, GivenLeaseTime);
         Watches = new WatchHub(_reader, machine.Signal, Memory, node.Time, machine.Waiting);
         (machine.Signal.Restarted, machine.Signal.Closed) = (Watches.Restart, Watches.End);
-        Diagnostics = new StoreDiagnostics(node, options.ClusterId, new MemberInspector(node, machine, _reader, options, AddFacts));
+        MemberInspector inspector = new(node, machine, _reader, options, AddFacts, () => BackupStatus);
+        Diagnostics = new StoreDiagnostics(node, options.ClusterId, inspector);
         node.ReceiveDatagrams(Hear);
         _leaderEvents = new LeaderEvents(this);
         Operations = new StoreOperations(options.ClusterId, () => Status, () => Members, Alarms);
@@ -418,6 +420,26 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
             ? ReadAsync(transaction!, serializable: false, cancellationToken)
             : _proposer.RunAsync<TransactionResult>(Operation.Nested(transaction), cancellationToken);
 
+    /// <summary>For servers in front of the store: opens a session for a remote caller, for <see cref="WriteOnceAsync"/> at any member.</summary>
+    /// <returns>Its number, which nobody can guess. There is no closing: the session that has not written for longest is forgotten.</returns>
+    /// <exception cref="RaftKvException">It was not opened in time.</exception>
+    [EditorBrowsable(EditorBrowsableState.Advanced)]
+    public ValueTask<long> OpenWriteSessionAsync(CancellationToken cancellationToken = default) => _proposer.OpenSessionAsync(cancellationToken);
+
+    /// <summary>For servers in front of the store: runs a remote caller's write once, however often and at whichever members it is given.</summary>
+    /// <param name="operation">A put, a deletion or a transaction; the same each time.</param>
+    /// <param name="id">Tells it from all other writes.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <returns>
+    /// What it did when it ran. Null when it was not run now, because the session was forgotten or the write is so large that it has no room for
+    /// its id. Whether it ran earlier is then unknown.
+    /// </returns>
+    /// <exception cref="InvalidRequestException">It breaks a limit; nothing was done.</exception>
+    /// <exception cref="RaftKvException">As for any write, of this attempt; or a later write has had its slot.</exception>
+    [EditorBrowsable(EditorBrowsableState.Advanced)]
+    public ValueTask<OperationResult?> WriteOnceAsync(Operation operation, WriteId id, CancellationToken cancellationToken = default) =>
+        _proposer.RunOnceAsync(operation, id, cancellationToken);
+
     /// <summary>Runs a transaction that only reads, all of it at one revision.</summary>
     /// <param name="transaction">The transaction.</param>
     /// <param name="serializable">Whether this member answers from what it has, possibly stale, and also without a leader.</param>
@@ -526,7 +548,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
 
     /// <summary>A fingerprint of the history up to a revision; equal on all members that have reached it.</summary>
     /// <param name="revision">The revision; 0 for the newest one here.</param>
-    public uint Hash(long revision = 0) => _reader.Hash(revision);
+    public uint Hash(long revision = 0) => _reader.Hash(revision, Memory.AnswerBytes);
 
     /// <summary>
     /// Writes a backup of the whole store, history included, beside reads and writes; <see cref="StoreRecovery.Restore"/> makes a

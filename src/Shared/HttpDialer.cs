@@ -59,8 +59,9 @@ internal sealed class HttpDialer(string clusterId)
             tunnel = new HttpTunnel(await response.Content.ReadAsStreamAsync(token).ConfigureAwait(false), Release);
             return (tunnel, local);
         }
-        catch (HttpRequestException)
+        catch (Exception e) when (e is HttpRequestException or HttpIOException)
         {
+            // The second comes as it is when a port for TLS closes while the settings of HTTP/2 are awaited.
             return null;
         }
         finally
