@@ -40,7 +40,7 @@ internal sealed class BackupFolder
         output.Report(format, found, report.Ranges.Select(range => $"History {range.History}: revisions {range.FirstRevision} to "
             + $"{range.LastRevision}, saved from {Text(range.FirstTime)} to {Text(range.LastTime)}").Concat(report.Defects));
         if (report.Ranges.Count == 0)
-            throw new IOException($"{folder} holds no backup that can be restored.");
+            throw new IOException($"{folder} is a directory, and holds no backup that can be restored.");
         if (report.Defects.Count > 0)
             throw new IOException($"{folder} has files that are damaged or missing. The revisions that are listed do not need them.");
     }
