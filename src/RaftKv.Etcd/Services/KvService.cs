@@ -14,6 +14,9 @@ namespace RaftKv.Etcd.Services;
 internal sealed class KvService(
     KeyValueStore store, Headers headers, ResponseMemory memory, EtcdMetrics metrics, IOptions<EtcdApiOptions> api, TimeProvider time) : KV.KVBase
 {
+    // So much of a list is read in vain if it turns out longer.
+    private const int WholeBytesMax = 128 * 1024;
+
     public override async Task<RangeResponse> Range(RangeRequest request, ServerCallContext context)
     {
         if (request.Key.IsEmpty)
@@ -59,8 +62,9 @@ internal sealed class KvService(
     public override async Task<PutResponse> Put(PutRequest request, ServerCallContext context)
     {
         PutOptions options = TransactionReader.Options(request);
-        PutResult done = await store.PutAsync(request.Key.Memory, request.Value.Memory, options, context.CancellationToken)
-            .ConfigureAwait(false);
+        PutResult done = context is WriteContext once
+            ? await WriteOnceAsync<PutResult>(Operation.Put(request.Key.Memory, request.Value.Memory, options), once).ConfigureAwait(false)
+            : await store.PutAsync(request.Key.Memory, request.Value.Memory, options, context.CancellationToken).ConfigureAwait(false);
         memory.Hold(context, done);
         return Conversions.Put(done, headers.At(done.Revision));
     }
@@ -70,8 +74,10 @@ internal sealed class KvService(
         if (request.Key.IsEmpty)
             throw EtcdStatus.KeyNotProvided.Error();
         DeleteOptions options = new() { ReturnPrevious = request.PrevKv };
-        DeleteResult done = await store.DeleteAsync(Conversions.Range(request.Key, request.RangeEnd), options, context.CancellationToken)
-            .ConfigureAwait(false);
+        KeyRange range = Conversions.Range(request.Key, request.RangeEnd);
+        DeleteResult done = context is WriteContext once
+            ? await WriteOnceAsync<DeleteResult>(Operation.Delete(range, options), once).ConfigureAwait(false)
+            : await store.DeleteAsync(range, options, context.CancellationToken).ConfigureAwait(false);
         memory.Hold(context, done);
         return Conversions.Delete(done, headers.At(done.Revision));
     }
@@ -81,6 +87,7 @@ internal sealed class KvService(
         Transaction transaction = TransactionReader.Read(request);
         TransactionResult done = transaction.IsReadOnly
             ? await memory.ReadAsync(context, transaction, Freshness.NeedsNoLeader(context, request)).ConfigureAwait(false)
+            : context is WriteContext once ? await WriteOnceAsync<TransactionResult>(Operation.Nested(transaction), once).ConfigureAwait(false)
             : await store.TransactAsync(transaction, context.CancellationToken).ConfigureAwait(false);
         if (!transaction.IsReadOnly)
             memory.Hold(context, done);
@@ -93,10 +100,26 @@ internal sealed class KvService(
         return new CompactionResponse { Header = headers.Now() };
     }
 
+    // etcd has no words for what these clients must be told, who would send the write again and again.
+    private async ValueTask<T> WriteOnceAsync<T>(Operation operation, WriteContext context)
+        where T : OperationResult
+    {
+        try
+        {
+            return (T?)await store.WriteOnceAsync(operation, context.Id, context.CancellationToken).ConfigureAwait(false)
+                ?? throw new Status(StatusCode.FailedPrecondition, SessionWrites.NoSession).Error();
+        }
+        catch (RaftKvException failed) when (failed.Error == RaftKvError.AnswerTooLarge)
+        {
+            string text = failed.Outcome == WriteOutcome.Applied ? SessionWrites.AnswerNotKept : SessionWrites.AnswerTooLarge;
+            throw new Status(StatusCode.ResourceExhausted, text).Error();
+        }
+    }
+
     // Null, with nothing kept, when it is large or there is no room for it.
     private RangeResult? TryReadWhole(RangeReader reader, ServerCallContext context)
     {
-        IReadOnlyList<KeyValue> pairs = reader.Read(memory.UnaskedBytes);
+        IReadOnlyList<KeyValue> pairs = reader.Read(Math.Min(memory.UnaskedBytes, WholeBytesMax));
         return reader.IsDone && memory.TryHold(context, ResponseMemory.Bytes(pairs))
             ? new RangeResult { Revision = reader.Revision, Items = pairs, Count = reader.Count(), More = reader.More }
             : null;
