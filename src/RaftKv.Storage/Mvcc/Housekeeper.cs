@@ -6,7 +6,7 @@ namespace RaftKv.Storage.Mvcc;
 /// The work that can be put off, in slices: versions that wait go to their leaves; what compaction made unreadable is removed, and then pages move
 /// towards the beginning of the file so that it can end earlier. The last two free places with the next checkpoint only, so that they ask for one.
 /// </summary>
-internal sealed class Housekeeper(MvccStore owner, TreeStore store)
+internal sealed class Housekeeper(MvccStore owner, TreeStore store, bool shrinksAtRest)
 {
     // What a round moved makes the file shorter one checkpoint later, and a free list at its end only leaves after two. When the file is
     // no shorter after that than it has been since the last sweep, something is in the way, such as a reader of long ago or a busy writer:
@@ -29,7 +29,7 @@ internal sealed class Housekeeper(MvccStore owner, TreeStore store)
     public bool IsDue => SweepDue || ShrinkDue || _settler.IsDue(store.Current);
 
     /// <summary>Whether pages are to move towards the beginning of the file.</summary>
-    public bool ShrinkDue => _isInRound || (store.Shrinker.IsDue && MayBeginRound);
+    public bool ShrinkDue => _isInRound || (store.Shrinker.IsDue && MayBeginRound && !(shrinksAtRest && store.Shrinker.CanWaitForRest));
 
     private bool SweepDue => owner.CompactionPending;
 

@@ -36,7 +36,7 @@ public sealed class MvccStore : IDisposable
         Writer = new VersionWriter(store, Waiting);
         Eraser = new KeyEraser(store, Writer, Waiting);
         Blobs = new BlobWriter(store);
-        _housekeeper = new Housekeeper(this, store);
+        _housekeeper = new Housekeeper(this, store, shrinksAtRest: options.WritesAhead);
         Resting = new RestingShrinker(this, options.RestMilliseconds);
     }
 

@@ -40,6 +40,9 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
     /// <summary>Whether more of the file is free than it should keep.</summary>
     public bool IsDue => store.FreeList.FreeCount > FreePagesKept;
 
+    /// <summary>Whether the store is mostly large values, and the file at most twice as long. To move one costs as much as to put it.</summary>
+    public bool CanWaitForRest => store.FreeList.FreeCount <= UsedPages && 2 * store.Current.Marks[MetaPage.RunPagesMark] > UsedPages;
+
     /// <summary>How many pages hold nothing, when they are more than a store needs to which hardly anything is written; else 0.</summary>
     public long PagesToSpare
     {
