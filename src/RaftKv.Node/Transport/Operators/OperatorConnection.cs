@@ -44,6 +44,19 @@ internal sealed class OperatorConnection : IOperatorConnection
             (var status, _) => throw new IOException(FrameReader.Describe(status)),
         });
 
+    /// <summary>Lets the other side close first: over HTTP/2 closing is a reset, which may overtake the last response.</summary>
+    public void AwaitEnd()
+    {
+        try
+        {
+            Receive();
+        }
+        catch (IOException)
+        {
+            // That is the end.
+        }
+    }
+
     public void Dispose()
     {
         _cancellation.Dispose();
