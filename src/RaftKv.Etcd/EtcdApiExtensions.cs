@@ -17,13 +17,13 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using RaftKv.Etcd.Calls;
-using RaftKv.Etcd.Contests;
+using RaftKv.Etcd.Elections;
 using RaftKv.Etcd.Http;
 using RaftKv.Etcd.Listening;
 using RaftKv.Etcd.Members;
 using RaftKv.Etcd.Memory;
-using RaftKv.Etcd.Observing;
 using RaftKv.Etcd.Services;
+using RaftKv.Etcd.Telemetry;
 using RaftKv.Etcd.Users;
 using RaftKv.Etcd.Watching;
 using RaftKv.Etcd.Wire;
@@ -52,15 +52,15 @@ public static class EtcdApiExtensions
         services.AddSingleton<IConnectionListenerFactory>(static provider => provider.GetRequiredService<SharedPortFactory>());
         ApplicationUrls urls = new();
         services.AddSingleton(urls).AddSingleton<IStartupFilter>(urls).AddSingleton<MatcherPolicy>(urls);
-        services.AddSingleton<CallGate>().AddSingleton<CallTable>().AddSingleton<MemberBook>().AddSingleton<Headers>();
+        services.AddSingleton<CallGate>().AddSingleton<CallTable>().AddSingleton<MemberRegistry>().AddSingleton<Headers>();
         services.AddSingleton<IServiceMethodProvider<CallTable>>(static provider => provider.GetRequiredService<CallTable>());
         services.AddSingleton<EndlessStreams>().AddSingleton<Probes>().AddSingleton<JsonGateway>();
         services.AddSingleton<KvService>().AddSingleton<WatchService>().AddSingleton<ClusterService>().AddSingleton<WritesService>();
-        services.AddSingleton<Contest>().AddSingleton<LeaseService>().AddSingleton<LockService>().AddSingleton<ElectionService>();
+        services.AddSingleton<ElectionKeys>().AddSingleton<LeaseService>().AddSingleton<LockService>().AddSingleton<ElectionService>();
         services.AddSingleton<EtcdMetrics>();
         services.AddSingleton<RequestAdmission>().AddSingleton<ResponseMemory>();
         services.AddOptions<SocketTransportOptions>().Configure<RequestAdmission>(static (sockets, admission) => admission.Limit(sockets));
-        services.AddSingleton<AuthBook>().AddSingleton<Access>().AddSingleton<AccessRules>().AddSingleton<AuthService>();
+        services.AddSingleton<AuthStore>().AddSingleton<Access>().AddSingleton<AccessRules>().AddSingleton<AuthService>();
         services.AddSingleton<SignIn>().AddSingleton<RootGate>().AddSingleton<ConfidentialAccess>();
         services.AddSingleton<OpenApiWarning>().AddHostedService(static provider => provider.GetRequiredService<OpenApiWarning>());
         services.AddSingleton<ITokens>(static provider =>
@@ -103,7 +103,7 @@ public static class EtcdApiExtensions
     public static Task<IReadOnlyList<EtcdMember>> ListEtcdMembersAsync(this KeyValueStore store, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(store);
-        return MemberBook.ReadAsync(store, cancellationToken);
+        return MemberRegistry.ReadAsync(store, cancellationToken);
     }
 
     /// <summary>

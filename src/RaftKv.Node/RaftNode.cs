@@ -44,7 +44,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     public IPEndPoint? ListenEndPoint => _parts.Host.ListenEndPoint;
 
     /// <summary>The node's state, at most a tick old; a change of role or leader shows at once.</summary>
-    public RaftNodeStatus Status => _parts.Board.Status;
+    public RaftNodeStatus Status => _parts.Publisher.Status;
 
     /// <summary>The report about a second cluster of this name, while its members are met; null otherwise. A person has to decide.</summary>
     public string? Conflict => _parts.Host.Conflict;
@@ -53,7 +53,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     public NodeId? Leader => Status.Raft.Leader is var leader && leader != NodeId.None ? leader : null;
 
     /// <summary>Completes when the node has stopped: with null when it was disposed of, else with what it could not go on after.</summary>
-    public Task<RaftKvException?> Stopped => _parts.Board.Stopped;
+    public Task<RaftKvException?> Stopped => _parts.Publisher.Stopped;
 
     /// <summary>
     /// Completes when the machine holds what this member's log knew to be committed when the node was started. That needs no other member:
@@ -169,11 +169,11 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     /// <see cref="RaftKvError.NoLeader"/>: none was known within <see cref="RaftNodeOptions.RequestTimeout"/>; or the node stopped before.
     /// </exception>
     public Task<NodeId> WaitForLeaderAsync(CancellationToken cancellationToken = default) =>
-        _parts.Board.WaitForLeaderAsync(_options.RequestTimeout, _parts.Host.Time, _parts.Host.Outages, cancellationToken);
+        _parts.Publisher.WaitForLeaderAsync(_options.RequestTimeout, _parts.Host.Time, _parts.Host.Outages, cancellationToken);
 
     /// <inheritdoc cref="IRaftNode.WaitForLeaderChangeAsync"/>
     public Task<LeaderChange> WaitForLeaderChangeAsync(LeaderChange? known, CancellationToken cancellationToken = default) =>
-        _parts.Board.Leaders.AfterAsync(known, cancellationToken);
+        _parts.Publisher.Leaders.AfterAsync(known, cancellationToken);
 
     /// <summary>
     /// Stops the node: new requests are refused as <see cref="RaftKvError.Stopped"/>, those under way end, a leader hands over to

@@ -33,7 +33,7 @@ public sealed class RightsTests
         using RaftKv.Tests.Support.TemporaryFolder folder = new();
         KeyValueStoreOptions options = new() { DataDirectory = folder.Path, RequestTimeout = TimeSpan.FromMilliseconds(100) };
         await using KeyValueStore store = KeyValueStore.Prepare(options);
-        Assert.Equal(RaftKvError.NotOpen, Assert.Throws<RaftKvException>(() => new Users.AuthBook(store).Current).Error);
+        Assert.Equal(RaftKvError.NotOpen, Assert.Throws<RaftKvException>(() => new Users.AuthStore(store).Current).Error);
     }
 
     [Fact]

@@ -1,7 +1,7 @@
 using System.Security.Cryptography;
 using Grpc.Core;
 using RaftKv.Client.Connections;
-using RaftKv.Client.Observing;
+using RaftKv.Client.Telemetry;
 
 namespace RaftKv.Client.Calls;
 

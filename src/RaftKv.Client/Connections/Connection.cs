@@ -4,7 +4,7 @@ using System.Net.Sockets;
 using Grpc.Core;
 using Grpc.Net.Client;
 using Microsoft.Extensions.Logging;
-using RaftKv.Client.Observing;
+using RaftKv.Client.Telemetry;
 using RaftKv.Etcd.Wire;
 
 namespace RaftKv.Client.Connections;

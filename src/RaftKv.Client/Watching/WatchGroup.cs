@@ -3,7 +3,7 @@ using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using RaftKv.Client.Calls;
 using RaftKv.Client.Connections;
-using RaftKv.Client.Observing;
+using RaftKv.Client.Telemetry;
 using RaftKv.Etcd.Wire;
 
 namespace RaftKv.Client.Watching;

@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging;
 using RaftKv.Client.Calls;
 using RaftKv.Client.Connections;
 using RaftKv.Client.Messages;
-using RaftKv.Client.Observing;
+using RaftKv.Client.Telemetry;
 using RaftKv.Watch;
 
 namespace RaftKv.Client.Watching;

@@ -6,7 +6,7 @@ using RaftKv.Etcd.Errors;
 using RaftKv.Etcd.Gateway;
 using RaftKv.Etcd.Members;
 using RaftKv.Etcd.Memory;
-using RaftKv.Etcd.Observing;
+using RaftKv.Etcd.Telemetry;
 using RaftKv.Etcd.Users;
 using RaftKv.Housekeeping;
 

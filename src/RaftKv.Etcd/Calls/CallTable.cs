@@ -1,7 +1,7 @@
 using Google.Protobuf;
 using Grpc.AspNetCore.Server.Model;
 using Grpc.Core;
-using RaftKv.Etcd.Observing;
+using RaftKv.Etcd.Telemetry;
 
 namespace RaftKv.Etcd.Calls;
 

@@ -1,7 +1,7 @@
 using System.Buffers;
 using Google.Protobuf;
 using Grpc.Core;
-using RaftKv.Etcd.Observing;
+using RaftKv.Etcd.Telemetry;
 
 namespace RaftKv.Etcd.Calls;
 

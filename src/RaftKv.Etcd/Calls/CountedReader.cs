@@ -1,5 +1,5 @@
 using Grpc.Core;
-using RaftKv.Etcd.Observing;
+using RaftKv.Etcd.Telemetry;
 
 namespace RaftKv.Etcd.Calls;
 

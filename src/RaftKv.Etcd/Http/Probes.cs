@@ -7,13 +7,13 @@ using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.Options;
 using RaftKv.Etcd.Errors;
 using RaftKv.Etcd.Members;
-using RaftKv.Etcd.Observing;
+using RaftKv.Etcd.Telemetry;
 using RaftKv.Etcd.Wire;
 
 namespace RaftKv.Etcd.Http;
 
 /// <summary>The paths by which machines ask how a member is.</summary>
-internal sealed class Probes(KeyValueStore store, MemberBook members, MemberAlarms alarms, EtcdMetrics metrics, IOptions<EtcdApiOptions> options)
+internal sealed class Probes(KeyValueStore store, MemberRegistry members, MemberAlarms alarms, EtcdMetrics metrics, IOptions<EtcdApiOptions> options)
 {
     private const string Serializable = "serializable_read";
     private const string Linearizable = "linearizable_read";

@@ -3,7 +3,7 @@ using RaftKv.Etcd.Wire;
 namespace RaftKv.Etcd.Members;
 
 /// <summary>Makes the header that almost every answer carries.</summary>
-internal sealed class Headers(KeyValueStore store, MemberBook members)
+internal sealed class Headers(KeyValueStore store, MemberRegistry members)
 {
     /// <summary>A header with the store's revision as the call left or found it; 0 leaves it out, as etcd does for its cluster service.</summary>
     public ResponseHeader At(long revision) => new()

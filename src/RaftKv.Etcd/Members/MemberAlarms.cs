@@ -4,7 +4,7 @@ using RaftKv.Housekeeping;
 namespace RaftKv.Etcd.Members;
 
 /// <summary>The store's alarms as clients of etcd know them: each is a member's, by its number for clients.</summary>
-internal sealed class MemberAlarms(KeyValueStore store, MemberBook members)
+internal sealed class MemberAlarms(KeyValueStore store, MemberRegistry members)
 {
     /// <summary>The alarms that are on, as this member knows it.</summary>
     public IEnumerable<AlarmMember> Current => store.Alarms.Current.Select(Describe);

@@ -6,7 +6,7 @@ namespace RaftKv.Etcd.Members;
 
 /// <summary>Tells the cluster who this member is, before clients are served if that takes no longer than a moment.</summary>
 internal sealed class MemberPublication(
-    KeyValueStore store, MemberBook members, AuthBook users, IOptions<EtcdApiOptions> options, TimeProvider time) : BackgroundService
+    KeyValueStore store, MemberRegistry members, AuthStore users, IOptions<EtcdApiOptions> options, TimeProvider time) : BackgroundService
 {
     private static readonly TimeSpan Moment = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(5);

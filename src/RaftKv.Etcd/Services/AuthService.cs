@@ -10,7 +10,7 @@ using RaftKv.Etcd.Wire.Stored;
 namespace RaftKv.Etcd.Services;
 
 /// <summary>Manages users, roles and what they may do.</summary>
-internal sealed class AuthService(AuthBook book, SignIn signIn, Headers headers, IOptions<EtcdApiOptions> options) : Auth.AuthBase
+internal sealed class AuthService(AuthStore book, SignIn signIn, Headers headers, IOptions<EtcdApiOptions> options) : Auth.AuthBase
 {
     public override async Task<AuthEnableResponse> AuthEnable(AuthEnableRequest request, ServerCallContext context)
     {
@@ -50,7 +50,7 @@ internal sealed class AuthService(AuthBook book, SignIn signIn, Headers headers,
 
     public override Task<AuthUserGetResponse> UserGet(AuthUserGetRequest request, ServerCallContext context)
     {
-        User user = AuthBook.FindUser(book.Current, request.Name) ?? throw EtcdStatus.UserNotFound.Error();
+        User user = AuthStore.FindUser(book.Current, request.Name) ?? throw EtcdStatus.UserNotFound.Error();
         return Task.FromResult(new AuthUserGetResponse { Header = headers.Now(), Roles = { user.Roles } });
     }
 
@@ -93,7 +93,7 @@ internal sealed class AuthService(AuthBook book, SignIn signIn, Headers headers,
 
     public override Task<AuthRoleGetResponse> RoleGet(AuthRoleGetRequest request, ServerCallContext context)
     {
-        Role role = AuthBook.FindRole(book.Current, request.Role) ?? throw EtcdStatus.RoleNotFound.Error();
+        Role role = AuthStore.FindRole(book.Current, request.Role) ?? throw EtcdStatus.RoleNotFound.Error();
         return Task.FromResult(new AuthRoleGetResponse { Header = headers.Now(), Perm = { role.KeyPermission } });
     }
 

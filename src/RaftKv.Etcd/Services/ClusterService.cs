@@ -12,7 +12,7 @@ namespace RaftKv.Etcd.Services;
 
 /// <summary>Tells who belongs to the cluster, and changes it.</summary>
 internal sealed class ClusterService(
-    KeyValueStore store, MemberBook members, Headers headers, IOptions<EtcdApiOptions> options, TimeProvider time) : Cluster.ClusterBase
+    KeyValueStore store, MemberRegistry members, Headers headers, IOptions<EtcdApiOptions> options, TimeProvider time) : Cluster.ClusterBase
 {
     private const int LooksMax = 50;
 

@@ -1,6 +1,6 @@
 using Grpc.Core;
 using RaftKv.Etcd.Calls;
-using RaftKv.Etcd.Contests;
+using RaftKv.Etcd.Elections;
 using RaftKv.Etcd.Errors;
 using RaftKv.Etcd.Members;
 using RaftKv.Etcd.Wire.Concurrency;
@@ -10,7 +10,7 @@ using RaftKv.Watch;
 namespace RaftKv.Etcd.Services;
 
 /// <summary>Stands in elections for clients that do not contend themselves. What fails here has no code, as in etcd.</summary>
-internal sealed class ElectionService(KeyValueStore store, Contest contest, Headers headers, EndlessStreams streams) : Election.ElectionBase
+internal sealed class ElectionService(KeyValueStore store, ElectionKeys contest, Headers headers, EndlessStreams streams) : Election.ElectionBase
 {
     public override Task<CampaignResponse> Campaign(CampaignRequest request, ServerCallContext context) => Codeless.RunAsync(async () =>
     {
@@ -67,7 +67,7 @@ internal sealed class ElectionService(KeyValueStore store, Contest contest, Head
                         new LeaderResponse { Header = headers.At(revision), Kv = Conversions.Pair(leader) }, token).ConfigureAwait(false);
                 }
                 // The leader's own changes, or anybody's while there is none.
-                KeyRange watched = leader is null ? Contest.Under(request.Name.Memory) : KeyRange.Single(leader.Key);
+                KeyRange watched = leader is null ? ElectionKeys.Under(request.Name.Memory) : KeyRange.Single(leader.Key);
                 WatchOptions next = new() { FromRevision = revision + 1 };
                 await foreach (WatchBatch _ in store.WatchAsync(watched, next, token).ConfigureAwait(false))
                     break;

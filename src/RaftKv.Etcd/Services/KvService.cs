@@ -4,7 +4,7 @@ using RaftKv.Etcd.Calls;
 using RaftKv.Etcd.Errors;
 using RaftKv.Etcd.Members;
 using RaftKv.Etcd.Memory;
-using RaftKv.Etcd.Observing;
+using RaftKv.Etcd.Telemetry;
 using RaftKv.Etcd.Wire;
 using RaftKv.Transactions;
 

@@ -1,5 +1,5 @@
 using Grpc.Core;
-using RaftKv.Etcd.Contests;
+using RaftKv.Etcd.Elections;
 using RaftKv.Etcd.Errors;
 using RaftKv.Etcd.Members;
 using RaftKv.Etcd.Wire.Concurrency;
@@ -7,7 +7,7 @@ using RaftKv.Etcd.Wire.Concurrency;
 namespace RaftKv.Etcd.Services;
 
 /// <summary>Takes locks for clients that do not contend themselves. What fails here has no code, as in etcd.</summary>
-internal sealed class LockService(KeyValueStore store, Contest contest, Headers headers) : Wire.Concurrency.Lock.LockBase
+internal sealed class LockService(KeyValueStore store, ElectionKeys contest, Headers headers) : Wire.Concurrency.Lock.LockBase
 {
     public override Task<LockResponse> Lock(LockRequest request, ServerCallContext context) => Codeless.RunAsync(async () =>
     {

@@ -13,7 +13,7 @@ namespace RaftKv.Etcd.Services;
 
 /// <summary>What operators ask one member for.</summary>
 internal sealed class MaintenanceService(
-    KeyValueStore store, MemberBook members, MemberAlarms alarms, Headers headers, IOptions<EtcdApiOptions> options, ResponseMemory memory)
+    KeyValueStore store, MemberRegistry members, MemberAlarms alarms, Headers headers, IOptions<EtcdApiOptions> options, ResponseMemory memory)
     : Maintenance.MaintenanceBase
 {
     // Larger ones would not be collected as cheaply by those who receive them.

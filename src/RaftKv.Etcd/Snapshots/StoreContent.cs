@@ -28,8 +28,8 @@ internal sealed class StoreContent(StoreImage image, string folder, Cancellation
     // The C library gives pieces of more than 32 MiB back to the system at once.
     private const int PartBytes = 40 << 20;
 
-    private readonly AuthData _users = AuthBook.Read(image.GetRecord(AuthBook.RecordName)?.Value ?? default);
-    private readonly MemberList _members = MemberList.Parser.ParseFrom((image.GetRecord(MemberBook.RecordName)?.Value ?? default).Span);
+    private readonly AuthData _users = AuthStore.Read(image.GetRecord(AuthStore.RecordName)?.Value ?? default);
+    private readonly MemberList _members = MemberList.Parser.ParseFrom((image.GetRecord(MemberRegistry.RecordName)?.Value ?? default).Span);
     private readonly IReadOnlyList<Housekeeping.StoreAlarm> _alarms = image.ListAlarms();
     private readonly IReadOnlyList<ImageLease> _leases = image.ListLeases();
     private VersionSorter? _sorted;

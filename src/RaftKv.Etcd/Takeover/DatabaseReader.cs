@@ -104,7 +104,7 @@ internal sealed class DatabaseReader(BoltFile database, StoreLoad load)
         data.Users.AddRange(Values(EtcdDatabase.Users).Select(value => Parse(User.Parser, EtcdDatabase.Users, value)));
         data.Roles.AddRange(Values(EtcdDatabase.Roles).Select(value => Parse(Role.Parser, EtcdDatabase.Roles, value)));
         if (data.Revision > 1 || data.Users.Count + data.Roles.Count > 0)
-            load.SetRecord(Before, AuthBook.RecordName, data.ToByteArray());
+            load.SetRecord(Before, AuthStore.RecordName, data.ToByteArray());
     }
 
     private List<byte[]> Keys(string bucket)

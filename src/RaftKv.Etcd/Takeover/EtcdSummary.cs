@@ -11,7 +11,7 @@ public sealed class EtcdSummary
 {
     internal EtcdSummary(long revision, ReadOnlyMemory<byte> users, ReadOnlyMemory<byte> members)
     {
-        AuthData auth = AuthBook.Read(users);
+        AuthData auth = AuthStore.Read(users);
         (Revision, IsAuthEnabled, AuthRevision) = (revision, auth.Enabled, (long)auth.Revision);
         Members =
         [
@@ -43,6 +43,6 @@ public sealed class EtcdSummary
     {
         ArgumentNullException.ThrowIfNull(image);
         return new EtcdSummary(
-            image.Revision, image.GetRecord(AuthBook.RecordName)?.Value ?? default, image.GetRecord(MemberBook.RecordName)?.Value ?? default);
+            image.Revision, image.GetRecord(AuthStore.RecordName)?.Value ?? default, image.GetRecord(MemberRegistry.RecordName)?.Value ?? default);
     }
 }

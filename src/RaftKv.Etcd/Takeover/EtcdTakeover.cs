@@ -50,11 +50,11 @@ public static class EtcdTakeover
             foreach (EtcdLogEntry entry in source.Entries.TakeWhile(entry => entry.Index <= source.Known))
                 replay.Apply(entry);
             LogPosition known = Position(source.KnownTerm, source.Known);
-            load.SetRecord(known, MemberBook.RecordName, Describe(source).ToByteArray());
+            load.SetRecord(known, MemberRegistry.RecordName, Describe(source).ToByteArray());
             load.BeginUndecided(known);
             foreach (EtcdLogEntry entry in source.Entries.SkipWhile(entry => entry.Index <= source.Known))
                 replay.Apply(entry);
-            summary = new EtcdSummary(load.Revision, load.GetRecord(AuthBook.RecordName), load.GetRecord(MemberBook.RecordName));
+            summary = new EtcdSummary(load.Revision, load.GetRecord(AuthStore.RecordName), load.GetRecord(MemberRegistry.RecordName));
             return (known, new Term((long)Math.Max(source.Log.State.Term, source.Log.LastTerm)));
         });
         return summary!;

@@ -36,7 +36,7 @@ internal sealed class LogReplay(EtcdDirectory source, StoreLoad load, TimeSpan l
                     + "counts; start etcd once more, and stop it when that is done.");
         }
         if (kind == EtcdRequestKind.Membership && entry.Index > source.Known && source.Members.Apply(entry))
-            load.SetRecord(at, MemberBook.RecordName, EtcdTakeover.Describe(source).ToByteArray());
+            load.SetRecord(at, MemberRegistry.RecordName, EtcdTakeover.Describe(source).ToByteArray());
         else if (kind != EtcdRequestKind.Request)
             load.Pass(at);
         else if (!TryRun(at, Parse(entry)))

@@ -29,12 +29,12 @@ internal sealed class RequestJudge(StoreLoad load)
 
     private bool IsForbidden(InternalRaftRequest request)
     {
-        AuthData data = AuthBook.Read(load.GetRecord(AuthBook.RecordName));
+        AuthData data = AuthStore.Read(load.GetRecord(AuthStore.RecordName));
         if (!data.Enabled)
             return false;
-        User? user = AuthBook.FindUser(data, request.Header?.Username ?? "");
+        User? user = AuthStore.FindUser(data, request.Header?.Username ?? "");
         if (UserReplay.Concerns(request))
-            return user is null || !user.Roles.Contains(AuthBook.Root);
+            return user is null || !user.Roles.Contains(AuthStore.Root);
         (Kind Right, ByteString Key, ByteString RangeEnd)[] rights =
         [
             .. KeyRights.Of((object?)request.Put ?? (object?)request.DeleteRange ?? (object?)request.Txn ?? request),

@@ -24,12 +24,12 @@ internal static class UserReplay
     {
         if (ChangeOf(request, at) is not { } change)
             return false;
-        AuthData data = AuthBook.Read(load.GetRecord(AuthBook.RecordName));
+        AuthData data = AuthStore.Read(load.GetRecord(AuthStore.RecordName));
         change(data);
         // In the order of etcd's database, from which another member may have them.
         Sort(data.Users, static user => user.Name);
         Sort(data.Roles, static role => role.Name);
-        load.SetRecord(at, AuthBook.RecordName, data.ToByteArray());
+        load.SetRecord(at, AuthStore.RecordName, data.ToByteArray());
         return true;
     }
 

@@ -10,7 +10,7 @@ using Kind = RaftKv.Etcd.Wire.Permission.Types.Type;
 namespace RaftKv.Etcd.Users;
 
 /// <summary>Whether the user behind a call may do what it asks. While users do not count, only confidential keys are kept.</summary>
-internal sealed class Access(AuthBook book, ITokens tokens, ConfidentialAccess confidential, IOptions<EtcdApiOptions> options)
+internal sealed class Access(AuthStore book, ITokens tokens, ConfidentialAccess confidential, IOptions<EtcdApiOptions> options)
 {
     private const string CommonName = "x509_common_name";
     private const string Bearer = "Bearer ";
@@ -30,7 +30,7 @@ internal sealed class Access(AuthBook book, ITokens tokens, ConfidentialAccess c
     public void RequireRoot(ServerCallContext context)
     {
         AuthData data = book.Current;
-        if (data.Enabled && !Find(data, context).Roles.Contains(AuthBook.Root))
+        if (data.Enabled && !Find(data, context).Roles.Contains(AuthStore.Root))
             throw EtcdStatus.PermissionDenied.Error();
     }
 
@@ -51,7 +51,7 @@ internal sealed class Access(AuthBook book, ITokens tokens, ConfidentialAccess c
         if (!data.Enabled)
             return true;
         User caller = Find(data, context);
-        return caller.Roles.Contains(AuthBook.Root) || caller.Name.ToStringUtf8() == user || (role is not null && caller.Roles.Contains(role));
+        return caller.Roles.Contains(AuthStore.Root) || caller.Name.ToStringUtf8() == user || (role is not null && caller.Roles.Contains(role));
     }
 
     private User Find(AuthData data, ServerCallContext context)
@@ -61,13 +61,13 @@ internal sealed class Access(AuthBook book, ITokens tokens, ConfidentialAccess c
         {
             string name = tokens.Read(data, token.StartsWith(Bearer, StringComparison.Ordinal) ? token[Bearer.Length..] : token)
                 ?? throw EtcdStatus.InvalidToken.Error();
-            return AuthBook.FindUser(data, name) ?? throw EtcdStatus.InvalidToken.Error();
+            return AuthStore.FindUser(data, name) ?? throw EtcdStatus.InvalidToken.Error();
         }
         // The name in a client's certificate, which counts over gRPC only.
         if (options.Value.TakesUsersFromCertificates && context.Header(GatewayContext.Mark) is null
             && context.AuthContext.FindPropertiesByName(CommonName).FirstOrDefault()?.Value is { Length: > 0 } common)
         {
-            return AuthBook.FindUser(data, common) ?? throw EtcdStatus.PermissionDenied.Error();
+            return AuthStore.FindUser(data, common) ?? throw EtcdStatus.PermissionDenied.Error();
         }
         throw EtcdStatus.UserEmpty.Error();
     }

@@ -1,7 +1,7 @@
 using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.Extensions.Options;
-using RaftKv.Etcd.Contests;
+using RaftKv.Etcd.Elections;
 using RaftKv.Etcd.Wire;
 using RaftKv.Etcd.Wire.Concurrency;
 using Kind = RaftKv.Etcd.Wire.Permission.Types.Type;
@@ -61,7 +61,7 @@ internal sealed class AccessRules(Access access, ConfidentialAccess confidential
     public async ValueTask CheckLeaseAsync(ServerCallContext context, long lease, Kind right)
     {
         // Root needs no look at the keys, of which a lease may have many.
-        if (lease == 0 || (access.IsOn ? access.Is(context, user: null, AuthBook.Root) : !confidential.Restricts(context)))
+        if (lease == 0 || (access.IsOn ? access.Is(context, user: null, AuthStore.Root) : !confidential.Restricts(context)))
             return;
         if (await store.Leases.GetAsync(lease, withKeys: true, context.CancellationToken).ConfigureAwait(false) is not { } found)
             return;
@@ -86,7 +86,7 @@ internal sealed class AccessRules(Access access, ConfidentialAccess confidential
             ProclaimRequest proclaim => (proclaim.Leader?.Key ?? ByteString.Empty, false, true),
             _ => (((ResignRequest)request).Leader?.Key ?? ByteString.Empty, false, true),
         };
-        KeyRange range = isName ? Contest.Under(keys.Memory) : KeyRange.Single(keys.Memory);
+        KeyRange range = isName ? ElectionKeys.Under(keys.Memory) : KeyRange.Single(keys.Memory);
         ByteString end = isName ? Conversions.Bytes(range.End ?? new byte[1]) : ByteString.Empty;
         ByteString start = Conversions.Bytes(range.Start);
         if (writes)

@@ -12,9 +12,9 @@ internal static class AuthChanges
     /// <summary>Makes users count.</summary>
     public static void Enable(AuthData data)
     {
-        if (AuthBook.FindUser(data, AuthBook.Root) is not { } root)
+        if (AuthStore.FindUser(data, AuthStore.Root) is not { } root)
             throw EtcdStatus.RootMissing.Error();
-        if (!root.Roles.Contains(AuthBook.Root))
+        if (!root.Roles.Contains(AuthStore.Root))
             throw EtcdStatus.RootWithoutRole.Error();
         data.Enabled = true;
     }
@@ -41,7 +41,7 @@ internal static class AuthChanges
     /// <param name="password">The password's hash; null for a user that has none.</param>
     public static void AddUser(AuthData data, string name, ByteString? password)
     {
-        if (AuthBook.FindUser(data, name) is not null)
+        if (AuthStore.FindUser(data, name) is not null)
             throw EtcdStatus.UserExists.Error();
         data.Users.Add(new User
         {
@@ -62,7 +62,7 @@ internal static class AuthChanges
     public static void GrantRole(AuthData data, string name, string role)
     {
         User user = Find(data, name);
-        if (role != AuthBook.Root && AuthBook.FindRole(data, role) is null)
+        if (role != AuthStore.Root && AuthStore.FindRole(data, role) is null)
             throw EtcdStatus.RoleNotFound.Error();
         if (!user.Roles.Contains(role))
             Sort(user.Roles, [.. user.Roles, role]);
@@ -70,7 +70,7 @@ internal static class AuthChanges
 
     public static void RevokeRole(AuthData data, string name, string role)
     {
-        if (role == AuthBook.Root)
+        if (role == AuthStore.Root)
             RequireNotRoot(data, name);
         if (!Find(data, name).Roles.Remove(role))
             throw EtcdStatus.RoleNotGranted.Error();
@@ -78,7 +78,7 @@ internal static class AuthChanges
 
     public static void AddRole(AuthData data, string name)
     {
-        if (AuthBook.FindRole(data, name) is not null)
+        if (AuthStore.FindRole(data, name) is not null)
             throw EtcdStatus.RoleExists.Error();
         data.Roles.Add(new Role { Name = ByteString.CopyFromUtf8(name) });
     }
@@ -86,14 +86,14 @@ internal static class AuthChanges
     public static void DeleteRole(AuthData data, string name)
     {
         RequireNotRoot(data, name);
-        data.Roles.Remove(AuthBook.FindRole(data, name) ?? throw EtcdStatus.RoleNotFound.Error());
+        data.Roles.Remove(AuthStore.FindRole(data, name) ?? throw EtcdStatus.RoleNotFound.Error());
         foreach (User user in data.Users)
             user.Roles.Remove(name);
     }
 
     public static void GrantPermission(AuthData data, string name, Permission granted)
     {
-        Role role = AuthBook.FindRole(data, name) ?? throw EtcdStatus.RoleNotFound.Error();
+        Role role = AuthStore.FindRole(data, name) ?? throw EtcdStatus.RoleNotFound.Error();
         Permission[] kept = [.. role.KeyPermission.Where(other => other.Key != granted.Key || other.RangeEnd != granted.RangeEnd)];
         role.KeyPermission.Clear();
         role.KeyPermission.AddRange(kept.Append(granted).OrderBy(permission => permission.Key, Permissions.Bytewise));
@@ -103,18 +103,18 @@ internal static class AuthChanges
 
     public static void RevokePermission(AuthData data, string name, ByteString key, ByteString rangeEnd)
     {
-        Role role = AuthBook.FindRole(data, name) ?? throw EtcdStatus.RoleNotFound.Error();
+        Role role = AuthStore.FindRole(data, name) ?? throw EtcdStatus.RoleNotFound.Error();
         Permission revoked = role.KeyPermission.FirstOrDefault(permission => permission.Key == key && permission.RangeEnd == rangeEnd)
             ?? throw EtcdStatus.PermissionNotGranted.Error();
         role.KeyPermission.Remove(revoked);
     }
 
-    private static User Find(AuthData data, string name) => AuthBook.FindUser(data, name) ?? throw EtcdStatus.UserNotFound.Error();
+    private static User Find(AuthData data, string name) => AuthStore.FindUser(data, name) ?? throw EtcdStatus.UserNotFound.Error();
 
     // Nobody could turn it off again.
     private static void RequireNotRoot(AuthData data, string name)
     {
-        if (data.Enabled && name == AuthBook.Root)
+        if (data.Enabled && name == AuthStore.Root)
             throw EtcdStatus.InvalidAuthManagement.Error();
     }
 

@@ -5,7 +5,7 @@ namespace RaftKv.Etcd.Users;
 
 /// <summary>Warns once, when the application has started and its store is open, if nothing keeps anybody from the API.</summary>
 internal sealed class OpenApiWarning(
-    KeyValueStore store, AuthBook users, IServiceProvider services, IHostApplicationLifetime lifetime, TimeProvider time,
+    KeyValueStore store, AuthStore users, IServiceProvider services, IHostApplicationLifetime lifetime, TimeProvider time,
     ILogger<EtcdApiOptions> logger) : BackgroundService
 {
     private static readonly TimeSpan Pause = TimeSpan.FromSeconds(1);

@@ -17,8 +17,8 @@ internal static class Permissions
     /// <summary>Whether a user may do something to a range of keys.</summary>
     public static bool Allow(AuthData data, User user, Kind wanted, ByteString key, ByteString rangeEnd)
     {
-        IEnumerable<Role> roles = user.Roles.Select(role => AuthBook.FindRole(data, role)).OfType<Role>();
-        return user.Roles.Contains(AuthBook.Root) || Cover(roles.SelectMany(role => role.KeyPermission), wanted, key, rangeEnd);
+        IEnumerable<Role> roles = user.Roles.Select(role => AuthStore.FindRole(data, role)).OfType<Role>();
+        return user.Roles.Contains(AuthStore.Root) || Cover(roles.SelectMany(role => role.KeyPermission), wanted, key, rangeEnd);
     }
 
     /// <param name="granted">What the roles allow.</param>

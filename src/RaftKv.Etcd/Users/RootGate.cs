@@ -7,7 +7,7 @@ namespace RaftKv.Etcd.Users;
 
 /// <summary>Lets browsers in whose user has the role root; everybody while users do not count.</summary>
 /// <remarks>The browser asks for name and password. A cookie spares it and the server the check for each of its requests.</remarks>
-internal sealed class RootGate(AuthBook book, ITokens tokens, SignIn signIn)
+internal sealed class RootGate(AuthStore book, ITokens tokens, SignIn signIn)
 {
     private const string Cookie = "raftkv-token";
     private const string Scheme = "Basic ";
@@ -32,7 +32,7 @@ internal sealed class RootGate(AuthBook book, ITokens tokens, SignIn signIn)
         try
         {
             return !string.IsNullOrEmpty(token) && tokens.Read(data, token) is { } name
-                && AuthBook.FindUser(data, name)?.Roles.Contains(AuthBook.Root) == true;
+                && AuthStore.FindUser(data, name)?.Roles.Contains(AuthStore.Root) == true;
         }
         catch (RpcException)
         {

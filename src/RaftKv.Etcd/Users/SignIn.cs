@@ -6,7 +6,7 @@ using RaftKv.Etcd.Wire.Stored;
 namespace RaftKv.Etcd.Users;
 
 /// <summary>Gives users a token for their password.</summary>
-internal sealed class SignIn(AuthBook book, ITokens tokens)
+internal sealed class SignIn(AuthStore book, ITokens tokens)
 {
     /// <exception cref="RpcException">Users do not count, or the password is not the user's.</exception>
     public async Task<string> IssueAsync(string name, string password, CancellationToken cancellationToken)
@@ -14,7 +14,7 @@ internal sealed class SignIn(AuthBook book, ITokens tokens)
         AuthData data = book.Current;
         if (!data.Enabled)
             throw EtcdStatus.AuthNotEnabled.Error();
-        User user = AuthBook.FindUser(data, name) ?? throw EtcdStatus.AuthFailed.Error();
+        User user = AuthStore.FindUser(data, name) ?? throw EtcdStatus.AuthFailed.Error();
         if (user.Options?.NoPassword == true)
             throw EtcdStatus.PasswordForNone.Error();
         string hash = user.Password.ToStringUtf8();

@@ -26,7 +26,7 @@ internal sealed class SimpleTokens(TimeSpan timeToLive, TimeProvider time) : ITo
 
     public string? Read(AuthData data, string token)
     {
-        if (Open(data, token) is not { } read || AuthBook.FindUser(data, read.User) is null || read.Stamp != Stamp(data, read.User))
+        if (Open(data, token) is not { } read || AuthStore.FindUser(data, read.User) is null || read.Stamp != Stamp(data, read.User))
             return null;
         DateTimeOffset now = time.GetUtcNow();
         DateTimeOffset last = _used.TryGetValue(token, out DateTimeOffset used) ? used : DateTimeOffset.FromUnixTimeMilliseconds(read.IssuedAt);
@@ -65,5 +65,5 @@ internal sealed class SimpleTokens(TimeSpan timeToLive, TimeProvider time) : ITo
 
     // Another one after a change of the password.
     private static ByteString Stamp(AuthData data, string user) =>
-        AuthBook.FindUser(data, user) is { } found ? ByteString.CopyFrom(SHA256.HashData(found.Password.Span), 0, 8) : ByteString.Empty;
+        AuthStore.FindUser(data, user) is { } found ? ByteString.CopyFrom(SHA256.HashData(found.Password.Span), 0, 8) : ByteString.Empty;
 }

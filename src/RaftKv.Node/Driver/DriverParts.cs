@@ -24,5 +24,5 @@ internal sealed class DriverParts(DriverContext context, RaftStatus start)
     public Autopilot Autopilot => field ??= new Autopilot(context, Requests.HandOver);
 
     /// <summary>What must be mended before anything else is done; null while nothing must.</summary>
-    public Mending? Mending { get; set; }
+    public RepairTask? Repair { get; set; }
 }

@@ -22,7 +22,7 @@ public sealed class NodeDriver
     private readonly DriverContext _context;
     private readonly DriverParts _parts;
     private readonly Stopping _stopping;
-    private readonly Mender _mender;
+    private readonly RepairCoordinator _repairs;
     private readonly ReadyDispatch _dispatch;
     private readonly Readiness _readiness;
 
@@ -42,12 +42,12 @@ public sealed class NodeDriver
         _context = new DriverContext(options, core, log, machine, transport, observer, _state);
         _parts = new DriverParts(_context, start);
         _stopping = new Stopping(_context, _parts);
-        _mender = new Mender(_context, _parts, _stopping);
+        _repairs = new RepairCoordinator(_context, _parts, _stopping);
         _readiness = new Readiness(_context, _parts, _stopping);
         _readys = transport.KeepsMessages ? null : new TakenReadys(core);
         _dispatch = new ReadyDispatch(_context, _parts, _readys, _stopping);
         options.MembersChanged?.Invoke(start.Configuration);
-        if (!_stopping.StopsUnder(start.Configuration) && !_mender.Begin(start.Configuration))
+        if (!_stopping.StopsUnder(start.Configuration) && !_repairs.Begin(start.Configuration))
             CampaignAtOnceWhenAlone(start);
     }
 
@@ -58,13 +58,13 @@ public sealed class NodeDriver
     /// Whether damage in the log is being mended (<see cref="NodeDriverOptions.Damage"/>). Until then requests are refused, and nothing
     /// is sent or taken that the protocol knows of.
     /// </summary>
-    public bool IsRepairing => _mender.IsRepairing;
+    public bool IsRepairing => _repairs.IsRepairing;
 
     /// <summary>
     /// Whether the machine's state is not what the majority of the members holds: no request is taken any more, and once another member
     /// leads nothing is sent or taken that the protocol knows of, until another's state has taken its place. A damaged log is mended first.
     /// </summary>
-    public bool IsRebuilding => _mender.IsRebuilding;
+    public bool IsRebuilding => _repairs.IsRebuilding;
 
     /// <summary>Whether this member leads and found that states differ while none of them is a majority's.</summary>
     public bool IsStateDisputed => _parts.Attestation.IsDisputed;
@@ -73,13 +73,13 @@ public sealed class NodeDriver
     /// Whether the damaged log was mended, or the state replaced: this driver does nothing more, and another one goes on, as another run of
     /// the member, from what log and machine hold now.
     /// </summary>
-    public bool IsMended => _mender.IsOver && StopReason is null;
+    public bool IsMended => _repairs.IsOver && StopReason is null;
 
     /// <summary>Why the member is not ready (caught up, and counted), in sentences; null when it is.</summary>
     public string? NotReadyReason => _readiness.Obstacle();
 
     /// <summary>How the cluster is, by its leader's word; null while there is none.</summary>
-    public ClusterHealth? Health => StopReason is null && _parts.Mending is null ? _parts.Autopilot.Health : null;
+    public ClusterHealth? Health => StopReason is null && _parts.Repair is null ? _parts.Autopilot.Health : null;
 
     /// <inheritdoc cref="Readiness.Impasse"/>
     internal string? Impasse => _readiness.Impasse;
@@ -144,8 +144,8 @@ public sealed class NodeDriver
             _stopping.Refuse(input, reason);
         else if (input is FaultInput fault)
             Stop(fault.Reason);
-        else if (_parts.Mending is { } mending)
-            _mender.Handle(input, mending);
+        else if (_parts.Repair is { } repair)
+            _repairs.Handle(input, repair);
         else if (_parts.Attestation.Diverged is not null && input is RequestInput or StateOpenedInput)
             _stopping.Refuse(input, StopReasons.Rebuilding());
         else if (_stopping.IsAsked && input is RequestInput)
@@ -157,7 +157,7 @@ public sealed class NodeDriver
     /// <summary>Hands on everything that follows from the inputs so far. The caller then lets the transport flush.</summary>
     public void Pump()
     {
-        if (StopReason is not null || _parts.Transfer.IsUnderWay || _parts.Mending is not null)
+        if (StopReason is not null || _parts.Transfer.IsUnderWay || _parts.Repair is not null)
             return;
         _readys?.HandBack();
         do
@@ -180,7 +180,7 @@ public sealed class NodeDriver
         // What it owed the others before it left is on its way.
         if (_parts.Membership.IsRemoved(_core.Commit))
             Stop(StopReasons.Removed(_context.Options.Self));
-        _mender.IsolateIfDiverged();
+        _repairs.IsolateIfDiverged();
     }
 
     /// <summary>Ends every request and refuses all later ones. Calling it again changes nothing.</summary>
@@ -242,7 +242,7 @@ public sealed class NodeDriver
                 HandleRepair(heard.From, notice);
                 break;
             case AttestedInput or AttestationHeardInput:
-                _mender.HandleAttestation(input);
+                _repairs.HandleAttestation(input);
                 break;
             case AppliedInput applied:
                 HandleApplied(applied);

@@ -30,9 +30,9 @@ internal sealed class Readiness(DriverContext context, DriverParts parts, Stoppi
             return reason.Message;
         if (stopping.IsAsked)
             return "The member is stopping.";
-        if (parts.Mending is LogRepair)
+        if (parts.Repair is LogRepair)
             return "The member's damaged log is being mended.";
-        if (parts.Mending is not null || parts.Attestation.Diverged is not null)
+        if (parts.Repair is not null || parts.Attestation.Diverged is not null)
             return "The member's state is being rebuilt from another member's.";
         if (context.State.Leader == NodeId.None || _catchUp.HasLostLeader)
             return Impasse ?? _leaderless;

@@ -30,7 +30,7 @@ internal sealed class Stopping(DriverContext context, DriverParts parts)
             return;
         Reason = reason;
         EndRequests(reason);
-        parts.Mending?.Stop();
+        parts.Repair?.Stop();
         context.Observer.Stopped(reason);
     }
 

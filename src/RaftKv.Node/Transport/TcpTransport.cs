@@ -26,7 +26,7 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
     private readonly SnapshotFetches _fetches;
     private readonly ConnectionAcceptor _acceptor;
     private readonly Connector _connector;
-    private readonly QueueRoom _room;
+    private readonly QueueBudget _room;
     private readonly WorkerPool _threads;
 
     // Held to replace the senders, never to read them: whoever sends takes the list that is there.
@@ -54,7 +54,7 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
             IdleMax = IdleThreadsMax,
             Failed = options.Failed,
         };
-        _room = new QueueRoom(options.QueueBytesMax);
+        _room = new QueueBudget(options.QueueBytesMax);
         _snapshots = new SnapshotServer(options);
         _connector = new Connector(options, () => _ownAddress);
         _fetches = new SnapshotFetches(options, _threads, _connector, peer => _senders.GetValueOrDefault(peer)?.Address);

@@ -6,7 +6,7 @@ namespace RaftKv.Node.Workers;
 
 /// <summary>Makes a group's drivers from what its log and its machine hold: one at the start, and another when log or state was mended.</summary>
 internal sealed class DriverSource(
-    GroupId id, RaftNodeOptions options, HostParts host, EntryStore store, GroupMachine machine, ILogSink log, StatusBoard board)
+    GroupId id, RaftNodeOptions options, HostParts host, EntryStore store, GroupMachine machine, ILogSink log, StatusPublisher publisher)
 {
     private static readonly long InflightBytesMax = new RaftOptions { Self = default }.InflightBytesMax;
 
@@ -50,7 +50,7 @@ internal sealed class DriverSource(
             Zone = options.Zone,
             MembersChanged = configuration => host.Follow(id, configuration),
             MembersCommitted = configuration => host.Register.Commit(id, configuration, incarnation),
-            Outages = () => board.Explain(host.Outages()),
+            Outages = () => publisher.Explain(host.Outages()),
             TakeHolders = () => host.Register.TakeHolders(id),
             Session = session,
             RequestTicks = (int)Math.Ceiling(options.RequestTimeout / options.TickInterval),
@@ -61,7 +61,7 @@ internal sealed class DriverSource(
             IsShortOfRoom = () => !host.Log.HasRoom || machine.Room is { IsShort: true },
         };
         IsAdmitted = driverOptions.AdmittedAt is not null || !isWhole;
-        return new NodeDriver(driverOptions, core, log, machine.Sink, host.Transport, board);
+        return new NodeDriver(driverOptions, core, log, machine.Sink, host.Transport, publisher);
     }
 
     // A shorter silence than two election timeouts may be a pause.

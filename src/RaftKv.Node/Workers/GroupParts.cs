@@ -39,7 +39,7 @@ internal sealed class GroupParts : ICarriedGroup, IAsyncDisposable
         Id = id;
         _host = host;
         _ownsHost = ownsHost;
-        Board = new StatusBoard(host.Logger, host.Metrics, options.NodeId, id);
+        Publisher = new StatusPublisher(host.Logger, host.Metrics, options.NodeId, id);
         ProposalLimit = new RequestLimit(options.PendingProposalsMax, host.Memory.Requests);
         ReadLimit = new RequestLimit(options.PendingReadsMax, host.Memory.Requests);
         EntryStore store = new(host.Log, id, FoundingConfiguration.Of(members, options));
@@ -48,15 +48,15 @@ internal sealed class GroupParts : ICarriedGroup, IAsyncDisposable
         _revisions = machine as IRevisionedMachine;
         Envelopes = machine.KeepsCommands ? null : host.Envelopes;
         CommitTimer timer = new(host.Metrics);
-        _log = new GroupLogSink(host.Disk, store, host.Transport, host.ReadRoom, timer, Board, Post);
-        _machine = new GroupMachine(machine, options, host.Services, _log, Board, timer, Post);
+        _log = new GroupLogSink(host.Disk, store, host.Transport, host.ReadBudget, timer, Publisher, Post);
+        _machine = new GroupMachine(machine, options, host.Services, _log, Publisher, timer, Post);
         LeaseClock? lease = options.LeaseReads ? new LeaseClock(host.Time, options.TickInterval) : null;
-        _drivers = new DriverSource(id, options, host, store, _machine, _log, Board);
-        _runner = new GroupRunner(_drivers.Open, Board, ProposalLimit, lease, host.Memory.Entries);
+        _drivers = new DriverSource(id, options, host, store, _machine, _log, Publisher);
+        _runner = new GroupRunner(_drivers.Open, Publisher, ProposalLimit, lease, host.Memory.Entries);
         _runner.Publish();
         if (options.JoinThrough is not null && !_drivers.IsAdmitted)
             _joining = new Joining(this, host.Transport, host.Services, options, options.Address ?? host.ListenEndPoint!);
-        RaftNodeStatus start = Board.Status;
+        RaftNodeStatus start = Publisher.Status;
         NodeLog.Started(host.Logger, options.NodeId, id, options.ClusterId, start.Raft.Term, start.Raft.Last, start.Applied);
     }
 
@@ -64,9 +64,9 @@ internal sealed class GroupParts : ICarriedGroup, IAsyncDisposable
 
     public HostParts Host => _host;
 
-    public StatusBoard Board { get; }
+    public StatusPublisher Publisher { get; }
 
-    public RaftNodeStatus Status => Board.Status;
+    public RaftNodeStatus Status => Publisher.Status;
 
     public long? Revision => _revisions?.Revision;
 
@@ -188,7 +188,7 @@ internal sealed class GroupParts : ICarriedGroup, IAsyncDisposable
         {
             if (_ownsHost)
                 _host.Unlock();
-            Board.Ended(_runner.StopReason!);
+            Publisher.Ended(_runner.StopReason!);
         }
     }
 }

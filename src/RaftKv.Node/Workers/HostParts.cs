@@ -58,9 +58,9 @@ internal sealed class HostParts : IObservedHost
             CheckpointThreads: new WorkerPool($"RaftKv checkpoint {member}", Environment.ProcessorCount) { Failed = Fail },
             WorkThreads: new WorkerPool($"RaftKv work {member}", Environment.ProcessorCount, isHome: true) { Failed = Fail },
             _time, new NodeMetrics(options), logger);
-        ReadRoom = new ReadRoom(Memory.Reads, options.PayloadBytesMax, WorkThreads);
+        ReadBudget = new ReadBudget(Memory.Reads, options.PayloadBytesMax, WorkThreads);
         ListenEndPoint = listener?.LocalEndPoint as IPEndPoint;
-        Peers = new PeerBook(options.NodeId, options.Members);
+        Peers = new PeerRegistry(options.NodeId, options.Members);
         long since = IdentityFile.WrittenAt(directory.Root);
         _conflicts = new ClusterConflicts(options.NodeId, logger, _time, () => History(since));
         Register = new MemberRegister(options.NodeId, options.ClusterId, RandomNumber.Next() | 1, _conflicts);
@@ -102,7 +102,7 @@ internal sealed class HostParts : IObservedHost
 
     public ITransport Transport { get; }
 
-    public PeerBook Peers { get; }
+    public PeerRegistry Peers { get; }
 
     public MemberRegister Register { get; }
 
@@ -122,7 +122,7 @@ internal sealed class HostParts : IObservedHost
 
     public TimeProvider Time => _time;
 
-    public ReadRoom ReadRoom { get; }
+    public ReadBudget ReadBudget { get; }
 
     /// <summary>What is in use of the memory budget, as of some moment; the limits add up to the budget, but for rounding.</summary>
     public IReadOnlyList<MemoryPart> MemoryParts() =>

@@ -14,7 +14,7 @@ internal interface ICarriedGroup : IObservedGroup
     Task Recovered { get; }
 
     /// <summary>Its published state, and whoever waits for one.</summary>
-    StatusBoard Board { get; }
+    StatusPublisher Publisher { get; }
 
     /// <summary>Takes what the layers above other members' nodes send; null while nobody does.</summary>
     Action<NodeId, ReadOnlyMemory<byte>>? DatagramHeard { get; }

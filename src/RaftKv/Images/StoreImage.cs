@@ -41,12 +41,12 @@ public sealed class StoreImage : IDisposable
     ];
 
     /// <summary>The alarms that were on.</summary>
-    public IReadOnlyList<StoreAlarm> ListAlarms() => AlarmBook.ReadAll(_view);
+    public IReadOnlyList<StoreAlarm> ListAlarms() => StoredAlarms.ReadAll(_view);
 
     /// <summary>A record; null when there is none.</summary>
     /// <param name="name">Its name.</param>
     public StoreRecord? GetRecord(string name) =>
-        _view.GetBlob(BlobNames.Record(KeyRange.Bytes(name))) is { } blob ? RecordBook.Read(name, blob) : null;
+        _view.GetBlob(BlobNames.Record(KeyRange.Bytes(name))) is { } blob ? StoredRecords.Read(name, blob) : null;
 
     /// <summary>Lets the store go on without it.</summary>
     public void Dispose()

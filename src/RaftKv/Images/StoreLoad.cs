@@ -75,7 +75,7 @@ public sealed class StoreLoad : IDisposable
     }
 
     /// <summary>The alarms that are on.</summary>
-    public IReadOnlyList<StoreAlarm> ListAlarms() => AlarmBook.ReadAll(_batch);
+    public IReadOnlyList<StoreAlarm> ListAlarms() => StoredAlarms.ReadAll(_batch);
 
     /// <summary>How long a lease lives that is there.</summary>
     public TimeSpan TimeToLive(long id) => TimeSpan.FromMilliseconds(LeaseRecord.Decode(_batch.GetBlob(BlobNames.Lease(id))).TimeToLive);
@@ -88,7 +88,7 @@ public sealed class StoreLoad : IDisposable
 
     /// <summary>What a record holds; empty when there is none.</summary>
     public ReadOnlyMemory<byte> GetRecord(string name) =>
-        _batch.GetBlob(BlobNames.Record(KeyRange.Bytes(name))) is { } blob ? RecordBook.Read(name, blob).Value : default;
+        _batch.GetBlob(BlobNames.Record(KeyRange.Bytes(name))) is { } blob ? StoredRecords.Read(name, blob).Value : default;
 
     /// <summary>An entry that changes nothing.</summary>
     /// <param name="at">Its place in the log.</param>
@@ -125,12 +125,12 @@ public sealed class StoreLoad : IDisposable
     public void SetAlarm(LogPosition at, StoreAlarm alarm, bool isOn)
     {
         ArgumentNullException.ThrowIfNull(alarm);
-        Run(at, new PlaceBlobsCommand([new PlacedBlob(BlobNames.Alarm((byte)alarm.Kind, alarm.Member.Value), AlarmBook.Write(alarm), !isOn)]));
+        Run(at, new PlaceBlobsCommand([new PlacedBlob(BlobNames.Alarm((byte)alarm.Kind, alarm.Member.Value), StoredAlarms.Write(alarm), !isOn)]));
     }
 
     /// <summary>An entry that changes a record; or what it held before the first entry.</summary>
     public void SetRecord(LogPosition at, string name, ReadOnlySpan<byte> value) =>
-        Run(at, new PlaceBlobsCommand([new PlacedBlob(BlobNames.Record(KeyRange.Bytes(name)), RecordBook.Write(value, FormerEntry))]));
+        Run(at, new PlaceBlobsCommand([new PlacedBlob(BlobNames.Record(KeyRange.Bytes(name)), StoredRecords.Write(value, FormerEntry))]));
 
     /// <summary>The entries that follow may not be committed.</summary>
     /// <param name="at">The last one that is.</param>
@@ -177,6 +177,6 @@ public sealed class StoreLoad : IDisposable
     {
         (_batchBytes, _batchVersions) = (0, 0);
         MvccWriteTransaction batch = _store.BeginWrite();
-        return (batch, new CommandRunner(batch, new SessionTable(), AlarmBook.ReadAll(batch), static () => { }));
+        return (batch, new CommandRunner(batch, new SessionTable(), StoredAlarms.ReadAll(batch), static () => { }));
     }
 }

@@ -12,7 +12,7 @@ internal sealed class CommandRunner
     private readonly MvccWriteTransaction _transaction;
     private readonly SessionTable _sessions;
     private readonly OperationRunner _operations;
-    private readonly RecordBook _records;
+    private readonly StoredRecords _records;
 
     // What the batch was told last.
     private TransientValues[] _dropped = [];
@@ -25,17 +25,17 @@ internal sealed class CommandRunner
     public CommandRunner(
         MvccWriteTransaction transaction, SessionTable sessions, IReadOnlyList<StoreAlarm> alarms, Action goesOn, long answerBytesMax = long.MaxValue)
     {
-        Alarms = new AlarmBook(transaction, alarms);
+        Alarms = new StoredAlarms(transaction, alarms);
         (_transaction, _sessions) = (transaction, sessions);
-        Leases = new LeaseBook(transaction, goesOn);
-        _records = new RecordBook(transaction);
+        Leases = new StoredLeases(transaction, goesOn);
+        _records = new StoredRecords(transaction);
         StoreBatch batch = new(transaction, Leases, goesOn);
         _operations = new OperationRunner(batch, batch) { AnswerBytesLeft = answerBytesMax };
     }
 
-    public LeaseBook Leases { get; }
+    public StoredLeases Leases { get; }
 
-    public AlarmBook Alarms { get; }
+    public StoredAlarms Alarms { get; }
 
     /// <summary>Which old values are dropped, as the batch leaves that; null while it has to be read.</summary>
     public TransientValues[]? Transient { get; set; }

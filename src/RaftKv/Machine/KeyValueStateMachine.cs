@@ -284,7 +284,7 @@ public sealed class KeyValueStateMachine : ISnapshotMachine, IAttestedMachine, I
         MvccStore store = MvccStore.Open(_directory!, _options);
         try
         {
-            _alarms = AlarmBook.ReadAll(store);
+            _alarms = StoredAlarms.ReadAll(store);
             return store;
         }
         catch

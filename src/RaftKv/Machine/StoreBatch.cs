@@ -6,7 +6,7 @@ namespace RaftKv.Machine;
 /// <param name="transaction">The batch.</param>
 /// <param name="leases">The leases, as the batch leaves them.</param>
 /// <param name="goesOn">Called between parts of what may take long; throws when the batch is to be given up.</param>
-internal sealed class StoreBatch(MvccWriteTransaction transaction, LeaseBook leases, Action? goesOn = null) : IStoreView, IStoreWriter
+internal sealed class StoreBatch(MvccWriteTransaction transaction, StoredLeases leases, Action? goesOn = null) : IStoreView, IStoreWriter
 {
     // About a millisecond of work.
     private const int KeysAtOnce = 4096;

@@ -34,7 +34,7 @@ public sealed class StoreRecords
     {
         byte[] blob = BlobNames.Record(NameOf(name));
         await FreshenAsync(serializable, cancellationToken).InPlace();
-        return _reader.Read(snapshot => snapshot.GetBlob(blob)) is { } found ? RecordBook.Read(name, found) : null;
+        return _reader.Read(snapshot => snapshot.GetBlob(blob)) is { } found ? StoredRecords.Read(name, found) : null;
     }
 
     /// <summary>Reads all records whose names begin with a text, in the order of their names' bytes.</summary>
@@ -88,7 +88,7 @@ public sealed class StoreRecords
         while (true)
         {
             IReadOnlyList<NamedBlob> page = snapshot.ListBlobs(prefix, after.Span, PageRecords);
-            records.AddRange(page.Select(blob => RecordBook.Read(Encoding.UTF8.GetString(BlobNames.RecordOf(blob.Name.Span)), blob.Value)));
+            records.AddRange(page.Select(blob => StoredRecords.Read(Encoding.UTF8.GetString(BlobNames.RecordOf(blob.Name.Span)), blob.Value)));
             if (page.Count < PageRecords)
                 return records;
             after = page[^1].Name;

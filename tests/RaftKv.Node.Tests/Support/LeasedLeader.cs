@@ -26,9 +26,9 @@ internal sealed class LeasedLeader : DrivenMember, IDisposable
         RaftCore core = new(new RaftOptions { Self = Self, Session = 1, LeaseReads = true }, restored, new SplittableRandom(5));
         _applier = new CommandApplier(Machine, Self, session: 1, LogIndex.Zero);
         Driver = new NodeDriver(new NodeDriverOptions { Self = Self, Session = 1 }, core, this, this, this, this);
-        StatusBoard board = new(new RecordingLogger().CreateLogger(""), _metrics, Self, default);
+        StatusPublisher publisher = new(new RecordingLogger().CreateLogger(""), _metrics, Self, default);
         RequestLimit limit = new(100, new MemoryShare(1 << 20));
-        _runner = new GroupRunner(() => Driver, board, limit, new LeaseClock(time, tick), new EntryMemory(1 << 20, 1 << 20, 1 << 10));
+        _runner = new GroupRunner(() => Driver, publisher, limit, new LeaseClock(time, tick), new EntryMemory(1 << 20, 1 << 20, 1 << 10));
         _runner.Publish();
     }
 

@@ -227,7 +227,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
         EndPoint address = Loopback.AddressOf(_socketTwo);
         WorkerPool threads = new("sender test", 2);
         using PeerSender sender =
-            new(options, Two, address, new Connector(options, () => ""), new QueueRoom(1024 * 1024), _atOne, threads);
+            new(options, Two, address, new Connector(options, () => ""), new QueueBudget(1024 * 1024), _atOne, threads);
         threads.Add(sender.Run);
         await Until.True(() => sender.Formats is not null, "the members are connected");
         Task asking = Task.Run(
@@ -255,7 +255,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
     public void A_full_queue_drops_and_says_so()
     {
         int bytes = FrameBuffer.BytesOf(Beat(One, Two, 1));
-        QueueRoom room = new(2 * bytes - 1);
+        QueueBudget room = new(2 * bytes - 1);
         PeerQueue queue = new(room);
         Assert.True(queue.TryAdd(Beat(One, Two, 1)));
         Assert.False(queue.TryAdd(Beat(One, Two, 2)));
@@ -271,7 +271,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
     public void A_stuck_peer_takes_nothing_from_the_others_and_one_that_is_none_any_more_gives_all_back()
     {
         int bytes = FrameBuffer.BytesOf(Beat(One, Two, 1));
-        QueueRoom room = new(10 * bytes);
+        QueueBudget room = new(10 * bytes);
         room.Share(2);
         PeerQueue stuck = new(room);
         PeerQueue other = new(room);
@@ -290,7 +290,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
     [Fact]
     public void A_message_longer_than_a_peers_part_finds_room_in_an_empty_queue()
     {
-        PeerQueue queue = new(new QueueRoom(1));
+        PeerQueue queue = new(new QueueBudget(1));
         Assert.True(queue.TryAdd(Beat(One, Two, 1)));
         Assert.False(queue.TryAdd(Beat(One, Two, 2)));
     }

@@ -54,7 +54,7 @@ public sealed class BackupFormatTests
             byte[] piece = Entries().ToArray();
             piece[random.NextUInt64() % (ulong)piece.Length] = (byte)random.NextUInt64();
             using MvccWriteTransaction batch = store.BeginWrite();
-            StoreStatus status = BackupLoader.Take(batch, new LeaseBook(batch), new LoadCommand(default, 0, piece), 1);
+            StoreStatus status = BackupLoader.Take(batch, new StoredLeases(batch), new LoadCommand(default, 0, piece), 1);
             Assert.True(status == StoreStatus.Applied || batch.Revision == 1);
             applied += status == StoreStatus.Applied ? 1 : 0;
         }
@@ -62,7 +62,7 @@ public sealed class BackupFormatTests
         used.Put("key"u8, "value"u8);
 
         Assert.InRange(applied, 100, 1900);
-        Assert.Equal(StoreStatus.RecordChanged, BackupLoader.Take(used, new LeaseBook(used), new LoadCommand(default, 0, Entries()), 1));
+        Assert.Equal(StoreStatus.RecordChanged, BackupLoader.Take(used, new StoredLeases(used), new LoadCommand(default, 0, Entries()), 1));
         Assert.NotEqual(OperationStatus.Done, CommandCodec.TryRead(CommandCodec.Write(new LoadCommand(default, 0, default)), 3, out _));
     }
 

@@ -11,7 +11,7 @@ namespace RaftKv.Node.Transport;
 /// <remarks>
 /// Messages are encoded as they come, into portions that are used again, so that nothing of a message is needed once it was added.
 /// </remarks>
-internal sealed class PeerQueue(QueueRoom room)
+internal sealed class PeerQueue(QueueBudget room)
 {
     // A portion becomes one frame, so that a long queue does not become one huge array.
     private const int PortionBytes = 256 * 1024;

@@ -52,7 +52,7 @@ internal sealed class PeerSender : IPoolWork, IDisposable
     private int _sentBytes;
 
     public PeerSender(
-        TcpTransportOptions options, NodeId peer, EndPoint address, Connector connector, QueueRoom room, ITransportReceiver receiver,
+        TcpTransportOptions options, NodeId peer, EndPoint address, Connector connector, QueueBudget room, ITransportReceiver receiver,
         WorkerPool threads)
     {
         _threads = threads;

@@ -14,9 +14,9 @@ internal sealed class GroupLogSink(
     DiskWorker disk,
     EntryStore store,
     ITransport transport,
-    ReadRoom room,
+    ReadBudget room,
     CommitTimer timer,
-    StatusBoard board,
+    StatusPublisher publisher,
     Action<NodeInput> answer) : ILogSink
 {
     private readonly List<Ready> _readys = [];
@@ -62,7 +62,7 @@ internal sealed class GroupLogSink(
     public void Mend(ReadOnlyMemory<Entry> entries) => disk.Do(this, () =>
     {
         store.Repair.Mend(entries.Span);
-        board.Mended(entries.Length);
+        publisher.Mended(entries.Length);
         answer(new RepairDoneInput(store.Repair.Damage));
     });
 
@@ -75,7 +75,7 @@ internal sealed class GroupLogSink(
     public void BeginAnew(LogPosition machine) => disk.Do(this, () =>
     {
         string lost = store.Repair.Damage.Places;
-        board.BegunAnew(lost, store.Repair.BeginAnew(RandomNumber.Next(), machine));
+        publisher.BegunAnew(lost, store.Repair.BeginAnew(RandomNumber.Next(), machine));
         answer(new RepairDoneInput(store.Repair.Damage));
     });
 
@@ -142,7 +142,7 @@ internal sealed class GroupLogSink(
     }
 
     // What the own machine has applied is read for others.
-    private bool IsForPeer(LogRange range) => board.Status is { Raft.Role: Role.Leader } status && range.First <= status.Applied;
+    private bool IsForPeer(LogRange range) => publisher.Status is { Raft.Role: Role.Leader } status && range.First <= status.Applied;
 
     private static long BytesOf(ReadOnlySpan<Entry> entries)
     {

@@ -6,12 +6,12 @@ namespace RaftKv.Node.Workers;
 
 /// <summary>One group on the loop: its driver, what the world sees of it, and how it ends. Only the loop calls it.</summary>
 /// <param name="open">Makes a driver of what the log holds: at first, and once more when a damaged log was mended, or the state replaced.</param>
-/// <param name="board">What the world sees.</param>
+/// <param name="publisher">What the world sees.</param>
 /// <param name="proposals">Bounds the proposals.</param>
 /// <param name="lease">Counts time for lease reads; null without them.</param>
 /// <param name="entries">Shares out what the cores may hold.</param>
 internal sealed class GroupRunner(
-    Func<NodeDriver> open, StatusBoard board, RequestLimit proposals, LeaseClock? lease, EntryMemory entries)
+    Func<NodeDriver> open, StatusPublisher publisher, RequestLimit proposals, LeaseClock? lease, EntryMemory entries)
 {
     // A group in which nothing moves is described anew this often, for what is known of its peers. Not in step with the usual election
     // timeout, at which a leader begins to count anew who is active.
@@ -91,13 +91,13 @@ internal sealed class GroupRunner(
         Report();
         _recovery.Follow(_driver);
         bool stopped = _driver.StopReason is not null;
-        RaftStatus last = board.Status.Raft;
-        bool isTurned = board.Status is var shown
+        RaftStatus last = publisher.Status.Raft;
+        bool isTurned = publisher.Status is var shown
             && (shown.IsRebuilding != _driver.IsRebuilding || shown.IsStateDisputed != _driver.IsStateDisputed
                 || shown.NotReadyReason != _driver.NotReadyReason || shown.Health != _driver.Health);
         _isAtRest = lease is null && _driver.IsAtRest;
         bool comesToRest = _isAtRest && !last.IsQuiesced;
-        if (_mustPublish || board.IsOutdated || isTurned || comesToRest || stopped || last.Role != _driver.Role || last.Leader != _driver.Leader)
+        if (_mustPublish || publisher.IsOutdated || isTurned || comesToRest || stopped || last.Role != _driver.Role || last.Leader != _driver.Leader)
             Publish();
         if (stopped)
             _stopped.TrySetResult();
@@ -107,7 +107,7 @@ internal sealed class GroupRunner(
     {
         (_mustPublish, _wasDisturbed, _ticksSincePublished) = (false, false, 0);
         RaftStatus status = _driver.Status;
-        board.Publish(new RaftNodeStatus
+        publisher.Publish(new RaftNodeStatus
         {
             NodeId = status.Self,
             Raft = status,
@@ -129,7 +129,7 @@ internal sealed class GroupRunner(
     {
         if (input is TickInput)
         {
-            RaftNodeStatus last = board.Status;
+            RaftNodeStatus last = publisher.Status;
             _mustPublish |= (++_ticksSincePublished >= QuietTicksMax && MayHaveMoved(last)) || IsNews(last);
             proposals.Adapt(_driver.IsBehind);
         }

@@ -12,7 +12,7 @@ internal sealed class GroupMachine
 {
     private readonly IStateMachine _machine;
     private readonly ILogSink _log;
-    private readonly StatusBoard _board;
+    private readonly StatusPublisher _publisher;
     private readonly Action<NodeInput> _post;
     private readonly SliceWorker? _slices;
     private readonly ApplyQueue _queue;
@@ -22,16 +22,17 @@ internal sealed class GroupMachine
     /// <param name="options">How the node is set up.</param>
     /// <param name="host">Lends the threads.</param>
     /// <param name="log">Notes when the machine's state is not to be trusted.</param>
-    /// <param name="board">Tells how far the machine is, and who the members are.</param>
+    /// <param name="publisher">Tells how far the machine is, and who the members are.</param>
     /// <param name="timer">Hears what is committed.</param>
     /// <param name="post">Takes what the driver must know.</param>
     public GroupMachine(
-        IStateMachine machine, RaftNodeOptions options, HostServices host, ILogSink log, StatusBoard board, CommitTimer timer, Action<NodeInput> post)
+        IStateMachine machine, RaftNodeOptions options, HostServices host, ILogSink log, StatusPublisher publisher, CommitTimer timer,
+        Action<NodeInput> post)
     {
-        (_machine, _log, _board, _post) = (machine, log, board, post);
+        (_machine, _log, _publisher, _post) = (machine, log, publisher, post);
         _slices = machine is IAttestedMachine attested ? new SliceWorker(host, attested, post, Fail) : null;
         Room = machine is ISpaceAwareMachine aware
-            ? new MachineRoom(aware, host.Time, work => _queue!.DoBetween(work), () => _queue!.RequestCheckpoint(), host.TellOfShortage)
+            ? new MachineDiskSpace(aware, host.Time, work => _queue!.DoBetween(work), () => _queue!.RequestCheckpoint(), host.TellOfShortage)
             : null;
         Applier = new CommandApplier(
             Room ?? machine, options.NodeId, session: 0, machine.Applied.Index, options.Formats, _slices is { } slices ? slices.Open : null);
@@ -55,7 +56,7 @@ internal sealed class GroupMachine
     public IApplySink Sink => _queue;
 
     /// <summary>Looks after room on the disk; null for a machine that knows nothing of that.</summary>
-    public MachineRoom? Room { get; }
+    public MachineDiskSpace? Room { get; }
 
     /// <summary>Pages of committed entries that wait for the machine.</summary>
     public int Waiting => _queue.Waiting;
@@ -103,7 +104,7 @@ internal sealed class GroupMachine
     // A member whose state is rebuilt may have given up more of its log than the last checkpoint here reaches to.
     private async Task<IMachineSnapshot?> OpenNewerAsync(LogPosition atLeast)
     {
-        if (_board.Status.Applied < atLeast.Index)
+        if (_publisher.Status.Applied < atLeast.Index)
             return null;
         await _queue.CheckpointAsync().ConfigureAwait(true);
         IMachineSnapshot? snapshot = await _queue.OpenSnapshotAsync().ConfigureAwait(true);
@@ -118,9 +119,9 @@ internal sealed class GroupMachine
     // The next start gets the state from another member, if there is one that keeps any.
     private void FailMachine(Exception met)
     {
-        Configuration members = _board.Status.Raft.Configuration;
+        Configuration members = _publisher.Status.Raft.Configuration;
         bool isDamaged = met.GetBaseException() is StorageCorruptException;
-        bool hasOthers = members.Members().Any(member => member != _board.Status.NodeId && !members.IsWitness(member));
+        bool hasOthers = members.Members().Any(member => member != _publisher.Status.NodeId && !members.IsWitness(member));
         if (isDamaged && hasOthers && GivesState)
             _log.Distrust();
         Fail(met);

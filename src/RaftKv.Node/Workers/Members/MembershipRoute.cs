@@ -48,7 +48,7 @@ internal sealed class MembershipRoute(ICarriedGroup group, ITransport transport,
         using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(moment.Token, token);
         try
         {
-            await group.Board.ShowsAsync(IsShown, either.Token).InPlace();
+            await group.Publisher.ShowsAsync(IsShown, either.Token).InPlace();
         }
         catch (OperationCanceledException)
         {

@@ -42,7 +42,7 @@ internal sealed record BackupState
     {
         if (view.GetBlob(Blob.Span) is not { } blob)
             return new BackupState();
-        Records.StoreRecord record = RecordBook.Read(RecordName, blob);
+        Records.StoreRecord record = StoredRecords.Read(RecordName, blob);
         WireReader reader = new(record.Value);
         bool isKnown = reader.Byte() == Format;
         BackupState state = new()

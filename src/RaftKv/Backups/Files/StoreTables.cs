@@ -28,7 +28,7 @@ internal static class StoreTables
         Entries(BackupEntryKind.Records, Pages(list, BlobNames.Record([]), PageRecords), static (entries, record) =>
         {
             if (!record.Name.Span.SequenceEqual(BackupState.Blob.Span))
-                entries.Record(BlobNames.RecordOf(record.Name.Span).ToArray(), RecordBook.Read("", record.Value).Value);
+                entries.Record(BlobNames.RecordOf(record.Name.Span).ToArray(), StoredRecords.Read("", record.Value).Value);
         });
 
     public static long Digest(IEnumerable<ReadOnlyMemory<byte>> table)

@@ -67,7 +67,7 @@ internal sealed class ChangeReplay(MvccStore store, long revision, bool keepsHis
         Clear(BlobNames.Alarms);
         foreach (string name in MemberRecords)
             _batch.DeleteBlob(BlobNames.Record(KeyRange.Bytes(name)));
-        _batch.PutBlob(BackupState.Blob.Span, RecordBook.Write(new BackupState { History = history }.Encode().Span, BackupLoader.RecordVersion));
+        _batch.PutBlob(BackupState.Blob.Span, StoredRecords.Write(new BackupState { History = history }.Encode().Span, BackupLoader.RecordVersion));
         Commit();
         _batch.Dispose();
         store.Checkpoint();
@@ -113,7 +113,7 @@ internal sealed class ChangeReplay(MvccStore store, long revision, bool keepsHis
         else if (entry.Kind == BackupEntryKind.Lease)
             PutLease(entry.Lease, entry.TimeToLive);
         else if (entry.Kind == BackupEntryKind.Record)
-            _batch.PutBlob(BlobNames.Record(entry.Key.Span), RecordBook.Write(entry.Value.Span, BackupLoader.RecordVersion));
+            _batch.PutBlob(BlobNames.Record(entry.Key.Span), StoredRecords.Write(entry.Value.Span, BackupLoader.RecordVersion));
     }
 
     private void PutLease(long id, long timeToLive) =>

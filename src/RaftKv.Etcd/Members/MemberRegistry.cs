@@ -1,0 +1,151 @@
+using Google.Protobuf;
+using Microsoft.Extensions.Options;
+using RaftKv.Etcd.Wire;
+using RaftKv.Etcd.Wire.Stored;
+using RaftKv.Node;
+using RaftKv.Raft;
+
+namespace RaftKv.Etcd.Members;
+
+/// <summary>
+/// Who the members are for clients: numbers, names and addresses, beside the store's own numbers. They stand in one record, so that every
+/// member tells the same; as long as there is none, in the options.
+/// </summary>
+internal sealed class MemberRegistry
+{
+    /// <summary>The name of the record.</summary>
+    public const string RecordName = "etcd/members";
+
+    private readonly KeyValueStore _store;
+    private readonly EtcdApiOptions _options;
+    private readonly CachedRecord<MemberList> _record;
+    private readonly MemberList _founding;
+    private readonly NodeId _self;
+    private Identity? _own;
+
+    public MemberRegistry(KeyValueStore store, IOptions<EtcdApiOptions> options)
+    {
+        (_store, _options, _self) = (store, options.Value, store.Status.NodeId);
+        _record = new CachedRecord<MemberList>(store.Records, RecordName, static bytes => MemberList.Parser.ParseFrom(bytes.Span));
+        _founding = new MemberList { ClusterID = _options.ClusterId };
+        _founding.Members.AddRange(_options.Members.Select(Founding));
+        if (_founding.Members.All(member => EtcdIds.Node(member.ID) != _self))
+            _founding.Members.Add(Present(new Member { ID = (ulong)_self.Value }));
+    }
+
+    public ulong ClusterId => Own.Cluster;
+
+    /// <summary>This member's number for clients.</summary>
+    public ulong Self => Own.Member;
+
+    // Every answer has them, so they are looked up once for each state of the record.
+    private Identity Own
+    {
+        get
+        {
+            MemberList known = Known;
+            Identity? own = Volatile.Read(ref _own);
+            if (own?.Source != known)
+                Volatile.Write(ref _own, own = new Identity(known, known.ClusterID, IdOf(_self)));
+            return own;
+        }
+    }
+
+    /// <summary>Whether this member has no vote and is to get none by itself.</summary>
+    public bool IsLearner =>
+        _store.Members.List().FirstOrDefault(member => member.NodeId == _self)?.Kind == MemberKind.Learner;
+
+    /// <summary>The members that a store has on record, as this member knows it.</summary>
+    public static async Task<IReadOnlyList<EtcdMember>> ReadAsync(KeyValueStore store, CancellationToken cancellationToken)
+    {
+        Records.StoreRecord? record = await store.Records.GetAsync(RecordName, serializable: true, cancellationToken).ConfigureAwait(false);
+        return [.. MemberList.Parser.ParseFrom((record?.Value ?? default).Span).Members
+            .Select(member => new EtcdMember { Id = member.ID, PeerUrls = [.. member.PeerURLs] })];
+    }
+
+    private MemberList Known => _record.Current ?? _founding;
+
+    /// <summary>A member's number for clients.</summary>
+    public ulong IdOf(NodeId node) => Known.Members.FirstOrDefault(member => EtcdIds.Node(member.ID) == node)?.ID ?? (ulong)node.Value;
+
+    /// <summary>The member with a number that clients know; null when there is none.</summary>
+    public ClusterMember? Find(ulong id) => _store.Members.List().FirstOrDefault(member => IdOf(member.NodeId) == id);
+
+    /// <summary>All members, ascending by number.</summary>
+    public IReadOnlyList<Member> List()
+    {
+        MemberList known = Known;
+        return [.. _store.Members.List().Select(member => Describe(member, known)).OrderBy(member => member.ID)];
+    }
+
+    /// <summary>Tells the cluster this member's name and where clients reach it, if that is not on record.</summary>
+    public Task PublishAsync(CancellationToken cancellationToken) => ChangeAsync(
+        known =>
+        {
+            Member? own = known.Members.FirstOrDefault(member => EtcdIds.Node(member.ID) == _self);
+            if (own is null)
+                known.Members.Add(Present(new Member { ID = (ulong)_self.Value }));
+            else
+                Present(own);
+        },
+        cancellationToken);
+
+    /// <summary>Notes a member that has been added, or is about to be.</summary>
+    public Task AddAsync(Member member, CancellationToken cancellationToken) =>
+        ChangeAsync(known => known.Members.Add(member.Clone()), cancellationToken);
+
+    /// <summary>Forgets a member.</summary>
+    public Task RemoveAsync(ulong id, CancellationToken cancellationToken) => ChangeAsync(
+        known =>
+        {
+            if (known.Members.FirstOrDefault(member => member.ID == id) is { } gone)
+                known.Members.Remove(gone);
+        },
+        cancellationToken);
+
+    /// <summary>Notes where the others reach a member now.</summary>
+    public Task MoveAsync(ulong id, IEnumerable<string> peerUrls, CancellationToken cancellationToken) => ChangeAsync(
+        known =>
+        {
+            if (known.Members.FirstOrDefault(member => member.ID == id) is not { } moved)
+                return;
+            moved.PeerURLs.Clear();
+            moved.PeerURLs.AddRange(peerUrls);
+        },
+        cancellationToken);
+
+    private Task ChangeAsync(Action<MemberList> change, CancellationToken cancellationToken) => _record.ChangeAsync(
+        bytes =>
+        {
+            MemberList known = bytes.IsEmpty ? _founding.Clone() : MemberList.Parser.ParseFrom(bytes.Span);
+            MemberList before = known.Clone();
+            change(known);
+            return known.Equals(before) && !bytes.IsEmpty ? null : known.ToByteArray();
+        },
+        cancellationToken);
+
+    // Others are on record as never started until they tell their names.
+    private Member Founding(EtcdMember member)
+    {
+        Member founding = new() { ID = member.Id, PeerURLs = { member.PeerUrls } };
+        return EtcdIds.Node(member.Id) == _self ? Present(founding) : founding;
+    }
+
+    private Member Present(Member own)
+    {
+        own.Name = _options.Name;
+        own.ClientURLs.Clear();
+        own.ClientURLs.AddRange(_options.ClientUrls);
+        return own;
+    }
+
+    private static Member Describe(ClusterMember member, MemberList known)
+    {
+        Member described = known.Members.FirstOrDefault(other => EtcdIds.Node(other.ID) == member.NodeId)?.Clone()
+            ?? new Member { ID = (ulong)member.NodeId.Value };
+        described.IsLearner = member.Kind == MemberKind.Learner;
+        return described;
+    }
+
+    private sealed record Identity(MemberList Source, ulong Cluster, ulong Member);
+}

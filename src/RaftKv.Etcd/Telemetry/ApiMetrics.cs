@@ -1,0 +1,104 @@
+using System.Collections.Concurrent;
+using Grpc.Core;
+using Prometheus;
+using RaftKv.Etcd.Gateway;
+
+namespace RaftKv.Etcd.Telemetry;
+
+/// <summary>What is counted of calls, under the names by which dashboards for etcd know it.</summary>
+internal sealed class ApiMetrics
+{
+    private const string UnknownVersion = "unknown";
+    private const int VersionsMax = 100;
+
+    // Labels are sorted, as etcd writes them: scripts search for whole lines.
+    private static readonly string[] Method = ["grpc_method", "grpc_service", "grpc_type"];
+    private static readonly string[] MethodAndCode = ["grpc_code", .. Method];
+    private static readonly double[] Seconds = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
+
+    private readonly ConcurrentDictionary<string, MethodMetrics> _methods = [];
+    private readonly ConcurrentDictionary<(string Type, string Version), Tally> _versions = [];
+    private readonly ConcurrentBag<Tally> _tallies = [];
+    private readonly Counter _started;
+    private readonly Counter _handled;
+    private readonly Counter _received;
+    private readonly Counter _sent;
+    private readonly Counter _requests;
+    private readonly Histogram? _durations;
+    private readonly OperationMetrics _operations;
+
+    /// <param name="families">Where the metrics belong.</param>
+    /// <param name="measuresDurations">Whether the duration of each call is measured, which costs a histogram for each method.</param>
+    public ApiMetrics(MetricFactory families, bool measuresDurations)
+    {
+        _started = families.CreateCounter("grpc_server_started_total", "Calls that began.", Method);
+        _handled = families.CreateCounter("grpc_server_handled_total", "Calls that ended, by their code.", MethodAndCode);
+        _received = families.CreateCounter("grpc_server_msg_received_total", "Messages of clients.", Method);
+        _sent = families.CreateCounter("grpc_server_msg_sent_total", "Messages to clients.", Method);
+        _requests = families.CreateCounter(
+            "etcd_server_client_requests_total", "Calls by kind and by the version of the client.", "client_api_version", "type");
+        ReceivedBytes = Add(families.CreateCounter("etcd_network_client_grpc_received_bytes_total", "Bytes of clients' messages."));
+        SentBytes = Add(families.CreateCounter("etcd_network_client_grpc_sent_bytes_total", "Bytes of messages to clients."));
+        Slow = Add(families.CreateCounter("etcd_server_slow_apply_total", "Requests for keys that took longer than expected."));
+        _operations = new OperationMetrics(families, Add);
+        HistogramConfiguration buckets = new() { Buckets = Seconds };
+        _durations = measuresDurations
+            ? families.CreateHistogram("grpc_server_handling_seconds", "How long calls took.", Method, buckets)
+            : null;
+    }
+
+    public Tally ReceivedBytes { get; }
+
+    public Tally SentBytes { get; }
+
+    public Tally Slow { get; }
+
+    /// <summary>Puts a method on record from the start, so that a rate over its calls begins at nothing.</summary>
+    /// <param name="path">The method's path.</param>
+    /// <param name="type">How it answers, as etcd's metrics call it.</param>
+    public void Expect(string path, string type) => _methods[path] = Register(path, type);
+
+    /// <summary>Notes that a call has begun; disposing of the result notes that it has ended.</summary>
+    public CallMeasure Begin(ServerCallContext context)
+    {
+        MethodMetrics method = _methods[context.Method];
+        method.Started.Add();
+        Client(method.Type, context.Header("client-api-version") ?? UnknownVersion).Add();
+        return new CallMeasure(method, _operations, context is GatewayContext ? (ReceivedBytes, SentBytes) : default, CallTraces.Begin(context));
+    }
+
+    /// <summary>Brings the metrics up to date.</summary>
+    public void Tell()
+    {
+        foreach (Tally tally in _tallies)
+            tally.Tell();
+    }
+
+    // Clients may write there what they like: only so many versions are told apart.
+    private Tally Client(string type, string version) =>
+        _versions.TryGetValue((type, version), out Tally? known) ? known : _versions.GetOrAdd(
+            (type, _versions.Count < VersionsMax ? version : UnknownVersion),
+            key => Add(_requests.WithLabels(key.Version, key.Type == "unary" ? key.Type : "stream")));
+
+    private MethodMetrics Register(string path, string type)
+    {
+        string[] parts = path.Split('/');
+        (string service, string method) = (parts[^2], parts[^1]);
+        Histogram.Child? durations = _durations?.WithLabels(method, service, type);
+        Action<StatusCode, double>? timed = durations is null ? null : (_, took) => durations.Observe(took);
+        return new MethodMetrics(
+            type,
+            Add(_started.WithLabels(method, service, type)),
+            Add(_received.WithLabels(method, service, type)),
+            Add(_sent.WithLabels(method, service, type)),
+            _operations.For(method) + timed,
+            code => Add(_handled.WithLabels(code == StatusCode.Cancelled ? "Canceled" : code.ToString(), method, service, type)));
+    }
+
+    private Tally Add(ICounter metric)
+    {
+        Tally tally = new(metric);
+        _tallies.Add(tally);
+        return tally;
+    }
+}

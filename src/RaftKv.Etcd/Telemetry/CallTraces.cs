@@ -1,0 +1,35 @@
+using System.Diagnostics;
+using Grpc.Core;
+using RaftKv.Etcd.Gateway;
+
+namespace RaftKv.Etcd.Telemetry;
+
+/// <summary>Traces calls, with the names and attributes that OpenTelemetry has for gRPC.</summary>
+internal static class CallTraces
+{
+    private static readonly ActivitySource Source = new("RaftKv.Etcd");
+
+    /// <summary>Begins a call's span, within the trace of its client; null when nobody listens.</summary>
+    public static Activity? Begin(ServerCallContext context)
+    {
+        if (!Source.HasListeners())
+            return null;
+        ActivityContext parent = default;
+        // ASP.NET Core has taken up the client's trace if it traces requests itself.
+        if (Activity.Current is null)
+            ActivityContext.TryParse(context.Header("traceparent"), context.Header("tracestate"), isRemote: true, out parent);
+        Activity? span = Source.StartActivity(context.Method[1..], ActivityKind.Server, parent);
+        if (span is { IsAllDataRequested: true } && context.Method.Split('/') is [_, var service, var method])
+            span.SetTag("rpc.system", "grpc").SetTag("rpc.service", service).SetTag("rpc.method", method);
+        return span;
+    }
+
+    public static void End(Activity? span, StatusCode code)
+    {
+        // The other codes are the client's doing.
+        if (code is StatusCode.Unknown or StatusCode.DeadlineExceeded or StatusCode.Unimplemented or StatusCode.Internal or StatusCode.Unavailable
+            or StatusCode.DataLoss)
+            span?.SetStatus(ActivityStatusCode.Error);
+        span?.SetTag("rpc.grpc.status_code", (int)code).Dispose();
+    }
+}

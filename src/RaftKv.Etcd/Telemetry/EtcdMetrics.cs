@@ -1,0 +1,61 @@
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Routing;
+using Microsoft.Extensions.Options;
+using Prometheus;
+using RaftKv.Etcd.Members;
+using RaftKv.Etcd.Users;
+
+namespace RaftKv.Etcd.Telemetry;
+
+/// <summary>Serves <c>/metrics</c> in Prometheus' text format.</summary>
+internal sealed class EtcdMetrics : IDisposable
+{
+    private readonly CollectorRegistry _registry = Metrics.NewCustomRegistry();
+    private readonly ServerMetrics _server;
+    private readonly Counter _healthy;
+    private readonly Counter _unhealthy;
+    private readonly Gauge _check;
+    private readonly Counter _checks;
+
+    public EtcdMetrics(KeyValueStore store, MemberRegistry members, AuthStore users, IOptions<EtcdApiOptions> options)
+    {
+        MetricFactory families = Metrics.WithCustomRegistry(_registry);
+        families.ExemplarBehavior = ExemplarBehavior.NoExemplars();
+        Calls = new ApiMetrics(families, options.Value.MeasuresCallDurations);
+        (Peers, Watches) = (new PeerMetrics(families, members), new WatchMetrics(families));
+        _server = new ServerMetrics(families, store, members, users, Peers, options.Value);
+        foreach (Action tell in (Action[])[Calls.Tell, Peers.Tell, Watches.Tell])
+            _registry.AddBeforeCollectCallback(tell);
+        _registry.AddBeforeCollectCallback(_server.TellAsync);
+        ProcessMetrics.Add(families, _registry);
+        _healthy = families.CreateCounter("etcd_server_health_success", "Answers of /health that were good.");
+        _unhealthy = families.CreateCounter("etcd_server_health_failures", "Answers of /health that were not.");
+        _check = families.CreateGauge("etcd_server_healthcheck", "Whether a check of /livez or /readyz passed the last time.", "name", "type");
+        _checks = families.CreateCounter("etcd_server_healthchecks_total", "Such checks by their result.", "name", "status", "type");
+    }
+
+    public ApiMetrics Calls { get; }
+
+    public PeerMetrics Peers { get; }
+
+    public WatchMetrics Watches { get; }
+
+    /// <summary>Counts an answer of <c>/health</c>.</summary>
+    public void Probed(bool isHealthy) => (isHealthy ? _healthy : _unhealthy).Inc();
+
+    /// <summary>Counts a check of <c>/livez</c> or <c>/readyz</c>.</summary>
+    public void Probed(string probe, string check, bool hasPassed)
+    {
+        _check.WithLabels(check, probe).Set(hasPassed ? 1 : 0);
+        _checks.WithLabels(check, hasPassed ? "success" : "error", probe).Inc();
+    }
+
+    public void Map(IEndpointRouteBuilder endpoints) => endpoints.Map("/metrics", async context =>
+    {
+        context.Response.ContentType = "text/plain; version=0.0.4; charset=utf-8";
+        await _registry.CollectAndExportAsTextAsync(context.Response.Body, context.RequestAborted).ConfigureAwait(false);
+    });
+
+    public void Dispose() => _server.Dispose();
+}

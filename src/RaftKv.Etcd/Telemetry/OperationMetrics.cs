@@ -1,0 +1,104 @@
+using Grpc.Core;
+using Prometheus;
+using RaftKv.Etcd.Wire;
+
+namespace RaftKv.Etcd.Telemetry;
+
+/// <summary>
+/// What is counted of particular requests and answers, under the names by which dashboards for etcd know it. It is counted by the member that
+/// takes a request, where etcd counts writes on every member that applies them.
+/// </summary>
+/// <param name="families">Where the metrics belong.</param>
+/// <param name="tally">Makes a cheap counter of a metric.</param>
+internal sealed class OperationMetrics(MetricFactory families, Func<ICounter, Tally> tally)
+{
+    private readonly Tally _puts = tally(families.CreateCounter("etcd_mvcc_put_total", "Puts, also within transactions."));
+    private readonly Tally _ranges = tally(families.CreateCounter("etcd_mvcc_range_total", "Ranges, also within transactions."));
+    private readonly Tally _rangesAgain = tally(families.CreateCounter("etcd_debugging_mvcc_range_total", "The same under its older name."));
+    private readonly Tally _deletes = tally(families.CreateCounter("etcd_mvcc_delete_total", "Deletions of a range, also within transactions."));
+    private readonly Tally _transactions = tally(families.CreateCounter("etcd_mvcc_txn_total", "Transactions."));
+    private readonly Tally _events = tally(families.CreateCounter("etcd_debugging_mvcc_events_total", "Changes that were sent to watches."));
+    private readonly Tally _renewals = tally(families.CreateCounter("etcd_debugging_lease_renewed_total", "Renewals of leases."));
+    private readonly Gauge _putBytes = families.CreateGauge("etcd_debugging_mvcc_total_put_size_in_bytes", "Keys and values that were put.");
+    private readonly Counter _promoted = families.CreateCounter("etcd_server_learner_promote_successes", "Learners that were promoted.");
+    private readonly Counter _notPromoted = families.CreateCounter("etcd_server_learner_promote_failures", "Refused promotions.", "Reason");
+
+    private readonly Counter _broken =
+        families.CreateCounter("etcd_network_server_stream_failures_total", "Streams that ended by a failure of the server.", "API", "Type");
+
+    private readonly Histogram _requests =
+        Seconds(families, "etcd_server_request_duration_seconds", "How long requests for keys and leases took.", 0.001, 14, "success", "type");
+
+    private readonly Histogram _rangeTimes = Seconds(families, "etcd_server_range_duration_seconds", "How long ranges took.", 0.0001, 20, "success");
+    private readonly Histogram _hashes = Seconds(families, "etcd_mvcc_hash_duration_seconds", "How long hashing the store took.", 0.01, 15);
+    private readonly Histogram _revisionHashes = Seconds(families, "etcd_mvcc_hash_rev_duration_seconds", "The same up to a revision.", 0.01, 15);
+    private readonly Histogram _snapshots = Seconds(families, "etcd_disk_backend_snapshot_duration_seconds", "How long snapshots took.", 0.01, 17);
+    private readonly Histogram _defragments = Seconds(families, "etcd_disk_backend_defrag_duration_seconds", "How long defrag took.", 0.1, 13);
+
+    public static Histogram Seconds(MetricFactory families, string name, string help, double first, int count, params string[] labels) =>
+        families.CreateHistogram(name, help, labels, new HistogramConfiguration { Buckets = Histogram.ExponentialBuckets(first, 2, count) });
+
+    /// <summary>What is to be told how a call of a method ended and how many seconds it took; null when nobody asks.</summary>
+    public Action<StatusCode, double>? For(string method) => method switch
+    {
+        "Range" => BySuccess(success => _rangeTimes.WithLabels(success)) + BySuccess(success => _requests.WithLabels(success, method)),
+        "Put" or "DeleteRange" or "Txn" or "Compact" or "LeaseGrant" or "LeaseRevoke" => BySuccess(success => _requests.WithLabels(success, method)),
+        "Hash" => (_, took) => _hashes.Observe(took),
+        "HashKV" => (_, took) => _revisionHashes.Observe(took),
+        "Snapshot" => (_, took) => _snapshots.Observe(took),
+        "Defragment" => (_, took) => _defragments.Observe(took),
+        "MemberPromote" => (code, _) => (code == StatusCode.OK ? _promoted : (ICounter)_notPromoted.WithLabels(code.ToString())).Inc(),
+        "Watch" => Broken("watch"),
+        "LeaseKeepAlive" => Broken("lease-keepalive"),
+        _ => null,
+    };
+
+    /// <summary>Counts what an answer tells.</summary>
+    /// <param name="request">The last message of the client.</param>
+    /// <param name="answer">A message to it.</param>
+    public void Answered(object? request, object? answer)
+    {
+        switch (answer)
+        {
+            case RangeResponse or RangeStreamResponse { RangeResponse.Header: not null }:
+                _ranges.Add();
+                _rangesAgain.Add();
+                break;
+            case PutResponse when request is PutRequest put:
+                _puts.Add();
+                _putBytes.Inc(put.Key.Length + put.Value.Length);
+                break;
+            case DeleteRangeResponse:
+                _deletes.Add();
+                break;
+            case TxnResponse done when request is TxnRequest asked:
+                _transactions.Add();
+                for (int at = 0; at < done.Responses.Count; at++)
+                {
+                    (RequestOp ran, ResponseOp inner) = ((done.Succeeded ? asked.Success : asked.Failure)[at], done.Responses[at]);
+                    Answered(
+                        (object?)ran.RequestPut ?? ran.RequestTxn,
+                        inner.ResponsePut ?? inner.ResponseRange ?? inner.ResponseDeleteRange ?? (object)inner.ResponseTxn);
+                }
+                break;
+            case WatchResponse news:
+                _events.Add(news.Events.Count);
+                break;
+            case LeaseKeepAliveResponse { TTL: > 0 }:
+                _renewals.Add();
+                break;
+        }
+    }
+
+    private static Action<StatusCode, double> BySuccess(Func<string, IHistogram> labelled)
+    {
+        (IHistogram good, IHistogram bad) = (labelled("true"), labelled("false"));
+        return (code, took) => (code == StatusCode.OK ? good : bad).Observe(took);
+    }
+
+    private Action<StatusCode, double> Broken(string api)
+    {
+        Counter.Child broken = _broken.WithLabels(api, "send");
+        return (code, _) => broken.Inc(code is StatusCode.OK or StatusCode.Cancelled or StatusCode.DeadlineExceeded ? 0 : 1);
+    }
+}

@@ -1,0 +1,87 @@
+using System.Collections.Concurrent;
+using Prometheus;
+using RaftKv.Etcd.Members;
+
+namespace RaftKv.Etcd.Telemetry;
+
+/// <summary>What is counted of the other members, under the names by which dashboards for etcd know it.</summary>
+internal sealed class PeerMetrics(MetricFactory families, MemberRegistry members)
+{
+    private readonly Counter _sent = families.CreateCounter("etcd_network_peer_sent_bytes_total", "Bytes sent to a member.", "To");
+    private readonly Counter _received = families.CreateCounter("etcd_network_peer_received_bytes_total", "Bytes received from a member.", "From");
+    private readonly Counter _failures = families.CreateCounter("etcd_network_peer_sent_failures_total", "Failures to send to a member.", "To");
+    private readonly Gauge _known = families.CreateGauge("etcd_network_known_peers", "1 for each member.", "Local", "Remote");
+
+    private readonly Gauge _active =
+        families.CreateGauge("etcd_network_active_peers", "1 for a member that was heard since the last failure to reach it.", "Local", "Remote");
+
+    private readonly Counter _disconnected =
+        families.CreateCounter("etcd_network_disconnected_peers_total", "Times that such a member was lost.", "Local", "Remote");
+
+    private readonly Histogram _roundTrips = families.CreateHistogram(
+        "etcd_network_peer_round_trip_time_seconds", "How long it takes to reach a member.", ["To"],
+        new HistogramConfiguration { Buckets = Histogram.ExponentialBuckets(0.0001, 2, 16) });
+
+    // By the numbers of the store. Those for clients are looked up when somebody asks: a new member learns them after its first messages.
+    private readonly ConcurrentDictionary<long, Traffic> _traffic = [];
+
+    public static string NameOf(ulong member) => member.ToString("x", null);
+
+    public void RoundTrip(ulong member, TimeSpan took) => _roundTrips.WithLabels(NameOf(member)).Observe(took.TotalSeconds);
+
+    public void Sent(long peer, long bytes) => Interlocked.Add(ref Of(peer).Sent, bytes);
+
+    public void Received(long peer, long bytes)
+    {
+        Traffic traffic = Of(peer);
+        Interlocked.Add(ref traffic.Received, bytes);
+        Volatile.Write(ref traffic.Active, 1);
+    }
+
+    public void Failed(long peer)
+    {
+        Traffic traffic = Of(peer);
+        Interlocked.Increment(ref traffic.Failures);
+        Interlocked.Add(ref traffic.Losses, Interlocked.Exchange(ref traffic.Active, 0));
+    }
+
+    /// <summary>Brings the metrics up to date. Every member has them from its start to its removal, so that a rate begins at nothing.</summary>
+    public void Tell()
+    {
+        string local = NameOf(members.Self);
+        Dictionary<string, long> present = members.List().ToDictionary(member => NameOf(member.ID), member => EtcdIds.Node(member.ID).Value);
+        foreach ((string name, long node) in present)
+        {
+            _known.WithLabels(local, name).Set(1);
+            if (name == local)
+                continue;
+            Traffic traffic = Of(node);
+            _sent.WithLabels(name).IncTo(traffic.Sent);
+            _received.WithLabels(name).IncTo(traffic.Received);
+            _failures.WithLabels(name).IncTo(traffic.Failures);
+            _disconnected.WithLabels(local, name).IncTo(traffic.Losses);
+            _active.WithLabels(local, name).Set(traffic.Active);
+            _roundTrips.WithLabels(name);
+        }
+        foreach (string[] gone in _known.GetAllLabelValues().Where(labels => labels[0] != local || !present.ContainsKey(labels[1])).ToArray())
+        {
+            _known.RemoveLabelled(gone);
+            _active.RemoveLabelled(gone);
+            _disconnected.RemoveLabelled(gone);
+            foreach (Counter counter in (Counter[])[_sent, _received, _failures])
+                counter.RemoveLabelled(gone[1]);
+            _roundTrips.RemoveLabelled(gone[1]);
+        }
+    }
+
+    private Traffic Of(long peer) => _traffic.GetOrAdd(peer, static _ => new Traffic());
+
+    private sealed class Traffic
+    {
+        public long Sent;
+        public long Received;
+        public long Failures;
+        public long Losses;
+        public int Active;
+    }
+}

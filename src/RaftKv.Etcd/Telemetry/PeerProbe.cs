@@ -1,0 +1,50 @@
+using System.Net;
+using System.Net.Sockets;
+using Microsoft.Extensions.Hosting;
+using RaftKv.Etcd.Members;
+using RaftKv.Etcd.Wire;
+
+namespace RaftKv.Etcd.Telemetry;
+
+/// <summary>Measures from time to time how far the other members are: how long it takes to open a connection to where they serve clients.</summary>
+internal sealed class PeerProbe(MemberRegistry members, EtcdMetrics metrics, TimeProvider time) : BackgroundService
+{
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
+
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    {
+        using PeriodicTimer timer = new(Interval, time);
+        try
+        {
+            while (await timer.WaitForNextTickAsync(stoppingToken).ConfigureAwait(false))
+            {
+                foreach (Member other in members.List().Where(member => member.ID != members.Self && member.ClientURLs.Count > 0))
+                    await MeasureAsync(other, stoppingToken).ConfigureAwait(false);
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            // The server stops.
+        }
+    }
+
+    private async Task MeasureAsync(Member other, CancellationToken stopping)
+    {
+        if (PeerUrl.Address(other.ClientURLs[0]) is not { } address)
+            return;
+        using CancellationTokenSource patience = new(Patience, time);
+        using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(patience.Token, stopping);
+        using Socket socket = new(SocketType.Stream, ProtocolType.Tcp);
+        long start = time.GetTimestamp();
+        try
+        {
+            await socket.ConnectAsync(address, either.Token).ConfigureAwait(false);
+            metrics.Peers.RoundTrip(other.ID, time.GetElapsedTime(start));
+        }
+        catch (Exception e) when (!stopping.IsCancellationRequested && e is SocketException or OperationCanceledException)
+        {
+            // Other metrics tell that it cannot be reached.
+        }
+    }
+}

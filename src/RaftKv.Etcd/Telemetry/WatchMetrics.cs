@@ -1,0 +1,27 @@
+using System.Collections.Concurrent;
+using Prometheus;
+
+namespace RaftKv.Etcd.Telemetry;
+
+/// <summary>The clients' streams of watches, under the names by which dashboards for etcd know them.</summary>
+internal sealed class WatchMetrics(MetricFactory families)
+{
+    private readonly Gauge _streams = families.CreateGauge("etcd_debugging_mvcc_watch_stream_total", "Streams of watches.");
+    private readonly Gauge _watches = families.CreateGauge("etcd_debugging_mvcc_watcher_total", "Watches on them.");
+    private readonly Gauge _slow = families.CreateGauge("etcd_debugging_mvcc_slow_watcher_total", "Watches on streams that are behind.");
+    private readonly ConcurrentDictionary<Func<(int Watches, bool IsSlow)>, bool> _open = [];
+
+    /// <summary>Counts a stream, which tells how it is when it is asked.</summary>
+    public void Add(Func<(int Watches, bool IsSlow)> stream) => _open.TryAdd(stream, true);
+
+    public void Remove(Func<(int Watches, bool IsSlow)> stream) => _open.TryRemove(stream, out _);
+
+    /// <summary>Brings the metrics up to date.</summary>
+    public void Tell()
+    {
+        (int Watches, bool IsSlow)[] streams = [.. _open.Keys.Select(look => look())];
+        _streams.Set(streams.Length);
+        _watches.Set(streams.Sum(stream => stream.Watches));
+        _slow.Set(streams.Sum(stream => stream.IsSlow ? stream.Watches : 0));
+    }
+}

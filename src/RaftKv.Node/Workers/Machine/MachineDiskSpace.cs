@@ -1,0 +1,139 @@
+using RaftKv.Raft;
+using RaftKv.Storage;
+
+namespace RaftKv.Node.Workers;
+
+/// <summary>
+/// Applies to a machine whose disk may be full: a batch that finds no room waits for some, and while little is left nothing new is taken that
+/// needs any. Meanwhile checkpoints are asked for, as they free what only the one before needs.
+/// </summary>
+/// <param name="machine">The machine.</param>
+/// <param name="time">Counts the time between two looks.</param>
+/// <param name="betweenBatches">Has work done between two batches.</param>
+/// <param name="checkpoint">Asks for a checkpoint.</param>
+/// <param name="changed">Is told why there is little room, and with null that there is enough again.</param>
+internal sealed class MachineDiskSpace(
+    ISpaceAwareMachine machine, TimeProvider time, Action<Action> betweenBatches, Action checkpoint, Action<string?> changed)
+    : IStateMachine, IDisposable
+{
+    private static readonly TimeSpan LookPause = TimeSpan.FromSeconds(0.5);
+
+    private readonly object _gate = new();
+    private ITimer? _timer;
+    private bool _isStopping;
+    private int _isAsked;
+    private bool _mayRetry;
+    private bool _isWaiting;     // the batch in hand found no room
+    private volatile bool _isShort;
+
+    /// <summary>Whether only commands are to be taken that make room.</summary>
+    public bool IsShort => _isShort;
+
+    public LogPosition Applied => machine.Applied;
+
+    public LogPosition Durable => machine.Durable;
+
+    public bool CheckpointDue => machine.CheckpointDue;
+
+    /// <inheritdoc cref="ISpaceAwareMachine.MakesRoom"/>
+    public bool MakesRoom(ReadOnlyMemory<byte> command) => machine.MakesRoom(command);
+
+    public void Apply(ReadOnlySpan<Command> commands, ICommandResults results)
+    {
+        while (true)
+        {
+            try
+            {
+                machine.Apply(commands, results);
+                break;
+            }
+            catch (StorageFullException e) when (!Volatile.Read(ref _isStopping))
+            {
+                Tell(e.Message);
+                checkpoint();
+                _isWaiting = true;
+                Pause();
+            }
+        }
+        // While there is little room the timer looks: to ask the device with every batch would take long.
+        if (!_isShort || _isWaiting)
+            Look();
+        _isWaiting = false;
+    }
+
+    public void Checkpoint() => machine.Checkpoint();
+
+    /// <summary>
+    /// Has the machine give back soon what it can, and make a checkpoint, which frees more and lets the log give up what came before it.
+    /// </summary>
+    public void MakeRoom()
+    {
+        // A batch may be waiting for room: then this waits behind it, once.
+        if (Interlocked.Exchange(ref _isAsked, 1) == 0)
+            betweenBatches(MakeRoomNow);
+    }
+
+    /// <summary>Ends the waiting: a batch that finds no room fails from now on.</summary>
+    public void Dispose()
+    {
+        lock (_gate)
+        {
+            _isStopping = true;
+            _timer?.Dispose();
+            Monitor.PulseAll(_gate);
+        }
+    }
+
+    private void MakeRoomNow()
+    {
+        Volatile.Write(ref _isAsked, 0);
+        machine.MakeRoom();
+        if (_isShort)
+            Look();
+        checkpoint();
+    }
+
+    private void Look()
+    {
+        if (machine.KeepHeadroom())
+        {
+            Tell(null);
+            return;
+        }
+        Tell("the machine's file cannot grow as far as what is under way may need");
+        lock (_gate)
+        {
+            _timer?.Dispose();
+            _timer = _isStopping ? null : time.CreateTimer(
+                static room => ((MachineDiskSpace)room!).MakeRoom(), this, LookPause, Timeout.InfiniteTimeSpan);
+        }
+    }
+
+    private void Tell(string? full)
+    {
+        if (_isShort == full is not null)
+            return;
+        _isShort = full is not null;
+        changed(full);
+    }
+
+    private void Pause()
+    {
+        _mayRetry = false;
+        using ITimer timer = time.CreateTimer(static room => ((MachineDiskSpace)room!).Retry(), this, LookPause, Timeout.InfiniteTimeSpan);
+        lock (_gate)
+        {
+            while (!_mayRetry && !_isStopping)
+                Monitor.Wait(_gate);
+        }
+    }
+
+    private void Retry()
+    {
+        lock (_gate)
+        {
+            _mayRetry = true;
+            Monitor.PulseAll(_gate);
+        }
+    }
+}

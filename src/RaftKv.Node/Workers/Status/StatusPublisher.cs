@@ -1,0 +1,196 @@
+using Microsoft.Extensions.Logging;
+using RaftKv.Node.Driver;
+using RaftKv.Node.Persistence;
+using RaftKv.Node.Telemetry;
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+
+namespace RaftKv.Node.Workers;
+
+/// <summary>What the world sees of a node: its last published state, who waits for a leader, how it ended. The loop writes it.</summary>
+internal sealed class StatusPublisher(ILogger logger, NodeMetrics metrics, NodeId self, GroupId group) : INodeObserver
+{
+    private readonly TaskCompletionSource<RaftKvException?> _stopped = new();
+    private readonly Lock _lock = new();
+    private TaskCompletionSource<NodeId> _leaderKnown = new();
+    private RaftNodeStatus? _status;
+    private TaskCompletionSource? _published;
+
+    /// <summary>Who leads, and why.</summary>
+    public LeaderChanges Leaders { get; } = new();
+
+    /// <summary>Whether others belong to the group than the last published state says. Only the loop asks.</summary>
+    public bool IsOutdated { get; private set; }
+
+    public RaftNodeStatus Status => Volatile.Read(ref _status)!;
+
+    public Task<RaftKvException?> Stopped => _stopped.Task;
+
+    public void Publish(RaftNodeStatus status)
+    {
+        IsOutdated = false;
+        Volatile.Write(ref _status, status);
+        NodeId leader = status.Raft.Leader;
+        lock (_lock)
+        {
+            if (_leaderKnown.Task.IsCompletedSuccessfully && _leaderKnown.Task.Result != leader)
+                _leaderKnown = new TaskCompletionSource<NodeId>();
+            if (leader != NodeId.None)
+                _leaderKnown.TrySetResult(leader);
+        }
+        Interlocked.Exchange(ref _published, null)?.SetResult();
+    }
+
+    /// <summary>Completes when a state is published for which the condition holds, at once if it does for the last one.</summary>
+    public async Task ShowsAsync(Func<RaftNodeStatus, bool> condition, CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            TaskCompletionSource fresh = new();
+            Task next = (Interlocked.CompareExchange(ref _published, fresh, null) ?? fresh).Task;
+            // Looked at after the wait began, so that what is published in between is not missed.
+            if (condition(Status))
+                return;
+            await next.WaitAsync(cancellationToken).InPlace();
+        }
+    }
+
+    public async Task<NodeId> WaitForLeaderAsync(
+        TimeSpan timeout, TimeProvider time, Func<string> outages, CancellationToken cancellationToken)
+    {
+        Task<NodeId> known;
+        lock (_lock)
+            known = _leaderKnown.Task;
+        try
+        {
+            return await known.WaitAsync(timeout, time, cancellationToken).InPlace();
+        }
+        catch (TimeoutException)
+        {
+            string missing = $"No leader was known before the deadline. {Explain(outages())}".TrimEnd();
+            throw new RaftKvException(missing, WriteOutcome.NotApplied) { Error = RaftKvError.NoLeader };
+        }
+    }
+
+    /// <summary>What is known of why there is no leader, in sentences.</summary>
+    /// <param name="outages">Which members cannot be reached.</param>
+    public string Explain(string outages) => $"{Status.Impasse} {outages}".Trim();
+
+    /// <summary>The node has ended and released everything.</summary>
+    public void Ended(RaftKvException reason) => _stopped.TrySetResult(reason.Error == RaftKvError.Stopped ? null : reason);
+
+    void INodeObserver.Happened(RaftEvent happening)
+    {
+        Leaders.Happened(happening);
+        switch (happening)
+        {
+            case RoleChanged role:
+                if (role.Current == Role.Candidate)
+                    metrics.Elected();
+                NodeLog.RoleChanged(logger, self, group, role.Current, role.Term);
+                break;
+            case ConfigurationChanged changed:
+                IsOutdated = true;
+                NodeLog.MembersChanged(logger, self, group, changed.Index, changed.Configuration.ToString());
+                break;
+            case LeaderChanged leader when leader.Leader == NodeId.None:
+                NodeLog.LeaderUnknown(logger, self, group, leader.Term);
+                break;
+            case LeaderChanged leader:
+                metrics.LeaderChanged();
+                NodeLog.LeaderKnown(logger, self, group, leader.Leader, leader.Term);
+                break;
+            default:
+                break;
+        }
+    }
+
+    void INodeObserver.Installed(LogPosition position)
+    {
+        metrics.Fetched("installed");
+        NodeLog.Installed(logger, self, group, position);
+    }
+
+    void INodeObserver.InstallFailed(string reason)
+    {
+        metrics.Fetched("failed");
+        NodeLog.InstallFailed(logger, self, group, reason);
+    }
+
+    void INodeObserver.NotAdmitted(Configuration members) => NodeLog.NotAdmitted(logger, self, group, members.ToString());
+
+    void INodeObserver.Stalled(string reason) => NodeLog.Stalled(logger, self, group, reason);
+
+    void INodeObserver.MembershipDecided(string decision)
+    {
+        metrics.Decided();
+        NodeLog.MembershipDecided(logger, self, group, decision);
+    }
+
+    void INodeObserver.HealthChanged(ClusterHealth health)
+    {
+        if (health.IsDegraded)
+            NodeLog.Degraded(logger, self, group, health);
+        else
+            NodeLog.Healthy(logger, self, group, health);
+    }
+
+    void INodeObserver.FormatActivated(LogFormat format, LogIndex index) => NodeLog.FormatActivated(logger, self, group, format, index);
+
+    void INodeObserver.LogDamaged(GroupDamage damage) => NodeLog.LogDamaged(logger, self, group, damage.Places);
+
+    void INodeObserver.LogMended() => NodeLog.LogMended(logger, self, group);
+
+    void INodeObserver.StateConfirmed(LogPosition position) => metrics.Attested("sound");
+
+    void INodeObserver.StateDiverged(LogPosition position, string slice)
+    {
+        metrics.Attested("diverged");
+        NodeLog.StateDiverged(logger, self, group, position, slice);
+    }
+
+    void INodeObserver.StateDisputed(LogPosition position, string held)
+    {
+        metrics.Attested("disputed");
+        NodeLog.StateDisputed(logger, self, group, position, held);
+    }
+
+    void INodeObserver.StateDamaged(LogPosition position, string damage) => NodeLog.StateDamaged(logger, self, group, position, damage);
+
+    void INodeObserver.StateRebuilt(LogPosition position)
+    {
+        metrics.Rebuilt();
+        NodeLog.StateRebuilt(logger, self, group, position);
+    }
+
+    /// <summary>Entries that damage took were put back.</summary>
+    public void Mended(int entries) => metrics.Mended(entries);
+
+    /// <summary>The damaged log was given up.</summary>
+    public void BegunAnew(string lost, IReadOnlyList<string> copies) =>
+        NodeLog.LogGivenUp(logger, self, group, lost, copies.Count > 0 ? string.Join(", ", copies) : "none");
+
+    void INodeObserver.Stopped(RaftKvException reason)
+    {
+        if (reason.Error == RaftKvError.Stopped)
+            NodeLog.Stopped(logger, self, group);
+        else if (reason.Error == RaftKvError.Removed)
+            NodeLog.Removed(logger, self, group);
+        else
+            Faulted(reason);
+        Leaders.Stopped();
+        lock (_lock)
+        {
+            if (!_leaderKnown.TrySetException(reason))
+                _leaderKnown = new TaskCompletionSource<NodeId>();
+            _leaderKnown.TrySetException(reason);
+            _ = _leaderKnown.Task.Exception;
+        }
+    }
+
+    private void Faulted(RaftKvException reason)
+    {
+        metrics.Faulted(reason.Error);
+        NodeLog.Faulted(logger, reason, self, group, reason.Message);
+    }
+}

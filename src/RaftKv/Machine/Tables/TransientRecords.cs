@@ -1,0 +1,41 @@
+using System.Security.Cryptography;
+using RaftKv.Commands;
+using RaftKv.Records;
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv.Machine;
+
+/// <summary>
+/// Which old values are dropped. Each rule is a record, so all members have the same ones: the prefix of keys and that of values, each behind its
+/// length. A record there that is no rule changes nothing.
+/// </summary>
+internal static class TransientRecords
+{
+    private const string Folder = "raftkv/transient/";
+
+    private static readonly byte[] Blobs = BlobNames.Record(KeyRange.Bytes(Folder));
+
+    /// <summary>The change that adds a rule.</summary>
+    public static RecordChange Add(ReadOnlyMemory<byte> keyPrefix, ReadOnlyMemory<byte> valuePrefix)
+    {
+        ReadOnlyMemory<byte> rule = WireWriter.Write(writer =>
+        {
+            writer.Bytes(keyPrefix.Span);
+            writer.Bytes(valuePrefix.Span);
+        });
+        return new RecordChange { Name = Folder + Convert.ToHexStringLower(SHA256.HashData(rule.Span)), Value = rule };
+    }
+
+    public static TransientValues[] Read(MvccWriteTransaction batch) => Of(batch.ListBlobs(Blobs, default, int.MaxValue));
+
+    public static TransientValues[] Read(MvccReadTransaction view) => Of(view.ListBlobs(Blobs, default, int.MaxValue));
+
+    private static TransientValues[] Of(IReadOnlyList<NamedBlob> blobs) => blobs.Count == 0 ? [] : [.. blobs.Select(Of).OfType<TransientValues>()];
+
+    private static TransientValues? Of(NamedBlob blob)
+    {
+        WireReader reader = new(StoredRecords.Read("", blob.Value).Value);
+        TransientValues rule = new() { KeyPrefix = reader.Bytes(), ValuePrefix = reader.Bytes() };
+        return reader.Complete && !rule.KeyPrefix.IsEmpty ? rule : null;
+    }
+}

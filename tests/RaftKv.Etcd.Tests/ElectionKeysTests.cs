@@ -1,0 +1,37 @@
+using System.Net.Http.Json;
+using System.Text.Json.Nodes;
+using RaftKv.Etcd.Tests.Support;
+
+namespace RaftKv.Etcd.Tests;
+
+/// <summary>The Lock and Election services among keys that are data.</summary>
+public sealed class ElectionKeysTests
+{
+    private static readonly byte[] Name = "invoices"u8.ToArray();
+
+    [Fact]
+    public async Task Data_below_a_name_neither_holds_a_lock_nor_leads()
+    {
+        await using TestServer server = await TestServer.StartAsync();
+        using HttpClient client = new() { BaseAddress = new Uri($"{server.Url}/v3/") };
+        await AskAsync(client, "kv/put", new { key = "invoices/last"u8.ToArray() });
+
+        JsonNode held = await AskAsync(client, "lock/lock", new { name = Name });
+        await AskAsync(client, "kv/put", new { key = "invoices/2024"u8.ToArray() });
+        Task<JsonNode> campaign = AskAsync(client, "election/campaign", new { name = Name, value = Name });
+        JsonNode leader = await AskAsync(client, "election/leader", new { name = Name });
+        Assert.Equal((string?)held["key"], (string?)leader["kv"]!["key"]);
+        Assert.False(campaign.IsCompleted);
+
+        await AskAsync(client, "lock/unlock", new { key = (string?)held["key"] });
+        await campaign;
+        leader = await AskAsync(client, "election/leader", new { name = Name });
+        Assert.Equal(Convert.ToBase64String(Name), (string?)leader["kv"]!["value"]);
+    }
+
+    private static async Task<JsonNode> AskAsync(HttpClient client, string call, object request)
+    {
+        using HttpResponseMessage answer = await client.PostAsJsonAsync(call, request);
+        return (await answer.EnsureSuccessStatusCode().Content.ReadFromJsonAsync<JsonNode>())!;
+    }
+}
