@@ -12,6 +12,12 @@ namespace RaftKv.Storage.Mvcc;
 /// The newest checkpoint is copied whose meta is valid and the root of whose keys can be read; the one before it may be short of pages
 /// that were used again since. The revisions and the leases are made anew from the versions, so damage there loses nothing, and damage in
 /// the list of free pages neither. A copy with losses must not serve as a member of a cluster: the other members hold more.
+/// <para>
+/// Everything below a page that cannot be read is lost: the count beside its pointer says how many entries, and the separators around it between
+/// which keys. A damaged run loses only its entry. If a damaged page would tell whether a key's newest version waits, or has that version, the key
+/// is lost, because its leaf may hold an older one. If a leaf is lost, its keys with waiting versions are saved. If any version is lost, the copy
+/// is compacted at its newest revision, or a read could return an older version in place of the missing one.
+/// </para>
 /// </remarks>
 public static class StoreSalvage
 {
