@@ -2,7 +2,7 @@ using System.Globalization;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
-using RaftKv.Node;
+using RaftKv.Operations;
 using RaftKv.Raft;
 using RaftKv.WebConsole.Answers;
 
@@ -24,7 +24,7 @@ internal sealed class OperatorEndpoints(KeyValueStore store, ConsoleGate gate, T
         NodeId member = MemberOf(await ConsoleGate.ReadBodyAsync(context, ConsoleJson.Default.OperatorOrder).ConfigureAwait(false));
         if (store.Status.Health?.Absent.Contains(member) == true)
             throw new BadHttpRequestException($"Member {member} does not answer, so it cannot lead.", StatusCodes.Status409Conflict);
-        await store.Members.MoveLeaderAsync(member, context.RequestAborted).ConfigureAwait(false);
+        await store.Operations.MoveLeaderAsync(member.Value, context.RequestAborted).ConfigureAwait(false);
         await DoneAsync(context, $"Member {store.Diagnostics.NameOf(member)} leads.").ConfigureAwait(false);
     }
 
@@ -32,10 +32,11 @@ internal sealed class OperatorEndpoints(KeyValueStore store, ConsoleGate gate, T
     {
         OperatorOrder order = await ConsoleGate.ReadBodyAsync(context, ConsoleJson.Default.OperatorOrder).ConfigureAwait(false);
         NodeId member = MemberOf(order);
-        MembershipChange removal = MembershipChange.Remove(member);
+        string name = store.Diagnostics.NameOf(member);
+        MembershipOrder removal = new() { Action = MembershipAction.Remove, Member = member.Value, Force = order.Force };
         try
         {
-            await store.Members.ChangeAsync(order.Force ? removal.Force() : removal, context.RequestAborted).ConfigureAwait(false);
+            await store.Operations.ChangeMembersAsync(removal, context.RequestAborted).ConfigureAwait(false);
         }
         catch (RaftKvException refused) when (refused.Error == RaftKvError.UnhealthyCluster)
         {
@@ -43,7 +44,7 @@ internal sealed class OperatorEndpoints(KeyValueStore store, ConsoleGate gate, T
             await ConsoleGate.SendAsync(context, answer, ConsoleJson.Default.ErrorAnswer, StatusCodes.Status409Conflict).ConfigureAwait(false);
             return;
         }
-        await DoneAsync(context, $"Member {member} was removed.").ConfigureAwait(false);
+        await DoneAsync(context, $"Member {name} was removed.").ConfigureAwait(false);
     }
 
     private async Task CompactAsync(HttpContext context)

@@ -166,7 +166,11 @@ internal sealed class DataDirectory : IDisposable
         if (found.ClusterId != options.ClusterId)
             throw Wrong($"The directory {_root.Path} belongs to cluster {found.ClusterId}, not to {options.ClusterId}.");
         if (found.NodeId != options.NodeId && !options.FindsPeers)
-            throw Wrong($"The directory {_root.Path} belongs to node {found.NodeId}, not to node {options.NodeId}.");
+        {
+            // Nobody types such a number.
+            string advice = found.NodeId.Value > int.MaxValue ? " If it was used with Peers, set that again." : "";
+            throw Wrong($"The directory {_root.Path} belongs to node {found.NodeId}, not to node {options.NodeId}.{advice}");
+        }
     }
 
     // Twelve digits: people can read them, JavaScript can hold them, and two of a hundred members share them once in 10^8 clusters.

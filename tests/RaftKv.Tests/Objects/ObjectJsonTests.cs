@@ -62,6 +62,34 @@ public sealed partial class ObjectJsonTests
     }
 
     [Fact]
+    public async Task A_comparer_that_the_first_state_would_lose_is_named_when_the_object_is_opened()
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+
+        ArgumentException refused = Assert.Throws<ArgumentException>(() => member.Store.OpenObject<Names, Types>("names"));
+
+        Assert.StartsWith("JSON would not bring back the comparer of Names.Ranked, Names.Unique. ", refused.Message, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("comparer", "the comparer of Stock.Shelves. ")]
+    [InlineData("object", "held twice, once in Stock.")]
+    [InlineData("list", "held twice, once in Stock.Orders. ")]
+    [InlineData("harmless", null)]
+    public async Task A_state_whose_copy_would_look_the_same_and_act_otherwise_gets_no_snapshot(string how, string? reason)
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        using ReplicatedObject<Stock> stock = member.Store.OpenObject<Stock, Types>("stock");
+        await stock.ExecuteAsync(new Entangle(how));
+
+        Exception? refused = await Record.ExceptionAsync(() => stock.SnapshotAsync());
+
+        Assert.Equal(reason is null, refused is null);
+        Assert.Contains(reason ?? "", refused?.Message ?? "", StringComparison.Ordinal);
+        Assert.Equal(1, await stock.QueryAsync(state => state.ByName["ADA"]));
+    }
+
+    [Fact]
     public async Task Builds_work_together_when_the_state_gains_a_member_but_the_older_reads_nothing_that_it_would_lose()
     {
         await using OneMember member = await OneMember.OpenAsync();
@@ -80,6 +108,54 @@ public sealed partial class ObjectJsonTests
         await newer.ExecuteAsync(new NewerAdd(1, "why"));
         RaftKvException command = await Assert.ThrowsAsync<RaftKvException>(async () => await older.QueryAsync(_ => 0));
         Assert.Contains("'Reason'", command.Message, StringComparison.Ordinal);
+    }
+
+    internal sealed class Names
+    {
+        public HashSet<string> Unique { get; set; } = new(StringComparer.OrdinalIgnoreCase);
+
+        public SortedDictionary<string, int> Ranked { get; set; } = new(StringComparer.Ordinal);
+
+        public Dictionary<string, int> Plain { get; set; } = new(StringComparer.Ordinal);
+    }
+
+    internal sealed record Greet : ICommand<Names>
+    {
+        public void Apply(Names state) => state.Unique.Add("ada");
+    }
+
+    internal sealed class Caseless() : Dictionary<string, int>(StringComparer.OrdinalIgnoreCase);
+
+    internal sealed class Item
+    {
+        public int Count { get; set; }
+    }
+
+    internal sealed record Label(string Text, int[] Sizes);
+
+    internal sealed class Stock
+    {
+        public Caseless ByName { get; set; } = new() { ["ada"] = 1 };
+
+        public List<Item> All { get; set; } = [];
+
+        public List<Dictionary<string, Item>> Shelves { get; set; } = [];
+
+        public List<List<int>> Orders { get; set; } = [];
+
+        public List<Label> Labels { get; set; } = [];
+    }
+
+    internal sealed record Entangle(string How) : ICommand<Stock>
+    {
+        public void Apply(Stock state)
+        {
+            (Item item, Label label, List<int> order) = (new(), new("tea", [1]), [1]);
+            state.All.Add(item);
+            state.Labels.AddRange(label, label, label with { Text = "coffee" });
+            state.Orders.AddRange(order, How == "list" ? order : [1]);
+            state.Shelves.Add(new(How == "comparer" ? StringComparer.OrdinalIgnoreCase : null) { ["a"] = How == "object" ? item : new() });
+        }
     }
 
     internal sealed class Leaky
@@ -184,6 +260,7 @@ public sealed partial class ObjectJsonTests
         public void Apply(Newer state) => state.Count += Amount;
     }
 
+    [JsonSerializable(typeof(Names)), JsonSerializable(typeof(Greet)), JsonSerializable(typeof(Stock)), JsonSerializable(typeof(Entangle))]
     [JsonSerializable(typeof(Leaky)), JsonSerializable(typeof(Touch)), JsonSerializable(typeof(Sound)), JsonSerializable(typeof(Fill))]
     [JsonSerializable(typeof(Spoil)), JsonSerializable(typeof(Older)), JsonSerializable(typeof(Add))]
     internal sealed partial class Types : JsonSerializerContext;

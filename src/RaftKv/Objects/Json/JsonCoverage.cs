@@ -33,7 +33,8 @@ internal static class JsonCoverage
         if (lost.Count > 0)
         {
             throw new ArgumentException($"JSON would not bring back {string.Join(", ", lost)}. "
-                + "Make each a public property with get and set, or mark it [JsonIgnore] if nothing is lost with it.");
+                + "Make each a public property with get and set, or mark it [JsonIgnore] if nothing is lost with it. "
+                + "For a tuple or another type that is not yours, take a record or a list.");
         }
     }
 

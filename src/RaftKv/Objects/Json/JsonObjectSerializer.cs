@@ -49,7 +49,12 @@ internal sealed class JsonObjectSerializer<TState> : IObjectSerializer<TState>
         if (_commands.Length == 0)
             throw new ArgumentException($"{_context} has no command for {typeof(TState).Name}: give it [JsonSerializable] for each one.");
         JsonCoverage.Require([_state, .. _commands.Select(static command => command.Type)]);
+        if (_state.CreateObject is { } create && create() is var first && FindLoss(first, ReadState(WriteState(first))) is { } loss)
+            throw new ArgumentException(loss);
     }
+
+    /// <inheritdoc cref="JsonTraits.FindLoss"/>
+    public string? FindLoss(TState state, TState copy) => JsonTraits.FindLoss(state!, copy!, _state);
 
     public byte[] WriteState(TState state) => JsonSerializer.SerializeToUtf8Bytes(state, _state);
 

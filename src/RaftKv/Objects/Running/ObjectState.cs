@@ -71,8 +71,10 @@ internal sealed class ObjectState<TState>(IObjectSerializer<TState> serializer, 
                 diverged();
             }
             TState copy = serializer.ReadState(bytes);
+            if ((serializer as JsonObjectSerializer<TState>)?.FindLoss(Value, copy) is { } loss)
+                throw new InvalidDataException(loss);
             if (!serializer.AreEqual(bytes, serializer.WriteState(copy)))
-                throw new InvalidDataException("It is another one after it was written and read.");
+                throw new InvalidDataException("It is another one after it was written and read, as a Stack is, which JSON turns round.");
             _since.Clear();
             (Value, _base, failure) = (copy, bytes, null);
             return bytes;
