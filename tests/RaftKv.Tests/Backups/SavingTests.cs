@@ -82,6 +82,32 @@ public sealed class SavingTests
     }
 
     [Theory]
+    [InlineData("*-1-2-*.changes", false, "lacks files")]
+    [InlineData("*-1-2-*.changes", true, "is cut off")]
+    [InlineData("*.full", true, "is cut off")]
+    public async Task A_file_that_vanishes_or_is_cut_later_is_told_and_followed_by_a_full_backup(string pattern, bool isCut, string said)
+    {
+        await using Site site = new();
+        KeyValueStore store = await site.OpenAsync(site.Backup);
+        for (int step = 0; step < 3; step++)
+        {
+            await Site.SavedAsync(store);
+            await Site.PutAsync(store, "key", $"{step}");
+        }
+        await Site.SavedAsync(store);
+
+        string path = Assert.Single(site.Files(pattern));
+        if (isCut)
+            await File.WriteAllBytesAsync(site.PathOf("cut"), (await File.ReadAllBytesAsync(path))[..^9]);
+        File.Move(isCut ? site.PathOf("cut") : path, isCut ? path : site.PathOf("gone"), overwrite: true);
+
+        await Until.True(() => Said(site, said) > 0, "it is told");
+        await Site.SavedAsync(store);
+        await store.DisposeAsync();
+        Assert.Equal("2", (await (await site.RestoreAsync(site.Newest)).GetAsync("key"))?.ValueText);
+    }
+
+    [Theory]
     [InlineData("full", "No space left")]
     [InlineData("hanging", "made no progress")]
     [InlineData("garbling", "was read back")]

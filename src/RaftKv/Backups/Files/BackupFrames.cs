@@ -84,6 +84,17 @@ internal static class BackupFrames
         }
     }
 
+    /// <summary>Whether the last bytes of a file may be the empty frame. Zeros that a cut ends in are not.</summary>
+    public static bool HasEnd(Stream file)
+    {
+        if (file.Length < Start.Length + HeaderBytes)
+            return false;
+        Span<byte> last = stackalloc byte[HeaderBytes];
+        file.Seek(-HeaderBytes, SeekOrigin.End);
+        file.ReadExactly(last);
+        return BinaryPrimitives.ReadInt32LittleEndian(last) == 0 && last.ContainsAnyExcept((byte)0);
+    }
+
     private static uint Seed(BackupName name) => Crc32C.Compute(Encoding.ASCII.GetBytes(name.ToString()));
 
     private static uint Sum(uint before, ReadOnlySpan<byte> header, ReadOnlySpan<byte> payload) =>

@@ -25,6 +25,20 @@ internal sealed class BackupPlace(IBackupTarget target, CancellationToken cancel
         }
     }
 
+    /// <summary>Whether a file is there and does not end as a backup does; null if the target cannot show its end alone.</summary>
+    public bool? IsCut(BackupName name)
+    {
+        try
+        {
+            using Stream file = Await(target.OpenAsync(name.ToString(), cancellationToken));
+            return file.CanSeek ? !BackupFrames.HasEnd(file) : null;
+        }
+        catch (FileNotFoundException)
+        {
+            return false;
+        }
+    }
+
     public void Write(BackupName name, IEnumerable<ReadOnlyMemory<byte>> content)
     {
         using IEnumerator<ReadOnlyMemory<byte>> frames = BackupFrames.Write(name, content).GetEnumerator();

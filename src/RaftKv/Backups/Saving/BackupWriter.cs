@@ -12,14 +12,19 @@ namespace RaftKv.Backups;
 /// </summary>
 internal sealed class BackupWriter(IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreRecords records, BackupSettings settings)
 {
-    // Each round looks for the last file and the full backup. Those between take a list of all.
-    private const int RoundsPerAudit = 60;
+    // Each round looks for the last file and the full backup. Those between take a list of all, which is made less often the longer it is.
+    private const int RoundsPerAuditMax = 60;
+    private const int FilesPerRound = 100;
+
+    // Of so many files that a restore needs, each round looks at the end.
+    private const int EndsPerRound = 16;
 
     // Full backups that fail, or follow gaps, take at most a fifth of the time.
     private const int RestPerFull = 4;
 
     private const int FailureLengthMax = 300;
 
+    private readonly Queue<BackupName> _unchecked = new();
     private volatile FullBackup? _full;
     private int _roundsToAudit;
     private (long Since, TimeSpan Time) _rest;
@@ -41,7 +46,7 @@ internal sealed class BackupWriter(IRaftNode node, KeyValueStateMachine machine,
         OwnThread.Wait(node.ReadBarrierAsync());
         try
         {
-            BackupState state = Audit(job, TakeFull(Claim()));
+            BackupState state = CheckEnds(job, Audit(job, TakeFull(Claim())));
             state = Save(job, state, began) with { Failure = _fullFailure, FailedAt = _fullFailure is null ? null : began };
             state = Record(state);
             if (_full is { Saving: null } due)
@@ -107,6 +112,7 @@ internal sealed class BackupWriter(IRaftNode node, KeyValueStateMachine machine,
         }
         BackupLog.FullSaved(settings.Logger, Self, ended.Name.ToString());
         (_fullFailure, _isPruningDue, _roundsToAudit) = (null, true, 0);
+        _unchecked.Clear();
         return state.Full is null && state.Last is { } last
             ? state with { Full = ended.Name, LastGood = last.Time, GoodRevision = last.Revision }
             : state with { Full = ended.Name };
@@ -120,16 +126,41 @@ internal sealed class BackupWriter(IRaftNode node, KeyValueStateMachine machine,
         // Until the full backup is whole there is nothing to find.
         if (_full is not null && state.Full is null)
             return state;
-        _roundsToAudit = RoundsPerAudit;
         IReadOnlyList<string> names = job.Place.List();
+        _roundsToAudit = Math.Min(RoundsPerAuditMax, names.Count / FilesPerRound);
         foreach (string name in names.Where(name => IsLeftOver(name, state.History)))
             job.Place.Delete(name);
         BackupHistory history = new(state.History, BackupHistory.Parse(names));
         if (state.Last is { } known && history.Has(known) && history.FullsBefore(known).FirstOrDefault() is { } found)
+        {
+            if (_unchecked.Count == 0)
+            {
+                foreach (BackupName file in history.Between(found, known).Prepend(found))
+                    _unchecked.Enqueue(file);
+            }
             return state with { Full = found };
+        }
         if (state.Full is not null)
             BackupLog.Gap(settings.Logger, Self, $"{job.Place} lacks files that lead to {state.Last}; is it shared by all members?");
         return state with { Last = null, Full = null };
+    }
+
+    // Each file was read back when it was written. To read all again and again would cost the target too much.
+    private BackupState CheckEnds(BackupJob job, BackupState state)
+    {
+        for (int left = EndsPerRound; left > 0 && state.Full is not null && _unchecked.TryDequeue(out BackupName? file); left--)
+        {
+            bool? isCut = job.Place.IsCut(file);
+            job.Step();
+            if (isCut == false)
+                continue;
+            _unchecked.Clear();
+            if (isCut is null)
+                break;
+            BackupLog.Gap(settings.Logger, Self, $"{file} in {job.Place} is cut off");
+            return state with { Last = null, Full = null };
+        }
+        return state;
     }
 
     private bool IsLeftOver(string name, ulong history) => name.EndsWith(FolderTarget.Partial, StringComparison.Ordinal)
