@@ -19,12 +19,14 @@ public sealed class StuckPeerTests
     private const int Leader = 1;
     private const int Follower = 2;
     private const int Stuck = 3;
-    private const long BudgetBytes = 32L * 1024 * 1024;
+
+    // An eighth of it may be on its way to a follower, which has to be more than the sockets hold.
+    private const long BudgetBytes = 80L * 1024 * 1024;
     private const int ValueBytes = 64 * 1024;
     private const int Writers = 16;
 
-    // What is written while the third is stuck is several times what the healthy members may hold in memory.
-    private const int Writes = (int)(3 * BudgetBytes / ValueBytes);
+    // What is written while the third is stuck is twice what the healthy members may hold in memory.
+    private const int Writes = (int)(2 * BudgetBytes / ValueBytes);
 
     // The healthy members may stall for as long as an election takes, and none follows.
     private static readonly TimeSpan Tick = TimeSpan.FromSeconds(1);
