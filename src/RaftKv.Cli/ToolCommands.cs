@@ -34,7 +34,10 @@ internal static class ToolCommands
         ParseResult parsed = Create(new ToolOutput(around.Output, around.Errors), around.Variables).Parse(args, literal);
         if (parsed.Errors.Count > 0)
         {
-            around.Errors.WriteLine(parsed.Errors[0].Message);
+            Command command = parsed.CommandResult.Command;
+            around.Errors.WriteLine(command is { Subcommands.Count: > 0, Action: null }
+                ? $"raftkv {command.Name} takes one of these commands: {string.Join(", ", command.Subcommands.Select(static one => one.Name))}."
+                : parsed.Errors[0].Message);
             return Misused;
         }
         try
@@ -48,6 +51,8 @@ internal static class ToolCommands
             const string Unknown = "The write may have happened.";
             bool isUnsaid = e is RaftKvException { Outcome: WriteOutcome.Unknown } && !e.Message.Contains(Unknown, StringComparison.Ordinal);
             around.Errors.WriteLine(isUnsaid ? $"{e.Message} {Unknown}" : e.Message);
+            if (e.Message.Contains("user name is empty", StringComparison.Ordinal))
+                around.Errors.WriteLine("This cluster has users: say --user name:password.");
             return Failed;
         }
         catch (OperationCanceledException)

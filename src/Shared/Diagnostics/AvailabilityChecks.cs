@@ -75,7 +75,7 @@ internal static class AvailabilityChecks
                 : health.FailuresTolerated == 0 ? "One more failure stops all writes."
                 : $"The cluster bears {Count(health.FailuresTolerated, "more failure")}.";
             string ifGone = isAutomatic ? "start another replica: the cluster replaces the member by itself"
-                : member.Votes ? "use `raftkv member replace`, or `raftkv member remove` and `raftkv member add`"
+                : member.Votes ? "use `raftkv member remove` and `raftkv member add`"
                 : "use `raftkv member remove`";
             yield return new Finding(
                 Checks.Member, IsCritical: false, [member.Name], $"Member {member.Name}{where} does not answer the leader. {bears}",
