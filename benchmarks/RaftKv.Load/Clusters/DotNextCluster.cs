@@ -11,6 +11,10 @@ namespace RaftKv.Load.Clusters;
 /// <remarks>They take no snapshots.</remarks>
 internal sealed class DotNextCluster : IAsyncDisposable
 {
+    private const int AttemptsMax = 300;
+
+    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(100);
+
     private readonly List<(RaftCluster Member, WriteAheadLog Log, Machine Machine)> _members = [];
     private RaftCluster _leader = null!;
 
@@ -22,10 +26,10 @@ internal sealed class DotNextCluster : IAsyncDisposable
         DotNextCluster cluster = new();
         foreach (IPEndPoint address in addresses)
         {
-            // Elections as patient as RaftKv's, so that the load does not unseat the leader.
+            // With a timeout of a second, a thousand callers unseat the leader.
             RaftCluster.TcpConfiguration settings = new(address)
             {
-                ColdStart = false, ConfigurationStorage = null, LowerElectionTimeout = 1000, UpperElectionTimeout = 2000,
+                ColdStart = false, ConfigurationStorage = null, LowerElectionTimeout = 4000, UpperElectionTimeout = 6000,
             };
             var founders = ((InMemoryClusterConfigurationStorage<EndPoint>)settings.ConfigurationStorage!).CreateInitialConfigurationBuilder();
             founders.UnionWith(addresses);
@@ -33,7 +37,8 @@ internal sealed class DotNextCluster : IAsyncDisposable
             string folder = Path.Combine(directory, $"{address.Port}");
             Machine machine = new(Directory.CreateDirectory(Path.Combine(folder, "snapshots")), newReplica());
             await machine.RestoreAsync(CancellationToken.None);
-            WriteAheadLog log = new(new WriteAheadLog.Options { Location = Path.Combine(folder, "log") }, machine);
+            // Each chunk is mapped into memory. With those of one page a process soon has more mappings than Linux allows.
+            WriteAheadLog log = new(new WriteAheadLog.Options { Location = Path.Combine(folder, "log"), ChunkSize = 1 << 20 }, machine);
             RaftCluster member = new(settings) { AuditTrail = log };
             cluster._members.Add((member, log, machine));
             await member.StartAsync(CancellationToken.None);
@@ -47,8 +52,19 @@ internal sealed class DotNextCluster : IAsyncDisposable
     /// <summary>Returns when the leader has applied a command.</summary>
     public async ValueTask<bool> ReplicateAsync(ReadOnlyMemory<byte> command)
     {
-        await _leader.ReplicateAsync(command);
-        return true;
+        for (int attempt = 1; ; attempt++)
+        {
+            try
+            {
+                await _leader.ReplicateAsync(command);
+                return true;
+            }
+            catch (NotLeaderException) when (attempt < AttemptsMax)
+            {
+                await Task.Delay(Pause);
+                _leader = _members.Find(static one => one.Member.Leader is { IsRemote: false }).Member ?? _leader;
+            }
+        }
     }
 
     public async ValueTask DisposeAsync()
