@@ -7,7 +7,6 @@ using RaftKv.Etcd.Tests.Support;
 namespace RaftKv.Etcd.Tests;
 
 /// <summary>TLS with the files that clusters of etcd have.</summary>
-[Long]
 public sealed class TlsTests
 {
     [Fact]

@@ -9,8 +9,7 @@ internal static class SourceCopy
         "tests/RaftKv.Raft.Tests", "tests/RaftKv.Mutants", "tests/RaftKv.Mutants.Tests",
     ];
 
-    private static readonly string[] Settings =
-        ["Directory.Build.props", "src/Directory.Build.props", "tests/Directory.Build.props", "tests/LongAttribute.cs"];
+    private static readonly string[] Settings = ["Directory.Build.props", "src/Directory.Build.props", "tests/Directory.Build.props"];
 
     public static string Folder { get; } = Path.Combine(Catalog.Root, "artifacts", "mutants");
 
