@@ -1,3 +1,4 @@
+using RaftKv.Commands;
 using RaftKv.Node.Tests.Support;
 using RaftKv.Objects;
 using RaftKv.Tests.Support;
@@ -16,8 +17,9 @@ public sealed class ObjectSnapshotTests
     {
         await using OneMember member = await OneMember.OpenAsync();
         using ReplicatedObject<Bank> bank = Open(member.Store);
-        for (int i = 0; i < 4; i++)
-            await bank.ExecuteAsync(new Note(new string('x', 600_000)));
+        // Only the second makes a snapshot due. A further one would leave its checkpoint among the entries, at a time of its own.
+        await bank.ExecuteAsync(new Note(new string('x', 1_000_000)));
+        await bank.ExecuteAsync(new Note(new string('x', 1_400_000)));
 
         await Until.True(async () => await member.Store.CountAsync(Keys.Header) == 1, "a snapshot is stored");
         await SnapshotAndTruncateAsync(member.Store, bank);
@@ -76,6 +78,8 @@ public sealed class ObjectSnapshotTests
     public async Task Deleted_commands_and_snapshots_leave_the_store_and_its_history()
     {
         await using OneMember member = await OneMember.OpenAsync();
+        // A new store takes a few ticks to activate the format in which old values are dropped.
+        await Until.True(() => member.Store.Objects.Node.Status.ActiveFormat.Machine >= MachineFormat.Fourth, "the format is active");
         using ReplicatedObject<Bank> bank = Open(member.Store);
         string name = new('x', 100_000);
         for (int i = 0; i < 60; i++)
@@ -85,8 +89,8 @@ public sealed class ObjectSnapshotTests
         }
 
         Assert.Equal(3, await member.Store.CountAsync(KeyRange.All));
-        // Of 12 MB that were written. Pages that were freed count until no reader can have them.
-        Assert.InRange(member.Store.Status.StoreBytesUsed, 100_000, 3_000_000);
+        // Of 12 MB that were written.
+        Assert.InRange(member.Store.Status.StoreBytesUsed, 100_000, 1_500_000);
     }
 
     [Fact]
