@@ -11,6 +11,9 @@ namespace RaftKv.Hosting.Tests;
 /// <summary>What is told to listeners that are set up by <see cref="RaftKvTelemetry"/>, as OpenTelemetry's are.</summary>
 public sealed class TelemetryTests
 {
+    // Listeners hear the whole process, where other tests have clients and servers.
+    private static readonly HashSet<string> OfAMember = ["RaftKv", "RaftKv.Node"];
+
     [Fact]
     public async Task The_names_stand_for_all_meters_and_the_source_of_activities()
     {
@@ -35,7 +38,7 @@ public sealed class TelemetryTests
 
         await host.Store.PutAsync("k", "v");
 
-        Assert.Equal(["RaftKv", "RaftKv.Node"], meters.Keys.Order());
+        Assert.Superset(OfAMember, meters.Keys.ToHashSet());
         Assert.Contains("raftkv.propose", activities);
     }
 
@@ -52,7 +55,7 @@ public sealed class TelemetryTests
         await host.Store.PutAsync("k", "v");
 
         Assert.True(metrics.Shutdown() && traces.Shutdown());
-        Assert.Equal(["RaftKv", "RaftKv.Node"], measured.Select(metric => metric.MeterName).Distinct().Order());
+        Assert.Superset(OfAMember, measured.Select(metric => metric.MeterName).ToHashSet());
         Assert.Contains(traced, activity => activity.OperationName == "raftkv.propose");
     }
 }

@@ -17,7 +17,8 @@ internal static class ReleasedPorts
         {
             try
             {
-                return new FileStream(path, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None);
+                // For reading: another user may have made it.
+                return new FileStream(path, File.Exists(path) ? FileMode.Open : FileMode.OpenOrCreate, FileAccess.Read, FileShare.None);
             }
             catch (IOException) when (!deadline.IsCancellationRequested)
             {

@@ -1,3 +1,4 @@
+using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Tests.Support;
 
@@ -75,7 +76,9 @@ public sealed class AttestationTests
     {
         const int Odd = 1;
         await using Trio trio = await Trio.OpenAsync(logBytesKeptMax: 0, TimeSpan.Zero);
-        int writes = await PutManyAsync(trio, 8000);
+        int writes = await PutManyAsync(trio, 10_000);
+        // With its whole log it would need nobody else.
+        await trio.UntilLogIsShorterAsync(Odd, writes);
         await trio.Stores[Odd].DisposeAsync();
         string file = trio.Cut(Odd);
 
@@ -89,10 +92,34 @@ public sealed class AttestationTests
         Assert.Equal(trio.Stores[0].Hash(writes), trio.Stores[Odd].Hash(writes));
     }
 
+    [Fact(Timeout = 900_000)]
+    public async Task A_member_whose_store_cannot_be_opened_applies_its_own_log_again_if_that_is_whole()
+    {
+        const int Odd = 1;
+        await using Trio trio = await Trio.OpenAsync(attestationInterval: TimeSpan.Zero);
+        int writes = await PutManyAsync(trio, 100);
+        await trio.Stores[Odd].DisposeAsync();
+        trio.Cut(Odd);
+
+        await trio.ReopenAsync(Odd);
+
+        Assert.Equal("value 7", (await ReadAsync(trio.Stores[Odd], "k7"))!.ValueText);
+        Assert.Equal(trio.Stores[0].Hash(writes), trio.Stores[Odd].Hash(writes));
+        Assert.False(WasRebuilt(trio));
+    }
+
+    private static bool WasRebuilt(Trio trio) =>
+        trio.Log.Lines.Any(line => line.Contains("was rebuilt from another member", StringComparison.Ordinal));
+
     private static async Task<int> RebuiltAsync(Trio trio, int odd, int writes)
     {
-        while (!trio.Log.Lines.Any(line => line.Contains("was rebuilt from another member", StringComparison.Ordinal)))
-            writes = await PutAsync(trio, odd, writes, 10);
+        await Until.True(
+            async () =>
+            {
+                writes = await PutAsync(trio, odd, writes, 10);
+                return WasRebuilt(trio);
+            },
+            "the member is rebuilt from another's state");
         return writes;
     }
 
