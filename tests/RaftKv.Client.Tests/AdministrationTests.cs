@@ -4,6 +4,7 @@ using RaftKv.Client.Tests.Support;
 namespace RaftKv.Client.Tests;
 
 /// <summary>What operators do through the client.</summary>
+[Long]
 public sealed class AdministrationTests(Homes homes)
 {
     [Theory, MemberData(nameof(Homes.Remote), MemberType = typeof(Homes))]

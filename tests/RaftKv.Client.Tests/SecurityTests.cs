@@ -11,6 +11,7 @@ using RaftKv.Watch;
 namespace RaftKv.Client.Tests;
 
 /// <summary>Servers that ask for certificates, users and passwords.</summary>
+[Long]
 public sealed class SecurityTests
 {
     [Fact]

@@ -3,6 +3,7 @@ using System.Text.RegularExpressions;
 namespace RaftKv.Cluster.Tests;
 
 /// <summary>The sample's commands for operators, on a fresh cluster of real processes.</summary>
+[Long]
 public sealed partial class CommandTests
 {
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;

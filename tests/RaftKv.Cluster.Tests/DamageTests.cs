@@ -6,6 +6,7 @@ using RaftKv.Samples.Cluster.Processes;
 namespace RaftKv.Cluster.Tests;
 
 /// <summary>Files that are not what was written: the node says which file and where, and never serves a wrong value.</summary>
+[Long]
 public sealed class DamageTests
 {
     private const int Keys = 300;

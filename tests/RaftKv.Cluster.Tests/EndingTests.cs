@@ -5,6 +5,7 @@ using RaftKv.Samples.Cluster.Processes;
 namespace RaftKv.Cluster.Tests;
 
 /// <summary>However the main job ends, its node processes end with it and let go of their directories.</summary>
+[Long]
 public sealed class EndingTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);

@@ -1,6 +1,7 @@
 namespace RaftKv.Cluster.Tests;
 
 /// <summary>Processes that are killed and frozen at random moments and come back in the same directory, without any flag.</summary>
+[Long]
 public sealed class LoopTests
 {
     /// <summary><c>RAFTKV_ROUNDS</c> multiplies the rounds, <c>RAFTKV_SEED</c> chooses them.</summary>

@@ -13,6 +13,7 @@ namespace RaftKv.Cluster.Tests;
 /// A process that stands still with its connections open: nothing tells the others that it is gone, and what they send it stays in the
 /// sockets. The healthy members run here, where their meters can be read.
 /// </summary>
+[Long]
 public sealed class StuckPeerTests
 {
     private const string Cluster = "stuck";

@@ -5,7 +5,7 @@ namespace RaftKv.WebConsole.Tests;
 public sealed class OrdersScalingTests
 {
     // On a busy machine a lock's two seconds may pass by themselves, so failed requests count only in the whole story.
-    [Fact]
+    [Fact, Long]
     public async Task Nothing_is_lost_when_replicas_are_rolled_out_and_moved() =>
         await LiveAsync(sizes: [], rollouts: 1, killsVoter: false);
 

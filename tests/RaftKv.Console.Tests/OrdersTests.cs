@@ -10,6 +10,7 @@ namespace RaftKv.WebConsole.Tests;
 
 /// <summary>The sample samples/Orders, started by its one command.</summary>
 [Collection(ShopProcess.Alone)]
+[Long]
 public sealed partial class OrdersTests
 {
     [Fact]

@@ -6,6 +6,7 @@ using RaftKv.Tests.Support;
 namespace RaftKv.Etcd.Tests;
 
 /// <summary>Servers that save backups to a folder, and what the tool and the flags make of it.</summary>
+[Long]
 public sealed class BackupTests : IAsyncDisposable
 {
     private readonly TemporaryFolder _folder = new();

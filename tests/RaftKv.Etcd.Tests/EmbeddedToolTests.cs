@@ -10,6 +10,7 @@ using RaftKv.Raft;
 namespace RaftKv.Etcd.Tests;
 
 /// <summary><c>raftkv</c> on the members inside an application, through their port for members.</summary>
+[Long]
 public sealed class EmbeddedToolTests
 {
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;

@@ -10,6 +10,7 @@ using RaftKv.Tests.Support;
 namespace RaftKv.Etcd.Tests;
 
 /// <summary>A server whose heap is limited as in a container of 256 MiB slows down or refuses, and goes on.</summary>
+[Long]
 public sealed class MemoryLimitTests : IAsyncLifetime
 {
     private const int Megabyte = 1024 * 1024;

@@ -7,6 +7,7 @@ using RaftKv.Etcd.Tests.Support;
 namespace RaftKv.Etcd.Tests;
 
 /// <summary>TLS with the files that clusters of etcd have.</summary>
+[Long]
 public sealed class TlsTests
 {
     [Fact]

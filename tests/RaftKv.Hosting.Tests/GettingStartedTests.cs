@@ -9,6 +9,7 @@ using RaftKv.Tests.Support;
 namespace RaftKv.Hosting.Tests;
 
 /// <summary>Source: docs/using/getting-started.md, followed word by word in an empty folder, with packages as users get them.</summary>
+[Long]
 public sealed partial class GettingStartedTests
 {
     private const string Mark = "--- end of step ";

@@ -13,6 +13,7 @@ using RaftKv.Tests.Support;
 namespace RaftKv.Hosting.Tests;
 
 /// <summary>Source: <see cref="HttpPortExtensions.UseHttpPort"/>.</summary>
+[Long]
 public sealed class HttpPortTests
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;

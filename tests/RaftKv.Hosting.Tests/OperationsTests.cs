@@ -5,6 +5,7 @@ using RaftKv.Tests.Support;
 namespace RaftKv.Hosting.Tests;
 
 /// <summary>Source: docs/operating/operations.md, followed word by word against an application that was built from the packages.</summary>
+[Long]
 public sealed partial class OperationsTests
 {
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;

@@ -4,6 +4,7 @@ using System.Text.RegularExpressions;
 namespace RaftKv.Hosting.Tests;
 
 /// <summary>What users see of a package before they install it, and what their editors and debuggers need.</summary>
+[Long]
 public sealed partial class PackageTests
 {
     [Fact(Timeout = 900_000)]

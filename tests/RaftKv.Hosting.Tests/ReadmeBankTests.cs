@@ -9,6 +9,7 @@ using RaftKv.Tests.Support;
 namespace RaftKv.Hosting.Tests;
 
 /// <summary>Source: README.md, "Your own state". Three processes of that very text, with a customer at each all the time.</summary>
+[Long]
 public sealed class ReadmeBankTests : IDisposable
 {
     private const long Total = 1_000_000;

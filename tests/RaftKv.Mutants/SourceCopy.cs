@@ -9,7 +9,8 @@ internal static class SourceCopy
         "tests/RaftKv.Raft.Tests", "tests/RaftKv.Mutants", "tests/RaftKv.Mutants.Tests",
     ];
 
-    private static readonly string[] Settings = ["Directory.Build.props", "src/Directory.Build.props", "tests/Directory.Build.props"];
+    private static readonly string[] Settings =
+        ["Directory.Build.props", "src/Directory.Build.props", "tests/Directory.Build.props", "tests/LongAttribute.cs"];
 
     public static string Folder { get; } = Path.Combine(Catalog.Root, "artifacts", "mutants");
 

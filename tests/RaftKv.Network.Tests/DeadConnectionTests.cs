@@ -7,6 +7,7 @@ using RaftKv.Node.Tests.Support;
 namespace RaftKv.Tests.Network;
 
 /// <summary>Members notice connections that died without a word, and keep those that are only slow. The kernel alone would take minutes.</summary>
+[Long]
 public sealed class DeadConnectionTests
 {
     private const string Lost = "cannot send to member";

@@ -7,6 +7,7 @@ using YamlDotNet.RepresentationModel;
 namespace RaftKv.Tests.Network;
 
 /// <summary>Replicas that are started as samples/Deployment/orders.yaml starts its pods.</summary>
+[Long]
 public sealed class OrdersManifestTests
 {
     [Fact]

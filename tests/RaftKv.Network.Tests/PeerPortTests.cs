@@ -4,6 +4,7 @@ using RaftKv.Node.Tests.Support;
 namespace RaftKv.Tests.Network;
 
 /// <summary>Where members listen for each other, and where they look for each other.</summary>
+[Long]
 public sealed class PeerPortTests
 {
     [Fact]

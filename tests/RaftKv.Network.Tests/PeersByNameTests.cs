@@ -5,6 +5,7 @@ using RaftKv.Node.Tests.Support;
 namespace RaftKv.Tests.Network;
 
 /// <summary>Replicas of samples/Orders with nothing but a name that has many addresses, and a secret.</summary>
+[Long]
 public sealed class PeersByNameTests
 {
     private const string Name = "orders.shop.svc";

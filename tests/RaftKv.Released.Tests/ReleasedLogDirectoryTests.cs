@@ -3,6 +3,7 @@ using RaftKv.Client;
 namespace RaftKv.Released.Tests;
 
 /// <summary>Releases took <c>--wal-dir</c> and kept the log in the data directory all the same.</summary>
+[Long]
 public sealed class ReleasedLogDirectoryTests
 {
     [Theory]

@@ -3,6 +3,7 @@ using RaftKv.Client;
 namespace RaftKv.Released.Tests;
 
 /// <summary>The server starts on the directories and snapshots of earlier releases with all their keys, leases, users and members.</summary>
+[Long]
 public sealed class ReleasedServerTests
 {
     public static MatrixTheoryData<string, string> Directories() =>

@@ -5,6 +5,7 @@ using RaftKv.Tests.Support;
 namespace RaftKv.Released.Tests;
 
 /// <summary>Two servers come back with empty directories while the third has the cluster, and runs this build or the last release.</summary>
+[Long]
 public sealed class ReleasedSurvivorTests : IAsyncDisposable
 {
     private readonly TemporaryFolder _folder = new();

@@ -7,6 +7,7 @@ using RaftKv.Storage.Mvcc;
 namespace RaftKv.SqliteLog.Tests;
 
 /// <summary>Three members whose logs are in SQLite.</summary>
+[Long]
 public sealed class ClusterTests
 {
     [Fact]

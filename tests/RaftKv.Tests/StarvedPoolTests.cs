@@ -15,6 +15,7 @@ public sealed class StarvedPoolTests
     private static readonly TimeSpan InTime = TimeSpan.FromSeconds(5);
 
     [Fact]
+    [Long]
     public async Task Who_waits_on_a_thread_of_his_own_gets_his_answer_and_the_leader_stays()
     {
         await using Trio trio = await Trio.OpenAsync(tickInterval: Trio.UsualTick);

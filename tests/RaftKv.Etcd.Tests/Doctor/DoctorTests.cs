@@ -9,6 +9,7 @@ using RaftKv.Tests.Support;
 namespace RaftKv.Etcd.Tests.Doctor;
 
 /// <summary>Source: docs/operating/doctor.md. Each trouble is planted in real members, of an application and of servers.</summary>
+[Long]
 public abstract partial class DoctorTests
 {
     private const int Warning = 3;

@@ -11,6 +11,8 @@ public sealed class JoinTests
     private const int JoinDone = 30;
     private const int JoinRefused = 31;
 
+    private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(1);
+
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Theory]
@@ -21,6 +23,7 @@ public sealed class JoinTests
         using TestAuthority authority = new();
         await using TestCluster cluster = new(3)
         {
+            StopTimeout = StopTimeout,
             Certificates = secure ? id => new SettableCertificates(authority.Issue(id)) : null,
         };
         await cluster.StartAllAsync();
@@ -40,7 +43,7 @@ public sealed class JoinTests
     [Fact]
     public async Task A_node_that_was_added_by_its_address_learns_its_number_from_any_member()
     {
-        await using TestCluster cluster = new(3);
+        await using TestCluster cluster = new(3) { StopTimeout = StopTimeout };
         await cluster.StartAllAsync();
         RaftNode leader = await cluster.UntilLeaderAsync();
         EndPoint address = new DnsEndPoint("db4", 7004);
@@ -63,7 +66,7 @@ public sealed class JoinTests
     [Fact]
     public async Task A_node_that_stops_while_it_joins_is_a_member_once_after_it_was_started_again()
     {
-        await using TestCluster cluster = new(3);
+        await using TestCluster cluster = new(3) { StopTimeout = StopTimeout };
         await cluster.StartAllAsync();
         await cluster.UntilLeaderAsync();
         for (int i = 0; i < 5; i++)
@@ -85,7 +88,7 @@ public sealed class JoinTests
     [Fact]
     public async Task A_node_that_cannot_be_added_says_why_and_is_added_once_it_can()
     {
-        await using TestCluster cluster = new(3);
+        await using TestCluster cluster = new(3) { StopTimeout = StopTimeout };
         await cluster.StartAllAsync();
         RaftNode leader = await cluster.UntilLeaderAsync();
         EndPoint elsewhere = new DnsEndPoint("nowhere.invalid", 7004);
@@ -118,7 +121,7 @@ public sealed class JoinTests
     [Fact]
     public async Task A_change_asked_of_any_member_is_made_by_the_leader()
     {
-        await using TestCluster cluster = new(3);
+        await using TestCluster cluster = new(3) { StopTimeout = StopTimeout };
         await cluster.StartAllAsync();
         RaftNode leader = await cluster.UntilLeaderAsync();
         RaftNode[] others = [.. cluster.Nodes.Where(node => node != leader)];

@@ -168,6 +168,7 @@ public sealed class RealClusterTests
     }
 
     [Fact]
+    [Long]
     public async Task A_leader_that_stops_leaves_another_in_its_place()
     {
         await using TestCluster cluster = new(3) { TickInterval = TestCluster.PatientTick };

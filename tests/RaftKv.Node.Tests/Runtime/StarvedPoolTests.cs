@@ -17,6 +17,7 @@ public sealed class StarvedPoolTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
+    [Long]
     public async Task Held_up_threads_of_the_pool_stop_neither_the_leader_nor_writes_and_reads(bool secure)
     {
         using TestAuthority authority = new();

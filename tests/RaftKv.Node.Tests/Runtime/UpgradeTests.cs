@@ -41,6 +41,7 @@ public sealed class UpgradeTests
     }
 
     [Fact]
+    [Long]
     public async Task A_format_that_is_held_back_is_activated_through_any_member()
     {
         await using TestCluster cluster = new(2)

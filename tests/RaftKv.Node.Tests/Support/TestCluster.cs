@@ -31,6 +31,9 @@ internal sealed class TestCluster : IAsyncDisposable
 
     public TimeSpan RequestTimeout { get; init; } = Until.Patience;
 
+    /// <summary>Passes whole when a cluster of four ends: the last leader but one waits for an election that two cannot win.</summary>
+    public TimeSpan StopTimeout { get; init; } = TimeSpan.FromSeconds(20);
+
     /// <summary>Short, so that elections are; longer where a busy machine must not make members change their minds.</summary>
     public TimeSpan TickInterval { get; init; } = TimeSpan.FromMilliseconds(10);
 
@@ -147,7 +150,7 @@ internal sealed class TestCluster : IAsyncDisposable
         TickInterval = TickInterval,
         TimeProvider = Time,
         RequestTimeout = RequestTimeout,
-        StopTimeout = TimeSpan.FromSeconds(20),
+        StopTimeout = StopTimeout,
         LoggerFactory = Log,
         LeaseReads = LeaseReads,
         FormatMax = FormatMax,

@@ -44,6 +44,7 @@ public sealed class StrangerTests : IAsyncDisposable
     }
 
     [Fact]
+    [Long]
     public async Task Ten_thousand_silent_connections_keep_few_places_and_no_member_out()
     {
         const int Flood = 10_000;

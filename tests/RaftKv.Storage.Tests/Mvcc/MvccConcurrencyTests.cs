@@ -6,6 +6,7 @@ using RaftKv.Testing.Disk;
 namespace RaftKv.Storage.Tests.Mvcc;
 
 /// <summary>Readers, the writer, checkpoints and shrinking on threads of their own, in a cache much smaller than the data.</summary>
+[Long]
 public class MvccConcurrencyTests
 {
     private const int Counters = 40;

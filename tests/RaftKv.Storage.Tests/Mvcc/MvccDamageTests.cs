@@ -5,6 +5,7 @@ using RaftKv.Testing.Disk;
 namespace RaftKv.Storage.Tests.Mvcc;
 
 /// <summary>Bits rot, writes go astray or get lost: the store says where, and never answers with a wrong value.</summary>
+[Long]
 public class MvccDamageTests
 {
     private const int PageBytes = 1024;

@@ -4,6 +4,7 @@ using RaftKv.Tests.Support;
 namespace RaftKv.Tests.Coordination;
 
 /// <summary>Three real processes want one lock, and whoever holds it is killed or frozen. <c>RAFTKV_ROUNDS</c> multiplies the rounds.</summary>
+[Long]
 public sealed class LockRoundsTests
 {
     private const int RoundsAtOnce = 4;

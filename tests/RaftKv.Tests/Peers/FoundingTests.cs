@@ -6,6 +6,7 @@ using RaftKv.Tests.Support;
 namespace RaftKv.Tests.Peers;
 
 /// <summary>When empty replicas found a cluster, and what they say while they do not.</summary>
+[Long]
 public sealed class FoundingTests
 {
     [Fact]

@@ -6,6 +6,7 @@ using RaftKv.Tests.Support;
 namespace RaftKv.Tests.Peers;
 
 /// <summary>Replicas that come with a directory that was used before.</summary>
+[Long]
 public sealed class ReturningTests
 {
     [Theory]
