@@ -41,5 +41,32 @@ public sealed class WalOnDiskTests : IDisposable
         Assert.Null(log.Recovery.TornTail);
     }
 
+    [Theory]
+    [InlineData(4000, true)]
+    [InlineData(20_000, false)]
+    public void Short_writes_find_their_space_written_before_and_long_ones_are_written_once(int payloadBytes, bool isWrittenAhead)
+    {
+        const int Entries = 150;
+        Assert.SkipUnless(OperatingSystem.IsLinux(), "Only Linux tells which part of a file was written.");
+        using IStorageDirectory directory = OsDirectory.Open(_path);
+        WalOptions options = new() { SegmentBytes = 256 << 10 };
+        byte[] payload = System.Security.Cryptography.RandomNumberGenerator.GetBytes(payloadBytes);
+        using (WriteAheadLog log = WriteAheadLog.Open(directory, options))
+        {
+            for (int i = 1; i <= Entries; i++)
+            {
+                log.Append(WalWorld.With(batch => batch.AddEntry(1, i, i, 0, payload)));
+                if (i > 1)
+                    continue;
+                using IStorageFile first = directory.Open(SegmentHeader.FileName(1));
+                Assert.Equal(isWrittenAhead, first.WrittenEnd > 128 << 10);
+            }
+        }
+
+        using WriteAheadLog again = WriteAheadLog.Open(directory, options);
+        Assert.Null(again.Recovery.TornTail);
+        Assert.Equal(Entries, WalWorld.ReadAll(again, 1).Count(entry => entry.Payload.Span.SequenceEqual(payload)));
+    }
+
     public void Dispose() => Directory.Delete(_path, recursive: true);
 }

@@ -5,9 +5,15 @@ namespace RaftKv.Storage.Wal;
 /// </summary>
 internal sealed class LogTail
 {
-    private static readonly byte[] Zeros = new byte[64 << 10];
+    // Writes from this size on share what new space costs among enough bytes.
+    private const int ShortWriteBytesMax = 16 << 10;
+
+    private static readonly byte[] Zeros = new byte[128 << 10];
 
     private long _dirtyEnd;
+
+    // The file was never written behind it.
+    private long _writtenEnd;
 
     public LogTail(RecoveredLog recovered)
     {
@@ -17,6 +23,7 @@ internal sealed class LogTail
         IsStarted = recovered.IsStarted;
         SealChecksum = recovered.SealChecksum;
         _dirtyEnd = recovered.LeftoverEnd;
+        _writtenEnd = Segment.File.WrittenEnd;
     }
 
     public Segment Segment { get; private set; }
@@ -89,6 +96,8 @@ internal sealed class LogTail
     public void Commit(ReadOnlySpan<byte> recordsAndZeros, uint chain)
     {
         Write(0, recordsAndZeros);
+        if (recordsAndZeros.Length <= ShortWriteBytesMax && _dirtyEnd > _writtenEnd)
+            WriteZerosAhead();
         Commit(recordsAndZeros.Length - RecordHeader.Bytes, chain);
     }
 
@@ -127,5 +136,14 @@ internal sealed class LogTail
         Chain = next.Header.Seed;
         IsStarted = false;
         _dirtyEnd = Position;
+        _writtenEnd = next.File.WrittenEnd;
+    }
+
+    // The first write to reserved space changes the file's map of blocks, which the flush must then write too: another request to the device, or a
+    // commit of the file system's journal. So one flush does that for the many that follow. Segments that are used again need none of it.
+    private void WriteZerosAhead()
+    {
+        _writtenEnd = Math.Min(_dirtyEnd + Zeros.Length, Segment.Header.FileBytes);
+        Segment.File.Write(_dirtyEnd, Zeros.AsSpan(0, (int)(_writtenEnd - _dirtyEnd)));
     }
 }
