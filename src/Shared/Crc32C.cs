@@ -1,6 +1,7 @@
 using System.Numerics;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
+using System.Runtime.Intrinsics.X86;
 
 namespace RaftKv;
 
@@ -25,24 +26,30 @@ internal static class Crc32C
     /// <summary>The checksum begun from a salt: with another salt the same bytes always give another checksum.</summary>
     /// <remarks>A checksum as salt continues it: <c>Compute(Compute(a), b)</c> is the checksum of a followed by b.</remarks>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    public static uint Compute(uint salt, ReadOnlySpan<byte> data)
+    public static uint Compute(uint salt, ReadOnlySpan<byte> data) =>
+        Sse42.X64.IsSupported ? Compute<Sse42Step>(salt, data) : Compute<PortableStep>(salt, data);
+
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
+    private static uint Compute<TStep>(uint salt, ReadOnlySpan<byte> data)
+        where TStep : struct, IStep
     {
         uint crc = ~salt;
         while (data.Length >= 3 * LaneBytes)
         {
-            crc = SumLanes(crc, MemoryMarshal.Cast<byte, ulong>(data[..(3 * LaneBytes)]));
+            crc = SumLanes<TStep>(crc, MemoryMarshal.Cast<byte, ulong>(data[..(3 * LaneBytes)]));
             data = data[(3 * LaneBytes)..];
         }
 
         foreach (ulong word in MemoryMarshal.Cast<byte, ulong>(data))
-            crc = BitOperations.Crc32C(crc, Little(word));
+            crc = TStep.Add(crc, word);
         foreach (byte value in data[(data.Length & -sizeof(ulong))..])
             crc = BitOperations.Crc32C(crc, value);
         return ~crc;
     }
 
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
-    private static uint SumLanes(uint crc, ReadOnlySpan<ulong> words)
+    private static uint SumLanes<TStep>(uint crc, ReadOnlySpan<ulong> words)
+        where TStep : struct, IStep
     {
         ReadOnlySpan<ulong> first = words[..LaneWords];
         ReadOnlySpan<ulong> second = words.Slice(LaneWords, LaneWords);
@@ -51,16 +58,13 @@ internal static class Crc32C
         uint last = 0;
         for (int i = 0; i < first.Length && i < second.Length && i < third.Length; i++)
         {
-            crc = BitOperations.Crc32C(crc, Little(first[i]));
-            next = BitOperations.Crc32C(next, Little(second[i]));
-            last = BitOperations.Crc32C(last, Little(third[i]));
+            crc = TStep.Add(crc, first[i]);
+            next = TStep.Add(next, second[i]);
+            last = TStep.Add(last, third[i]);
         }
 
         return Shift(Shift(crc) ^ next) ^ last;
     }
-
-    private static ulong Little(ulong word) =>
-        BitConverter.IsLittleEndian ? word : System.Buffers.Binary.BinaryPrimitives.ReverseEndianness(word);
 
     private static uint Shift(uint crc) =>
         PastOneLane[(byte)crc] ^ PastOneLane[256 + (byte)(crc >> 8)]
@@ -82,5 +86,22 @@ internal static class Crc32C
         }
 
         return table;
+    }
+
+    private interface IStep
+    {
+        static abstract uint Add(uint crc, ulong word);
+    }
+
+    // A program that was compiled ahead for any x64 would ask for the instruction at each word, which takes longer than the instruction.
+    private readonly struct Sse42Step : IStep
+    {
+        public static uint Add(uint crc, ulong word) => (uint)Sse42.X64.Crc32(crc, word);
+    }
+
+    private readonly struct PortableStep : IStep
+    {
+        public static uint Add(uint crc, ulong word) =>
+            BitOperations.Crc32C(crc, BitConverter.IsLittleEndian ? word : System.Buffers.Binary.BinaryPrimitives.ReverseEndianness(word));
     }
 }
