@@ -35,6 +35,30 @@ public class WriteCostTests(ITestOutputHelper output)
     [InlineData(Keys)]
     public void It_writes_no_more_when_there_is_time_to_tidy_between_batches(int keys) => ExpectPages(format: 4, keys, pagesMax: 0.11, idles: true);
 
+    [Theory]
+    [InlineData(3000)]
+    [InlineData(8192)]
+    [InlineData(65_535)]
+    [InlineData(65_537)]
+    [InlineData(1_000_000)]
+    public void A_large_value_is_written_as_whole_pages_so_that_the_system_need_not_read_them_first(int valueBytes)
+    {
+        var random = new SplittableRandom(1);
+        var disk = new SimulatedDisk(random);
+        using MvccStore store = MvccStore.Open(disk.Root, new MvccOptions());
+        byte[] value = new byte[valueBytes];
+        random.NextBytes(value);
+        long before = disk.BytesWritten;
+        using (MvccWriteTransaction batch = store.BeginWrite())
+        {
+            batch.Put("k"u8, value);
+            batch.Commit(store.Applied);
+        }
+        Assert.Equal((valueBytes + 4095) / 4096 * 4096, disk.BytesWritten - before);
+        Assert.True(store.TryGet("k"u8, out KeyValueEntry found));
+        Assert.True(found.Value.Span.SequenceEqual(value));
+    }
+
     private void ExpectPages(int format, int keys, double pagesMax, long? lateKeysMax = null, bool idles = false)
     {
         double pages = PagesPerPut(format, keys, lateKeysMax, idles);

@@ -11,7 +11,11 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
     public const int PageSizeMin = 1024;
     public const int PageSizeMax = 32768;
 
+    // Up to here a copy costs less than a second call of the system.
+    private const int PaddedBytesMax = 64 << 10;
+
     private readonly Lock _writing = new();
+    private byte[] _padded = [];
 
     public int PageSizeBytes => pageSizeBytes;
 
@@ -57,6 +61,25 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
     {
         lock (_writing)
             file.Write(OffsetOf(page), bytes);
+    }
+
+    /// <summary>Writes a run, with zeros to the end of its last page: to change a part of a block, the system would first read it.</summary>
+    public void WriteRun(uint page, ReadOnlySpan<byte> value)
+    {
+        int whole = value.Length / pageSizeBytes * pageSizeBytes;
+        int direct = whole == value.Length || whole >= PaddedBytesMax ? whole : 0;
+        lock (_writing)
+        {
+            if (direct > 0)
+                file.Write(OffsetOf(page), value[..direct]);
+            if (direct == value.Length)
+                return;
+            int length = whole - direct + pageSizeBytes;
+            Span<byte> padded = Scratch.Reserve(ref _padded, length).AsSpan(0, length);
+            value[direct..].CopyTo(padded);
+            padded[(value.Length - direct)..].Clear();
+            file.Write(OffsetOf(page) + direct, padded);
+        }
     }
 
     /// <summary>Whole pages that the file has bytes for.</summary>

@@ -218,7 +218,7 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
         ReserveRun(moved);
         var value = new byte[run.Length];
         store.File.Read(run.Page, run.Checksum, value);
-        store.File.Write(first, value);
+        store.File.WriteRun(first, value);
         FreeRun(run);
         run = moved;
         return true;
@@ -227,7 +227,7 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
     private RunReference WriteRun(RunReference run, ReadOnlySpan<byte> value)
     {
         ReserveRun(run);
-        store.File.Write(run.Page, value);
+        store.File.WriteRun(run.Page, value);
         return run;
     }
 
