@@ -22,14 +22,16 @@ internal sealed class Housekeeper(MvccStore owner, TreeStore store, bool shrinks
     private bool _isInRound;
 
     /// <summary>Whether slices freed so much that a checkpoint is worth its cost, and no more can be freed before it.</summary>
-    public bool AwaitsCheckpoint => !SweepDue && !_isInRound && _futileRounds < FutileRoundsMax
+    public bool AwaitsCheckpoint => !SweepDue && (!_isInRound || WaitsForRest) && _futileRounds < FutileRoundsMax
         && _lastSlice > store.Durable.Transaction && store.Shrinker.IsWorthCheckpoint(store.SinceDurable.Pages);
 
     /// <summary>Whether a slice would find something to do.</summary>
     public bool IsDue => SweepDue || ShrinkDue || _settler.IsDue(store.Current);
 
     /// <summary>Whether pages are to move towards the beginning of the file.</summary>
-    public bool ShrinkDue => _isInRound || (store.Shrinker.IsDue && MayBeginRound && !(shrinksAtRest && store.Shrinker.CanWaitForRest));
+    public bool ShrinkDue => !WaitsForRest && (_isInRound || (store.Shrinker.IsDue && MayBeginRound));
+
+    private bool WaitsForRest => shrinksAtRest && store.Shrinker.CanWaitForRest;
 
     private bool SweepDue => owner.CompactionPending;
 

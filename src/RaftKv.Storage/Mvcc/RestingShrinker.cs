@@ -9,7 +9,8 @@ namespace RaftKv.Storage.Mvcc;
 /// </summary>
 /// <remarks>
 /// A busy store pays nothing: pages move only when, at the pace of the last pause, puts would take longer than <see cref="PausesMin"/> pauses to
-/// free as many again. When the file gets no shorter, as with a reader of long ago, the pauses become longer.
+/// fill as many again, and they stop as soon as the load is back. When the file gets no shorter, as with a reader of long ago, the pauses become
+/// longer.
 /// </remarks>
 internal sealed class RestingShrinker(MvccStore store, int pauseMilliseconds) : IDisposable
 {
@@ -45,16 +46,23 @@ internal sealed class RestingShrinker(MvccStore store, int pauseMilliseconds) : 
         }
     }
 
-    /// <summary>Gives back what only a busy store needs, beside readers and the writer; whether the file is as short as it should be.</summary>
-    public bool GiveBack()
+    /// <summary>Gives back what only a busy store needs, beside readers and the writer.</summary>
+    /// <param name="pagesMadeMax">It ends when <see cref="TreeShrinker.PagesMade"/> has passed this.</param>
+    /// <returns>False when that was in vain: the file is longer than it should be, although the writer left time.</returns>
+    public bool GiveBack(long pagesMadeMax = long.MaxValue)
     {
         for (int round = 0; round < RoundsMax && !_isClosed; round++)
         {
             store.Checkpoint();
             if (Shrinker.PagesToSpare == 0)
                 return true;
-            while (!_isClosed && store.ShrinkStep(PagesPerSlice))
+            do
+            {
+                if (Shrinker.PagesMade > pagesMadeMax)
+                    return true;
                 store.Trees.LetWriterPass();
+            }
+            while (!_isClosed && store.ShrinkStep(PagesPerSlice));
         }
         if (!_isClosed)
             store.Checkpoint();
@@ -78,7 +86,7 @@ internal sealed class RestingShrinker(MvccStore store, int pauseMilliseconds) : 
     {
         try
         {
-            return GiveBack();
+            return GiveBack(Shrinker.PagesMade + Shrinker.PagesToSpare / PausesMin);
         }
         catch (StorageException exception) when (exception is StorageFullException or StorageBusyException)
         {
@@ -93,9 +101,9 @@ internal sealed class RestingShrinker(MvccStore store, int pauseMilliseconds) : 
         {
             while (!_isClosed && Shrinker.PagesToSpare > 0)
             {
-                long freed = store.Trees.FreeList.FreedCount;
+                long made = Shrinker.PagesMade;
                 Monitor.Wait(_turn, pauseMilliseconds * _pauseGrowth);
-                if (!_isClosed && (store.Trees.FreeList.FreedCount - freed) * PausesMin < Shrinker.PagesToSpare)
+                if (!_isClosed && !store.CompactionPending && (Shrinker.PagesMade - made) * PausesMin < Shrinker.PagesToSpare)
                     return true;
             }
             // Decided under the lock: whoever frees more from now on starts another thread.

@@ -203,6 +203,7 @@ internal sealed class TreeStore : IDisposable
         FreeList.AddYoung(transaction.Number, transaction.FreedYoung, transaction.YoungMade);
         FreeList.AddFreed(transaction.Number, transaction.FreedDurable, inCheckpoint: true);
         _checkpointer.NoteCommit(transaction);
+        Shrinker.NoteCommit(transaction);
         Pages.WriterReader.Unpin();
         _writing.Leave();
     }

@@ -143,6 +143,42 @@ public class MvccShrinkTests
         AssertHasNewest(store, 4);
     }
 
+    [Fact]
+    public void Large_values_stay_where_they_are_while_the_store_is_busy_and_an_interrupted_round_is_finished_at_rest()
+    {
+        var disk = new SimulatedDisk(new SplittableRandom(1));
+        var options = new MvccOptions { PageSizeBytes = 1024, ReserveBytes = 0, WritesAhead = true, RestMilliseconds = Timeout.Infinite };
+        using MvccStore store = MvccStore.Open(disk.Root, options);
+        PutLarge(store, keys: 400);
+        PutLarge(store, keys: 200);
+        Idle(store);
+        Assert.True(store.ShrinkStep(8));
+        (long fileBytes, long made) = (store.FileBytes, store.Trees.Shrinker.PagesMade);
+
+        PutLarge(store, keys: 2);
+        Idle(store);
+        store.Checkpoint();
+        long written = disk.BytesWritten;
+        // Their pages count, although such puts replace hardly any.
+        Assert.True(store.Resting.GiveBack(pagesMadeMax: made + 30));
+        Assert.Equal(written, disk.BytesWritten);
+        Assert.InRange(store.FileBytes, fileBytes * 9 / 10, fileBytes);
+
+        Assert.True(store.Resting.GiveBack(store.Trees.Shrinker.PagesMade));
+        Assert.InRange(store.FileBytes, store.UsedBytes, store.UsedBytes * 12 / 10);
+        Assert.Empty(store.Check().Defects);
+    }
+
+    private static void PutLarge(MvccStore store, int keys)
+    {
+        using MvccWriteTransaction batch = store.BeginWrite();
+        batch.RaiseFormat(MvccStore.FormatMax);
+        for (int key = 0; key < keys; key++)
+            batch.Put([(byte)(key >> 8), (byte)key], new byte[20_000]);
+        batch.Compact(batch.Revision);
+        batch.Commit(store.Applied);
+    }
+
     // Each round replaces the leaves of all keys, and is checkpointed.
     private static void PutOver(MvccStore store, int rounds)
     {

@@ -40,9 +40,6 @@ internal sealed class FreeList
     /// <summary>Pages freed but still reachable by a reader or a checkpoint.</summary>
     public long WaitingCount { get; private set; }
 
-    /// <summary>Pages freed since the store was opened: how much is written to it.</summary>
-    public long FreedCount { get; private set; }
-
     /// <summary>Whether the page can be handed out.</summary>
     public bool IsFree(uint page) => _free[page];
 
@@ -81,7 +78,6 @@ internal sealed class FreeList
         if (pages.Count == 0)
             return;
         WaitingCount += pages.Count;
-        FreedCount += pages.Count;
         _afterReaders.Enqueue(new FreedPages(transaction, pages.ToArray(), inCheckpoint));
     }
 
@@ -96,7 +92,6 @@ internal sealed class FreeList
         if (pages.Count == 0)
             return;
         WaitingCount += pages.Count;
-        FreedCount += pages.Count;
         _young.Enqueue((new FreedPages(transaction, pages.ToArray(), isInCheckpoint: false), made));
     }
 

@@ -29,6 +29,7 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
     private int _movesMax;
     private int _visits;
     private long _moved;       // pages that were replaced only to be moved, since the last checkpoint
+    private long _made;
 
     // Pages that others replaced between the last two checkpoints. Not known after an open: then what is free counts as that, so that no pages move
     // while the log is replayed.
@@ -53,6 +54,9 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
         }
     }
 
+    /// <summary>How many pages were made since the store was opened, other than to give space back. Any thread may ask.</summary>
+    public long PagesMade => Volatile.Read(ref _made);
+
     private long FreePagesKept
         => Math.Max(Math.Max(FreePagesKeptMin, store.FreeList.PageCount / FreeShare), PagesForLoad);
 
@@ -64,6 +68,9 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
     /// <param name="pagesReplaced">By puts and deletions, since the last checkpoint.</param>
     public bool IsWorthCheckpoint(long pagesReplaced)
         => store.FreeList.FreeCount + store.FreeList.WaitingCount - FreePagesKept > GainMin * Math.Min(pagesReplaced, UsedPages);
+
+    /// <summary>Counts a transaction that was published. Writer only.</summary>
+    public void NoteCommit(TreeTransaction transaction) => Volatile.Write(ref _made, _made + (transaction.CanWait ? 0 : transaction.Made.Count));
 
     /// <summary>Learns how many pages of the checkpoint before were replaced until the one that has just become durable.</summary>
     public void NoteCheckpoint(long pagesReplaced, long bytesPut)
@@ -79,6 +86,8 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
     {
         if (_tree == 0 && _position.Length == 0)
             _target = store.FreeList.PageCount - store.FreeList.FreeCount;
+        // The store may have grown while the round waited for rest.
+        _target = (uint)Math.Max(_target, UsedPages);
         long replaced = transaction.OldPages;
         transaction.BeginChange(usesReserve: true);
         bool goesOn = Walk(transaction, pagesMax);
