@@ -69,7 +69,7 @@ internal static class ApiCalls
             "/etcdserverpb.Lease/LeaseLeases", leases.LeaseLeases, "lease/leases", "kv/lease/leases");
     }
 
-    public static void AddContests(CallTable calls, LockService locks, ElectionService elections)
+    public static void AddConcurrency(CallTable calls, LockService locks, ElectionService elections)
     {
         calls.Add<LockRequest, LockResponse>("/v3lockpb.Lock/Lock", locks.Lock, "lock/lock");
         calls.Add<UnlockRequest, UnlockResponse>("/v3lockpb.Lock/Unlock", locks.Unlock, "lock/unlock");

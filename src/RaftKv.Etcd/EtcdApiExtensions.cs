@@ -203,7 +203,7 @@ public static class EtcdApiExtensions
         ApiCalls.AddWrites(calls, services.GetRequiredService<WritesService>());
         ApiCalls.AddMembers(calls, services.GetRequiredService<ClusterService>(), services.GetRequiredService<MaintenanceService>());
         ApiCalls.AddLeases(calls, services.GetRequiredService<LeaseService>());
-        ApiCalls.AddContests(calls, services.GetRequiredService<LockService>(), services.GetRequiredService<ElectionService>());
+        ApiCalls.AddConcurrency(calls, services.GetRequiredService<LockService>(), services.GetRequiredService<ElectionService>());
         ApiCalls.AddAuth(calls, services.GetRequiredService<AuthService>());
         // Few ask which calls there are, and telling them takes time to prepare.
         Lazy<ReflectionServiceImpl> reflection = new(static () => new ReflectionServiceImpl(

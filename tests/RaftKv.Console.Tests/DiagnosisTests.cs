@@ -36,7 +36,7 @@ public sealed class DiagnosisTests
     {
         ClusterFacts facts = new()
         {
-            Members = [.. "abcde".Select((name, at) => new MemberEntry(at + 1, $"{name}", Votes: true))],
+            Members = [.. "abcde".Select((name, at) => new ListedMember(at + 1, $"{name}", Votes: true))],
             Answers = [new() { Id = 1, LastTerm = 2, LastIndex = 90 }, new() { Id = 2, LastTerm = 3, LastIndex = 80 }],
         };
 
@@ -100,7 +100,7 @@ public sealed class DiagnosisTests
     {
         ClusterFacts facts = new()
         {
-            Members = [.. "abc".Select((name, at) => new MemberEntry(at + 1, $"{name}", Votes: true))],
+            Members = [.. "abc".Select((name, at) => new ListedMember(at + 1, $"{name}", Votes: true))],
             Answers =
             [
                 .. Enumerable.Range(1, 3).Select(id => new MemberFacts

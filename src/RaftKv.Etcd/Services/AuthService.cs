@@ -10,17 +10,17 @@ using RaftKv.Etcd.Wire.Stored;
 namespace RaftKv.Etcd.Services;
 
 /// <summary>Manages users, roles and what they may do.</summary>
-internal sealed class AuthService(AuthStore book, SignIn signIn, Headers headers, IOptions<EtcdApiOptions> options) : Auth.AuthBase
+internal sealed class AuthService(AuthStore auth, SignIn signIn, Headers headers, IOptions<EtcdApiOptions> options) : Auth.AuthBase
 {
     public override async Task<AuthEnableResponse> AuthEnable(AuthEnableRequest request, ServerCallContext context)
     {
-        await book.ChangeAsync(AuthChanges.Enable, context.CancellationToken).ConfigureAwait(false);
+        await auth.ChangeAsync(AuthChanges.Enable, context.CancellationToken).ConfigureAwait(false);
         return new AuthEnableResponse { Header = headers.Now() };
     }
 
     public override async Task<AuthDisableResponse> AuthDisable(AuthDisableRequest request, ServerCallContext context)
     {
-        await book.ChangeAsync(AuthChanges.Disable, context.CancellationToken).ConfigureAwait(false);
+        await auth.ChangeAsync(AuthChanges.Disable, context.CancellationToken).ConfigureAwait(false);
         return new AuthDisableResponse { Header = headers.Now() };
     }
 
@@ -28,8 +28,8 @@ internal sealed class AuthService(AuthStore book, SignIn signIn, Headers headers
         Task.FromResult(new AuthStatusResponse
         {
             Header = headers.Now(),
-            Enabled = book.Current.Enabled,
-            AuthRevision = book.Current.Revision,
+            Enabled = auth.Current.Enabled,
+            AuthRevision = auth.Current.Revision,
         });
 
     public override async Task<AuthenticateResponse> Authenticate(AuthenticateRequest request, ServerCallContext context)
@@ -50,12 +50,12 @@ internal sealed class AuthService(AuthStore book, SignIn signIn, Headers headers
 
     public override Task<AuthUserGetResponse> UserGet(AuthUserGetRequest request, ServerCallContext context)
     {
-        User user = AuthStore.FindUser(book.Current, request.Name) ?? throw EtcdStatus.UserNotFound.Error();
+        User user = AuthStore.FindUser(auth.Current, request.Name) ?? throw EtcdStatus.UserNotFound.Error();
         return Task.FromResult(new AuthUserGetResponse { Header = headers.Now(), Roles = { user.Roles } });
     }
 
     public override Task<AuthUserListResponse> UserList(AuthUserListRequest request, ServerCallContext context) =>
-        Task.FromResult(new AuthUserListResponse { Header = headers.Now(), Users = { Names(book.Current.Users.Select(user => user.Name)) } });
+        Task.FromResult(new AuthUserListResponse { Header = headers.Now(), Users = { Names(auth.Current.Users.Select(user => user.Name)) } });
 
     public override async Task<AuthUserDeleteResponse> UserDelete(AuthUserDeleteRequest request, ServerCallContext context)
     {
@@ -93,12 +93,12 @@ internal sealed class AuthService(AuthStore book, SignIn signIn, Headers headers
 
     public override Task<AuthRoleGetResponse> RoleGet(AuthRoleGetRequest request, ServerCallContext context)
     {
-        Role role = AuthStore.FindRole(book.Current, request.Role) ?? throw EtcdStatus.RoleNotFound.Error();
+        Role role = AuthStore.FindRole(auth.Current, request.Role) ?? throw EtcdStatus.RoleNotFound.Error();
         return Task.FromResult(new AuthRoleGetResponse { Header = headers.Now(), Perm = { role.KeyPermission } });
     }
 
     public override Task<AuthRoleListResponse> RoleList(AuthRoleListRequest request, ServerCallContext context) =>
-        Task.FromResult(new AuthRoleListResponse { Header = headers.Now(), Roles = { Names(book.Current.Roles.Select(role => role.Name)) } });
+        Task.FromResult(new AuthRoleListResponse { Header = headers.Now(), Roles = { Names(auth.Current.Roles.Select(role => role.Name)) } });
 
     public override async Task<AuthRoleDeleteResponse> RoleDelete(AuthRoleDeleteRequest request, ServerCallContext context)
     {
@@ -124,7 +124,7 @@ internal sealed class AuthService(AuthStore book, SignIn signIn, Headers headers
     }
 
     private Task AlterAsync(Action<AuthData> change, ServerCallContext context) =>
-        book.ChangeAsync(data => AuthChanges.Alter(data, change), context.CancellationToken);
+        auth.ChangeAsync(data => AuthChanges.Alter(data, change), context.CancellationToken);
 
     private async Task<ByteString> HashAsync(string password, string hashed)
     {

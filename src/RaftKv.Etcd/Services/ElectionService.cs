@@ -10,11 +10,11 @@ using RaftKv.Watch;
 namespace RaftKv.Etcd.Services;
 
 /// <summary>Stands in elections for clients that do not contend themselves. What fails here has no code, as in etcd.</summary>
-internal sealed class ElectionService(KeyValueStore store, ElectionKeys contest, Headers headers, EndlessStreams streams) : Election.ElectionBase
+internal sealed class ElectionService(KeyValueStore store, ElectionKeys contenders, Headers headers, EndlessStreams streams) : Election.ElectionBase
 {
     public override Task<CampaignResponse> Campaign(CampaignRequest request, ServerCallContext context) => Codeless.RunAsync(async () =>
     {
-        Contender contender = await contest.EnterAsync(request.Name.Memory, request.Lease, request.Value.Memory, context.CancellationToken)
+        Contender contender = await contenders.EnterAsync(request.Name.Memory, request.Lease, request.Value.Memory, context.CancellationToken)
             .ConfigureAwait(false);
         LeaderKey key = new()
         {
@@ -27,7 +27,7 @@ internal sealed class ElectionService(KeyValueStore store, ElectionKeys contest,
             await ProclaimAsync(key, request.Value.Memory, context.CancellationToken).ConfigureAwait(false);
         try
         {
-            await contest.WaitAsync(contender, context.CancellationToken).ConfigureAwait(false);
+            await contenders.WaitAsync(contender, context.CancellationToken).ConfigureAwait(false);
         }
         catch (Exception)
         {
@@ -47,7 +47,7 @@ internal sealed class ElectionService(KeyValueStore store, ElectionKeys contest,
 
     public override Task<LeaderResponse> Leader(LeaderRequest request, ServerCallContext context) => Codeless.RunAsync(async () =>
     {
-        (KeyValue? leader, long revision) = await contest.FindHolderAsync(request.Name.Memory, context.CancellationToken).ConfigureAwait(false);
+        (KeyValue? leader, long revision) = await contenders.FindHolderAsync(request.Name.Memory, context.CancellationToken).ConfigureAwait(false);
         return leader is null
             ? throw EtcdStatus.NobodyElected.Error()
             : new LeaderResponse { Header = headers.At(revision), Kv = Conversions.Pair(leader) };
@@ -59,7 +59,7 @@ internal sealed class ElectionService(KeyValueStore store, ElectionKeys contest,
             long told = 0;
             while (true)
             {
-                (KeyValue? leader, long revision) = await contest.FindHolderAsync(request.Name.Memory, token).ConfigureAwait(false);
+                (KeyValue? leader, long revision) = await contenders.FindHolderAsync(request.Name.Memory, token).ConfigureAwait(false);
                 if (leader is not null && leader.ModRevision != told)
                 {
                     told = leader.ModRevision;

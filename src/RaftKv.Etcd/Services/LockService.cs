@@ -7,15 +7,15 @@ using RaftKv.Etcd.Wire.Concurrency;
 namespace RaftKv.Etcd.Services;
 
 /// <summary>Takes locks for clients that do not contend themselves. What fails here has no code, as in etcd.</summary>
-internal sealed class LockService(KeyValueStore store, ElectionKeys contest, Headers headers) : Wire.Concurrency.Lock.LockBase
+internal sealed class LockService(KeyValueStore store, ElectionKeys contenders, Headers headers) : Wire.Concurrency.Lock.LockBase
 {
     public override Task<LockResponse> Lock(LockRequest request, ServerCallContext context) => Codeless.RunAsync(async () =>
     {
-        Contender contender = await contest.EnterAsync(request.Name.Memory, request.Lease, default, context.CancellationToken)
+        Contender contender = await contenders.EnterAsync(request.Name.Memory, request.Lease, default, context.CancellationToken)
             .ConfigureAwait(false);
         try
         {
-            await contest.WaitAsync(contender, context.CancellationToken).ConfigureAwait(false);
+            await contenders.WaitAsync(contender, context.CancellationToken).ConfigureAwait(false);
         }
         catch (Exception)
         {

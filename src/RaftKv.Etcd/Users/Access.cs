@@ -10,18 +10,18 @@ using Kind = RaftKv.Etcd.Wire.Permission.Types.Type;
 namespace RaftKv.Etcd.Users;
 
 /// <summary>Whether the user behind a call may do what it asks. While users do not count, only confidential keys are kept.</summary>
-internal sealed class Access(AuthStore book, ITokens tokens, ConfidentialAccess confidential, IOptions<EtcdApiOptions> options)
+internal sealed class Access(AuthStore auth, ITokens tokens, ConfidentialAccess confidential, IOptions<EtcdApiOptions> options)
 {
     private const string CommonName = "x509_common_name";
     private const string Bearer = "Bearer ";
 
     /// <summary>Whether users count.</summary>
-    public bool IsOn => book.Current.Enabled;
+    public bool IsOn => auth.Current.Enabled;
 
     /// <summary>Requires a user, whichever.</summary>
     public void RequireUser(ServerCallContext context)
     {
-        AuthData data = book.Current;
+        AuthData data = auth.Current;
         if (data.Enabled)
             Find(data, context);
     }
@@ -29,7 +29,7 @@ internal sealed class Access(AuthStore book, ITokens tokens, ConfidentialAccess 
     /// <summary>Requires a user with the role root.</summary>
     public void RequireRoot(ServerCallContext context)
     {
-        AuthData data = book.Current;
+        AuthData data = auth.Current;
         if (data.Enabled && !Find(data, context).Roles.Contains(AuthStore.Root))
             throw EtcdStatus.PermissionDenied.Error();
     }
@@ -37,7 +37,7 @@ internal sealed class Access(AuthStore book, ITokens tokens, ConfidentialAccess 
     /// <summary>Requires a right to a range of keys.</summary>
     public void Require(ServerCallContext context, Kind right, ByteString key, ByteString rangeEnd)
     {
-        AuthData data = book.Current;
+        AuthData data = auth.Current;
         if (!data.Enabled)
             confidential.Require(context, key, rangeEnd);
         else if (!Permissions.Allow(data, Find(data, context), right, key, rangeEnd))
@@ -47,7 +47,7 @@ internal sealed class Access(AuthStore book, ITokens tokens, ConfidentialAccess 
     /// <summary>Whether the user has a name, or one of its roles, that it may look at without being root.</summary>
     public bool Is(ServerCallContext context, string? user, string? role)
     {
-        AuthData data = book.Current;
+        AuthData data = auth.Current;
         if (!data.Enabled)
             return true;
         User caller = Find(data, context);

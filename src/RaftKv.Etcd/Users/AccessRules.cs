@@ -39,7 +39,7 @@ internal sealed class AccessRules(Access access, ConfidentialAccess confidential
                 access.RequireUser(context);
                 break;
             case LockRequest or UnlockRequest or CampaignRequest or ProclaimRequest or LeaderRequest or ResignRequest:
-                CheckContest(context, request);
+                CheckLockOrElection(context, request);
                 break;
             // Users manage themselves, and what the server speaks is no secret.
             case AuthenticateRequest or Grpc.Health.V1.HealthCheckRequest:
@@ -75,7 +75,7 @@ internal sealed class AccessRules(Access access, ConfidentialAccess confidential
             access.Require(context, right, key, rangeEnd);
     }
 
-    private void CheckContest(ServerCallContext context, object request)
+    private void CheckLockOrElection(ServerCallContext context, object request)
     {
         (ByteString keys, bool isName, bool writes) = request switch
         {

@@ -7,7 +7,7 @@ namespace RaftKv.Etcd.Users;
 
 /// <summary>Lets browsers in whose user has the role root; everybody while users do not count.</summary>
 /// <remarks>The browser asks for name and password. A cookie spares it and the server the check for each of its requests.</remarks>
-internal sealed class RootGate(AuthStore book, ITokens tokens, SignIn signIn)
+internal sealed class RootGate(AuthStore auth, ITokens tokens, SignIn signIn)
 {
     private const string Cookie = "raftkv-token";
     private const string Scheme = "Basic ";
@@ -15,7 +15,7 @@ internal sealed class RootGate(AuthStore book, ITokens tokens, SignIn signIn)
     /// <summary>Answers a request, or asks who is there.</summary>
     public async Task PassAsync(HttpContext context, RequestDelegate next)
     {
-        AuthData data = book.Current;
+        AuthData data = auth.Current;
         if (!data.Enabled || IsRoot(data, context.Request.Cookies[Cookie]) || await TrySignInAsync(data, context).ConfigureAwait(false))
         {
             await next(context).ConfigureAwait(false);

@@ -6,12 +6,12 @@ using RaftKv.Etcd.Wire.Stored;
 namespace RaftKv.Etcd.Users;
 
 /// <summary>Gives users a token for their password.</summary>
-internal sealed class SignIn(AuthStore book, ITokens tokens)
+internal sealed class SignIn(AuthStore auth, ITokens tokens)
 {
     /// <exception cref="RpcException">Users do not count, or the password is not the user's.</exception>
     public async Task<string> IssueAsync(string name, string password, CancellationToken cancellationToken)
     {
-        AuthData data = book.Current;
+        AuthData data = auth.Current;
         if (!data.Enabled)
             throw EtcdStatus.AuthNotEnabled.Error();
         User user = AuthStore.FindUser(data, name) ?? throw EtcdStatus.AuthFailed.Error();

@@ -61,7 +61,7 @@ public sealed class StoreDiagnostics
             Reporter = status.NodeId.Value,
             Members =
             [
-                .. members.Select(member => new MemberEntry(
+                .. members.Select(member => new ListedMember(
                     member.NodeId.Value, NameOf(member.NodeId), Votes(member),
                     member.Address is { } address ? MemberEndPoint.Format(address) : null)),
             ],

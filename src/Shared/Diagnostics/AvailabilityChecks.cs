@@ -27,7 +27,7 @@ internal static class AvailabilityChecks
                 "Decide which of the two clusters counts. Save the other with `raftkv snapshot save`, stop its members and empty their directories.");
         }
         MemberFacts[] running = [.. facts.Answers.Where(static answer => answer.Fault is null)];
-        MemberEntry[] voters = [.. facts.Members.Where(static member => member.Votes)];
+        ListedMember[] voters = [.. facts.Members.Where(static member => member.Votes)];
         if (running.Length > 0 && running.All(static answer => answer.Leader is null))
             yield return NoLeader(facts, running, voters);
         else if (facts.FindLeader() is { } leader && voters.Length < leader.VotersWanted)
@@ -38,7 +38,7 @@ internal static class AvailabilityChecks
         }
     }
 
-    private static Finding NoLeader(ClusterFacts facts, MemberFacts[] running, MemberEntry[] voters)
+    private static Finding NoLeader(ClusterFacts facts, MemberFacts[] running, ListedMember[] voters)
     {
         if (voters.Length == 0)
         {
@@ -68,7 +68,7 @@ internal static class AvailabilityChecks
         if (facts.FindHealth() is not { } health)
             yield break;
         bool isAutomatic = facts.Answers.Any(static answer => answer.VotersWanted > 0);
-        foreach (MemberEntry member in facts.Members.Where(member => health.Absent.Contains(member.Id)))
+        foreach (ListedMember member in facts.Members.Where(member => health.Absent.Contains(member.Id)))
         {
             string where = member.Address is null ? "" : $" at {member.Address}";
             string bears = !member.Votes ? "It has no vote."
@@ -105,7 +105,7 @@ internal static class AvailabilityChecks
 
     private static IEnumerable<Finding> Lag(ClusterFacts facts, ClusterFacts earlier)
     {
-        foreach (MemberEntry member in facts.Members.Where(member => earlier.Members.Any(known => known.Id == member.Id)))
+        foreach (ListedMember member in facts.Members.Where(member => earlier.Members.Any(known => known.Id == member.Id)))
         {
             if (EntriesBehind(facts, earlier, member.Id) is not (> 0 and var behind)
                 || facts.AnswerOf(member.Id) is { IsRebuilding: true } or { IsRepairing: true } or { Fault: not null })

@@ -12,7 +12,7 @@ internal sealed class ClusterFacts
     public long Reporter { get; set; }
 
     /// <summary>Who belongs to the cluster, as the reporter knows it.</summary>
-    public IReadOnlyList<MemberEntry> Members { get; set; } = [];
+    public IReadOnlyList<ListedMember> Members { get; set; } = [];
 
     /// <summary>What those said that answered, the reporter among them.</summary>
     public IReadOnlyList<MemberFacts> Answers { get; set; } = [];
@@ -39,4 +39,4 @@ internal sealed class ClusterFacts
 }
 
 /// <summary>A member on the cluster's list.</summary>
-internal sealed record MemberEntry(long Id, string Name, bool Votes, string? Address = null);
+internal sealed record ListedMember(long Id, string Name, bool Votes, string? Address = null);

@@ -28,7 +28,7 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
 
     /// <summary>Completes once the member holds a store that may be used: at once, unless it is empty and to be restored, or half restored.</summary>
     /// <exception cref="RaftKvException">This member leads and cannot restore, or has stopped.</exception>
-    public Task CompleteAsync() => IsPending(out _) ? OwnThread.Run(Run) : Task.CompletedTask;
+    public Task CompleteAsync() => IsPending(out _) ? BackupThread.Run(Run) : Task.CompletedTask;
 
     private bool IsPending(out LoadProgress? progress)
     {
@@ -77,7 +77,7 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
     {
         try
         {
-            OwnThread.Wait(node.ReadBarrierAsync(cancellationToken));
+            BackupThread.Wait(node.ReadBarrierAsync(cancellationToken));
             if (!IsPending(out LoadProgress? progress))
                 return;
             if (options.Restore is not { } restore)
@@ -163,7 +163,7 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
         {
             try
             {
-                OwnThread.Wait(node.ProposeAsync(CommandCodec.Write(piece), cancellationToken));
+                BackupThread.Wait(node.ProposeAsync(CommandCodec.Write(piece), cancellationToken));
             }
             catch (RaftKvException full) when (full.Error == RaftKvError.NoSpace)
             {

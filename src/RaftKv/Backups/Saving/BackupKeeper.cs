@@ -131,7 +131,7 @@ internal sealed class BackupKeeper : IDisposable
             else if (_round is not { Running.IsCompleted: false } && (_isWanted || IsDue(writer)))
             {
                 BackupJob job = new(_settings.Target, _reader, _node.Time);
-                (_round, _isWanted) = ((job, OwnThread.Run(() => Run(writer, job))), false);
+                (_round, _isWanted) = ((job, BackupThread.Run(() => Run(writer, job))), false);
             }
         }
     }
@@ -147,7 +147,7 @@ internal sealed class BackupKeeper : IDisposable
     private Task GiveUp(BackupWriter? writer, string? failure)
     {
         (BackupJob Job, Task Running)? round = _round;
-        return writer is null ? _givingUp : OwnThread.Run(() =>
+        return writer is null ? _givingUp : BackupThread.Run(() =>
         {
             round?.Job.Cancel();
             writer.Full?.Job.Cancel();

@@ -43,7 +43,7 @@ internal sealed class BackupWriter(IRaftNode node, KeyValueStateMachine machine,
     public BackupState Round(BackupJob job)
     {
         DateTimeOffset began = settings.Now;
-        OwnThread.Wait(node.ReadBarrierAsync());
+        BackupThread.Wait(node.ReadBarrierAsync());
         try
         {
             BackupState state = CheckEnds(job, Audit(job, TakeFull(Claim())));
@@ -225,7 +225,7 @@ internal sealed class BackupWriter(IRaftNode node, KeyValueStateMachine machine,
     private BackupState Record(BackupState state)
     {
         RecordChange change = new() { Name = BackupState.RecordName, Value = state.Encode(), Version = state.Version };
-        return node.Status.Raft is { Role: Role.Leader } raft && raft.Term == Term && OwnThread.Wait(records.ChangeAsync([change])) is { } version
+        return node.Status.Raft is { Role: Role.Leader } raft && raft.Term == Term && BackupThread.Wait(records.ChangeAsync([change])) is { } version
             ? state with { Version = version }
             : throw new RaftKvException("Another leader saves the backups.", WriteOutcome.NotApplied) { Error = RaftKvError.Busy };
     }

@@ -26,7 +26,7 @@ internal sealed class FullBackup
     /// <summary>How long it took.</summary>
     public TimeSpan Duration { get; private set; }
 
-    public void Start() => Saving = OwnThread.Run(() =>
+    public void Start() => Saving = BackupThread.Run(() =>
     {
         try
         {

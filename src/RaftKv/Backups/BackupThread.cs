@@ -1,7 +1,7 @@
 namespace RaftKv.Backups;
 
 /// <summary>Backups wait for disks and targets, so each job has a thread that ends with it, and none needs the pool.</summary>
-internal static class OwnThread
+internal static class BackupThread
 {
     public static Task Run(Action job) =>
         Task.Factory.StartNew(job, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
