@@ -194,6 +194,7 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
     private bool TryMove(TreeTransaction transaction, RunReference run, out RunReference moved)
     {
         moved = run;
-        return IsFar(run) && transaction.TryMoveRun(ref moved, _target);
+        // The gaps before the target never take all runs, and a single one that stayed would keep the file as long as it is.
+        return IsFar(run) && transaction.TryMoveRun(ref moved, before: run.Page);
     }
 }
