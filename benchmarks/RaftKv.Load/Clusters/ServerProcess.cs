@@ -24,6 +24,16 @@ internal sealed class ServerProcess(string[] command, string address, IReadOnlyD
 
     public TimeSpan ProcessorTime => Running.TotalProcessorTime;
 
+    /// <summary>What it wrote last.</summary>
+    public string LastLines
+    {
+        get
+        {
+            lock (_lastLines)
+                return string.Join('\n', _lastLines);
+        }
+    }
+
     private Process Running
     {
         get
@@ -54,8 +64,7 @@ internal sealed class ServerProcess(string[] command, string address, IReadOnlyD
         if (!HasEnded)
             return;
         _process?.WaitForExit();
-        lock (_lastLines)
-            throw new InvalidOperationException($"{command[0]} at {address} has ended: {string.Join('\n', _lastLines)}");
+        throw new InvalidOperationException($"{command[0]} at {address} has ended: {LastLines}");
     }
 
     /// <summary>Ends it as kill -9 does.</summary>

@@ -128,16 +128,16 @@ internal sealed class LimitsWorkload(ServerCluster cluster, long valueBytes) : I
         return outcome == PutConnection.Applied;
     }
 
-    private Task DrainAsync(AsyncServerStreamingCall<string> call) => CountAsync(async () =>
+    private Task DrainAsync(AsyncServerStreamingCall<string> call) => CountAsync("list or snapshot", async () =>
     {
         using (call)
             await call.ResponseStream.ReadAllAsync().LongCountAsync();
     });
 
-    private Task CompactAsync() => CountAsync(async () => await _members[0].Kv.CompactAsync(
+    private Task CompactAsync() => CountAsync("compaction", async () => await _members[0].Kv.CompactAsync(
         new CompactionRequest { Revision = await _members[0].RevisionAsync() }, deadline: DateTime.UtcNow + Deadline));
 
-    private async Task CountAsync(Func<Task> call)
+    private async Task CountAsync(string what, Func<Task> call)
     {
         try
         {
@@ -145,7 +145,9 @@ internal sealed class LimitsWorkload(ServerCluster cluster, long valueBytes) : I
         }
         catch (RpcException failure)
         {
-            Count(failure.Status.Detail);
+            Count($"{what}: {failure.Status.Detail}");
+            foreach (ServerProcess member in cluster.Members)
+                Console.Error.WriteLine($"  {member.Address} at {DateTime.UtcNow:T}:\n{member.LastLines}");
         }
     }
 
