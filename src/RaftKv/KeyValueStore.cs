@@ -252,13 +252,14 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         Logger = StoreLog.Of(options),
         KeepsOldValues = options.Backup is not null,
         UntilOpenAsync = () => (_node as OpeningNode)?.DemandAsync() ?? Task.CompletedTask,
+        StoreBytesUsed = () => _machine.Store.UsedBytes,
         LimitHistoryAsync = LimitHistoryOfObjectsAsync,
     };
 
-    private async Task LimitHistoryOfObjectsAsync()
+    private async Task LimitHistoryOfObjectsAsync(long usedBytes)
     {
         await DropOldValuesAsync(KeyRange.Bytes(ObjectKeys.Root), ObjectValue.Transient).InPlace();
-        if (History.BoundForObjects(_machine.Store.UsedBytes) is { } bound)
+        if (History.BoundForObjects(usedBytes) is { } bound)
             await Records.ChangeAsync([bound]).InPlace();
     }
 

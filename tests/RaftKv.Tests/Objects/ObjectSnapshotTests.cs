@@ -114,6 +114,26 @@ public sealed class ObjectSnapshotTests
     }
 
     [Fact]
+    public async Task A_store_that_is_filled_between_the_first_command_and_the_first_snapshot_is_bounded_too()
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        using ReplicatedObject<Bank> bank = Open(member.Store);
+        await bank.ExecuteAsync(new Transfer("reserve", "a", 1));
+        byte[] value = new byte[1 << 20];
+        for (int i = 0; i < 70; i++)
+            await member.Store.PutAsync("k"u8.ToArray(), value);
+
+        await Until.True(
+            async () =>
+            {
+                await bank.SnapshotAsync();
+                member.Store.History.Update(usedBytes: 100 << 20);
+                return member.Store.History.BytesMax == 256 << 20;
+            },
+            "the bound holds");
+    }
+
+    [Fact]
     public async Task An_apply_that_reads_the_clock_is_found_out_by_a_single_replica_and_the_others_take_its_state()
     {
         await using OneMember member = await OneMember.OpenAsync();

@@ -175,6 +175,8 @@ internal sealed class ObjectReplica<TState>
             return false;
         _answered.AddRange(calls ?? []);
         _hasSent |= calls is not null;
+        if (_hasSent)
+            _writer.NoteOwnEntry();
         _schedule.NoteCommands(pair);
         return true;
     }

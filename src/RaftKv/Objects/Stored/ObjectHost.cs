@@ -29,8 +29,10 @@ internal sealed class ObjectHost
     /// <summary>Completes when the store is open; fails if it was closed before.</summary>
     public required Func<Task> UntilOpenAsync { get; init; }
 
-    /// <summary>Tells the cluster what keeps objects from filling the history. It may be called again.</summary>
-    public required Func<Task> LimitHistoryAsync { get; init; }
+    public required Func<long> StoreBytesUsed { get; init; }
+
+    /// <summary>Tells the cluster what keeps objects from filling the history, given how large the store was. It may be called again.</summary>
+    public required Func<long, Task> LimitHistoryAsync { get; init; }
 
     /// <summary>The most that one command or chunk may have: a request, less the keys and what frames them.</summary>
     public int PayloadBytesMax => Proposer.RequestBytesMax - 384;

@@ -13,6 +13,13 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
     private const int EntriesAtOnce = 1024;
 
     private volatile bool _hasLimitedHistory;
+    private long? _storeBytes;
+
+    /// <summary>
+    /// An entry of this replica is being applied. At the first one the store counts as small or large: before, it may not have caught up, and by
+    /// the first snapshot the application may have filled it.
+    /// </summary>
+    public void NoteOwnEntry() => _storeBytes ??= host.StoreBytesUsed();
 
     /// <summary>Stores the state of a checkpoint in place of the snapshot before it, unless a later one is there.</summary>
     /// <param name="checkpoint">The checkpoint's entry.</param>
@@ -23,7 +30,7 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
         long revision = checkpoint.ModRevision;
         if (!_hasLimitedHistory && host.Node.Status.ActiveFormat.Machine >= MachineFormat.Second)
         {
-            await host.LimitHistoryAsync().InPlace();
+            await host.LimitHistoryAsync(_storeBytes ?? host.StoreBytesUsed()).InPlace();
             _hasLimitedHistory = true;
         }
         int chunkBytes = Math.Min(ChunkBytesMax, host.PayloadBytesMax);
