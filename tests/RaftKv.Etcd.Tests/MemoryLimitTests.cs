@@ -130,6 +130,19 @@ public sealed class MemoryLimitTests : IAsyncLifetime
         AssertSound();
     }
 
+    [Fact]
+    public async Task The_doctor_gets_the_hash_of_a_store_that_is_larger_than_the_budget()
+    {
+        KV.KVClient keys = new(Connect());
+        for (int i = 0; i < 100; i++)
+            await AgainAsync(() => PutAsync(keys, $"k{i}", Large));
+
+        (_, string output) = await Tool.RunAsync("doctor", $"--endpoints={_seat.ClientUrl}");
+
+        Assert.Contains("Hashed: member", output, StringComparison.Ordinal);
+        AssertSound();
+    }
+
     private static RangeRequest All() => new() { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) };
 
     private static async Task PutAsync(KV.KVClient keys, string key, ByteString value) =>

@@ -28,8 +28,15 @@ internal static class SnapshotCommands
         {
             string path = parsed.GetValue(file)!;
             void Tell(long done, long total) => output.Progress("saving", done, total);
-            await WholeFile.WriteAsync(path, part => cluster.BackupAsync(part, parsed.GetValue(isStale), Tell, cancellationToken))
-                .ConfigureAwait(false);
+            try
+            {
+                await WholeFile.WriteAsync(path, part => cluster.BackupAsync(part, parsed.GetValue(isStale), Tell, cancellationToken))
+                    .ConfigureAwait(false);
+            }
+            catch (RaftKvException busy) when (busy.Error == RaftKvError.Busy)
+            {
+                throw new IOException($"{busy.Message}. A member with little memory makes one snapshot or hash at a time: ask later, or another.");
+            }
             output.Report(format, new JsonObject { ["file"] = path, ["bytes"] = new FileInfo(path).Length }, $"Snapshot saved at {path}");
         });
     }

@@ -163,7 +163,8 @@ internal sealed class CallRunner(ConnectionSet connections, Login login, TimeSpa
         WriteOutcome outcome = verdict.Outcome == WriteOutcome.Applied ? WriteOutcome.Applied
             : mayHaveHappened ? WriteOutcome.Unknown : WriteOutcome.NotApplied;
         string fate = outcome == WriteOutcome.Unknown ? " The write may have happened." : "";
-        return new RaftKvException($"{at.Address}: {Reason(failed)}{fate}", outcome, inner: failed) { Error = verdict.Error };
+        string advice = failed.StatusCode == StatusCode.Cancelled ? " If the cluster is only busy, ask less at once or raise RequestTimeout." : "";
+        return new RaftKvException($"{at.Address}: {Reason(failed)}{fate}{advice}", outcome, inner: failed) { Error = verdict.Error };
     }
 
     /// <summary>Why an attempt failed, in the server's words if it said any.</summary>

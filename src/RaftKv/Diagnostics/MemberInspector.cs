@@ -22,9 +22,6 @@ internal sealed class MemberInspector(
     /// <summary>The most items of a list, so that the facts fit a datagram.</summary>
     public const int ItemsMax = 256;
 
-    // A hash takes memory for each version, up to a fifth of this. With less to spare the store must be small.
-    private const long AmpleBudgetBytes = 1024L * 1024 * 1024;
-
     private readonly DirectoryUsage _usage = options.Storage is null ? new(options.DataDirectory, options.LogDirectory) : new();
 
     /// <summary>Certificates beside those for the members' connections, by what they are for.</summary>
@@ -75,8 +72,7 @@ internal sealed class MemberInspector(
         AddCertificates(facts);
         if (backups() is { } backup)
             facts.Backup = new(backup.IsOverdue, backup.LastGood is null ? null : backup.Age.TotalSeconds, backup.Revision, backup.Failure);
-        long budget = options.DivideMemory().BudgetBytes;
-        if (hashRevision > 0 && (budget >= AmpleBudgetBytes || facts.StoreBytesUsed <= budget / 2))
+        if (hashRevision > 0)
             AddHash(facts, hashRevision);
         return facts;
     }
@@ -85,8 +81,9 @@ internal sealed class MemberInspector(
     {
         try
         {
+            long memory = options.DivideMemory().AnswerBytes;
             facts.Hash = reader.Read(snapshot =>
-                snapshot.TryHash(revision, Machine.TransientRecords.Read(snapshot), out uint hash) == Storage.Mvcc.RevisionStatus.Ok
+                snapshot.TryHash(revision, Machine.TransientRecords.Read(snapshot), memory, out uint hash) == Storage.Mvcc.RevisionStatus.Ok
                     ? new HashFacts(snapshot.CompactedRevision, revision, hash)
                     : null);
         }
