@@ -20,7 +20,7 @@ internal sealed class RestingShrinker(MvccStore store, int pauseMilliseconds) : 
     // The first makes free what puts replaced and moves pages there, the next ones what that freed.
     private const int RoundsMax = 4;
 
-    // Well under a millisecond, for which a writer may have to wait.
+    // A writer may have to wait for them: under a millisecond, unless they come from the disk.
     private const int PagesPerSlice = 64;
 
     private readonly object _turn = new();

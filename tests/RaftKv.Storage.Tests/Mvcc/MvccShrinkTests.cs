@@ -169,12 +169,44 @@ public class MvccShrinkTests
         Assert.Empty(store.Check().Defects);
     }
 
-    private static void PutLarge(MvccStore store, int keys)
+    [Theory]
+    [InlineData(400, 20_000)]
+    [InlineData(8000, 1000)]
+    public void A_slice_reads_little_however_large_the_values_and_however_many_leaves_have_nothing_to_move(int keys, int valueBytes)
+    {
+        var disk = new SimulatedDisk(new SplittableRandom(1));
+        var options = new MvccOptions { PageSizeBytes = 1024, ReserveBytes = 0 };
+        using (MvccStore filled = MvccStore.Open(disk.Root, options))
+        {
+            PutLarge(filled, keys, valueBytes);
+            PutLarge(filled, keys / 4, valueBytes);
+            while (filled.CompactStep())
+            {
+            }
+            filled.Checkpoint();
+        }
+        using MvccStore store = MvccStore.Open(disk.Root, options);
+        long fileBytes = store.FileBytes;
+        for (int round = 0; round < 3; round++)
+        {
+            for (bool goesOn = true; goesOn;)
+            {
+                long before = disk.Reads;
+                goesOn = store.ShrinkStep(16);
+                Assert.InRange(disk.Reads - before, 0, 48);
+            }
+            store.Checkpoint();
+        }
+        Assert.InRange(store.FileBytes, store.UsedBytes, fileBytes * 9 / 10);
+        Assert.Empty(store.Check().Defects);
+    }
+
+    private static void PutLarge(MvccStore store, int keys, int valueBytes = 20_000)
     {
         using MvccWriteTransaction batch = store.BeginWrite();
         batch.RaiseFormat(MvccStore.FormatMax);
         for (int key = 0; key < keys; key++)
-            batch.Put([(byte)(key >> 8), (byte)key], new byte[20_000]);
+            batch.Put([(byte)(key >> 8), (byte)key], new byte[valueBytes]);
         batch.Compact(batch.Revision);
         batch.Commit(store.Applied);
     }

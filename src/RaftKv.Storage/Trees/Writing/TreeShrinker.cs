@@ -28,6 +28,7 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
     private uint _target;
     private int _movesMax;
     private int _visits;
+    private long _runPagesLeft;
     private long _moved;       // pages that were replaced only to be moved, since the last checkpoint
     private long _made;
 
@@ -98,6 +99,7 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
 
     private bool Walk(TreeTransaction transaction, int pagesMax)
     {
+        _runPagesLeft = pagesMax;
         for (_visits = pagesMax * VisitsPerPageMoved; _tree < MetaPage.TreeCount; _tree++, _position = [])
         {
             _moves.Clear();
@@ -105,7 +107,14 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
             TreeRoot root = transaction.Trees[_tree];
             bool ended = root.Root.IsNone || Visit(transaction, root.Root, []);
             foreach (byte[] key in _moves)
+            {
                 Move(transaction, key);
+                if (_runPagesLeft > 0)
+                    continue;
+                // The values of one leaf may be megabytes, and writers wait for the slice. The next one goes on in that leaf.
+                _position = key;
+                return true;
+            }
             if (!ended)
                 return true;
             pagesMax -= _moves.Count;
@@ -124,7 +133,6 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
             long farPages = CountFarRunPages(page);
             if (pointer.Page >= _target || farPages > 0)
                 _moves.Add(low);
-            // The values of one leaf may be megabytes, and writers wait for the slice.
             _movesMax = (int)Math.Max(0, _movesMax - farPages);
             return true;
         }
@@ -140,6 +148,8 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
             // A branch moves along with whatever moves below it.
             int before = _moves.Count;
             bool read = page.Level > 1 || (transaction.RunPages > 0 && !page.IsRunFree(i));
+            // It may come from the disk, which takes as long as to move it.
+            _visits -= read && page.Level == 1 ? VisitsPerPageMoved : 0;
             if (read && !Visit(transaction, child, key))
                 return false;
             if (read)
@@ -195,6 +205,9 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
     {
         moved = run;
         // The gaps before the target never take all runs, and a single one that stayed would keep the file as long as it is.
-        return IsFar(run) && transaction.TryMoveRun(ref moved, before: run.Page);
+        if (_runPagesLeft <= 0 || !IsFar(run) || !transaction.TryMoveRun(ref moved, before: run.Page))
+            return false;
+        _runPagesLeft -= run.PageCount(store.PageSizeBytes);
+        return true;
     }
 }
