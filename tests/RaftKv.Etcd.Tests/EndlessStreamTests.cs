@@ -4,6 +4,7 @@ using Grpc.Net.Client;
 using RaftKv.Etcd.Tests.Support;
 using RaftKv.Etcd.Wire;
 using RaftKv.Etcd.Wire.Concurrency;
+using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;
 
@@ -30,9 +31,24 @@ public sealed class EndlessStreamTests
         foreach (IAsyncStreamReader<IMessage> stream in streams)
             Assert.True(await stream.MoveNext(Cancel));
         Task<RpcException>[] ends = [.. streams.Select(stream => Assert.ThrowsAsync<RpcException>(() => stream.MoveNext(Cancel)))];
+        // .NET's client forgets how a stream ended if its connection closes while it still may send. A call that waits keeps that open.
+        using AsyncUnaryCall<CampaignResponse> waiting = await WaitBehindAsync(channel, name);
 
-        await server.DisposeAsync();
+        ValueTask stopping = server.DisposeAsync();
+        RpcException[] told = await Task.WhenAll(ends);
+        waiting.Dispose();
+        await stopping;
 
-        Assert.All(await Task.WhenAll(ends), end => Assert.True(end.Status.Detail == "etcdserver: server stopped", end.Message));
+        Assert.All(told, end => Assert.True(end.Status.Detail == "etcdserver: server stopped", end.Message));
+    }
+
+    private static async Task<AsyncUnaryCall<CampaignResponse>> WaitBehindAsync(GrpcChannel channel, ByteString name)
+    {
+        long lease = (await new Lease.LeaseClient(channel).LeaseGrantAsync(new LeaseGrantRequest { TTL = 600 }, cancellationToken: Cancel)).ID;
+        AsyncUnaryCall<CampaignResponse> call =
+            new Election.ElectionClient(channel).CampaignAsync(new CampaignRequest { Name = name, Lease = lease }, cancellationToken: Cancel);
+        RangeRequest all = new() { Key = name, RangeEnd = ByteString.CopyFrom(0), CountOnly = true };
+        await Until.True(async () => (await new KV.KVClient(channel).RangeAsync(all, cancellationToken: Cancel)).Count == 2, "it stands in line");
+        return call;
     }
 }
