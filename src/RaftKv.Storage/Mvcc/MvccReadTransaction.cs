@@ -257,29 +257,29 @@ public sealed class MvccReadTransaction : IDisposable
     {
         ArgumentNullException.ThrowIfNull(visit);
         VersionReader versions = Versions;
-        byte[] value = [];
+        byte[] scratch = [];
         _reader.Pin();
         try
         {
             walk(versions, (ReadOnlySpan<byte> key, in VersionRecord version) =>
             {
-                ReadOnlySpan<byte> bytes = version.Value;
-                if (version.IsRun)
-                {
-                    int length = checked((int)version.ValueLength);
-                    version.CopyValue(versions.Reader.File, Scratch.Reserve(ref value, length));
-                    bytes = value.AsSpan(0, length);
-                }
+                int length = checked(key.Length + (int)version.ValueLength);
+                Span<byte> copy = Scratch.Reserve(ref scratch, length).AsSpan(0, length);
+                key.CopyTo(copy);
+                version.CopyValue(versions.Reader.File, copy[key.Length..]);
+                // The visitor may wait for a disk or a client. Within an access the writer would soon wait too, for memory.
+                _reader.Unpin();
                 visit(new StoredVersion
                 {
-                    Key = key,
-                    Value = bytes,
+                    Key = copy[..key.Length],
+                    Value = copy[key.Length..],
                     Revision = version.ModRevision,
                     Order = version.Order,
                     CreateRevision = version.CreateRevision,
                     Version = version.Version,
                     Lease = version.Lease,
                 });
+                _reader.Pin();
             });
         }
         finally
