@@ -7,6 +7,9 @@ namespace RaftKv.Tests.Coordination;
 /// <summary>Locks as <see cref="Locks"/> promises them.</summary>
 public sealed class LockTests
 {
+    /// <summary>For holds whose clock stands still, so that they are neither kept alive nor watched: only then can calls be counted.</summary>
+    internal static readonly LockOptions Lasting = new() { TimeToLive = TimeSpan.FromMinutes(10) };
+
     private static readonly LockOptions Shared = new() { Shared = true };
 
     [Fact]
@@ -98,11 +101,12 @@ public sealed class LockTests
     {
         await using OneMember member = await OneMember.OpenAsync();
         Interposed store = new(member.Store);
-        await (await store.Locks.AcquireAsync("first")).DisposeAsync();
+        Locks locks = new Coordinator(store, new ManualTime()).Locks;
+        await (await locks.AcquireAsync("first", Lasting)).DisposeAsync();
         store.Calls.Clear();
 
-        await (await store.Locks.AcquireAsync("job")).DisposeAsync();
-        await (await store.Locks.TryAcquireAsync("job"))!.DisposeAsync();
+        await (await locks.AcquireAsync("job", Lasting)).DisposeAsync();
+        await (await locks.TryAcquireAsync("job", Lasting))!.DisposeAsync();
 
         Assert.Equal(["Transact", "Transact", "RangeHere", "Transact", "Transact"], store.Calls);
         Assert.Single(await store.Leases.ListAsync());
@@ -113,15 +117,17 @@ public sealed class LockTests
     {
         await using OneMember member = await OneMember.OpenAsync();
         Interposed[] processes = [new(member.Store), new(member.Store)];
-        LockHandle held = await processes[0].Locks.AcquireAsync("job");
+        Locks[] locks = [.. processes.Select(store => new Coordinator(store, new ManualTime()).Locks)];
+        LockHandle held = await locks[0].AcquireAsync("job", Lasting);
         List<Task<LockHandle>> waiting = [];
         for (int i = 1; i <= 20; i++)
         {
             // The last ten are of one process.
-            waiting.Add(processes[i <= 10 ? i % 2 : 0].Locks.AcquireAsync("job").AsTask());
-            await UntilInLineAsync(member.Store, "job", i + 1);
+            waiting.Add(locks[i <= 10 ? i % 2 : 0].AcquireAsync("job", Lasting).AsTask());
+            // Its key is in the store before its neighbours know of it.
+            await Until.True(() => processes.Sum(store => store.Calls.Count(call => call == "RangeHere")) == waiting.Count, "it has looked");
         }
-        await Until.True(() => processes.Sum(store => store.Calls.Count(call => call == "RangeHere")) == waiting.Count, "all have looked");
+        await Until.True(() => processes.Sum(store => store.Calls.Count(call => call == "Watch")) == 10, "those behind another process watch");
 
         for (int i = 0; i < waiting.Count; i++)
         {

@@ -77,8 +77,10 @@ public sealed class SemaphoreTests
     {
         await using OneMember member = await OneMember.OpenAsync();
         Interposed store = new(member.Store);
-        SemaphoreHandle[] held = [await store.Semaphores.AcquireAsync("s", 2), await store.Semaphores.AcquireAsync("s", 2)];
-        Task<SemaphoreHandle>[] places = [.. Enumerable.Range(0, 30).Select(_ => store.Semaphores.AcquireAsync("s", 2).AsTask())];
+        Semaphores semaphores = new Coordinator(store, new ManualTime()).Semaphores;
+        Task<SemaphoreHandle> AcquireAsync() => semaphores.AcquireAsync("s", 2, LockTests.Lasting).AsTask();
+        SemaphoreHandle[] held = [await AcquireAsync(), await AcquireAsync()];
+        Task<SemaphoreHandle>[] places = [.. Enumerable.Range(0, 30).Select(_ => AcquireAsync())];
         await Until.True(() => store.Calls.Count(call => call == "Watch") == places.Length, "all wait");
 
         store.Calls.Clear();
