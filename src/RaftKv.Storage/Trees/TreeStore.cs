@@ -176,7 +176,8 @@ internal sealed class TreeStore : IDisposable
     /// <inheritdoc cref="FileSpace.KeepHeadroom"/>
     public bool KeepHeadroom()
     {
-        _writing.Enter();
+        // The writer asks after each batch, so slices must let this pass like a batch.
+        _writing.EnterToWrite();
         try
         {
             Pages.ThrowIfUnusable();

@@ -201,6 +201,26 @@ public class MvccShrinkTests
         Assert.Empty(store.Check().Defects);
     }
 
+    [Fact]
+    public void A_writer_that_looks_for_room_gets_its_turn_between_two_slices()
+    {
+        var disk = new SimulatedDisk(new SplittableRandom(1));
+        using MvccStore store = MvccStore.Open(disk.Root, new MvccOptions());
+        var writer = new Thread(() => store.KeepHeadroom());
+        TimeSpan patience = TimeSpan.FromMinutes(1);
+        using (store.BeginSlice())
+        {
+            writer.Start();
+            Assert.True(SpinWait.SpinUntil(() => writer.ThreadState == ThreadState.WaitSleepJoin, patience));
+        }
+        store.Trees.LetWriterPass();
+        bool hasPassed;
+        using (store.BeginSlice())
+            hasPassed = writer.Join(patience);
+        writer.Join();
+        Assert.True(hasPassed);
+    }
+
     private static void PutLarge(MvccStore store, int keys, int valueBytes = 20_000)
     {
         using MvccWriteTransaction batch = store.BeginWrite();
