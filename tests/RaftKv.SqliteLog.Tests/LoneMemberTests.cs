@@ -147,9 +147,11 @@ public sealed class LoneMemberTests : IDisposable
     [Fact]
     public async Task Damage_that_the_checkpoint_covers_costs_nothing()
     {
+        await using (KeyValueStore store = await OpenAsync("data", Sqlite))
+            await store.PutAsync("other", "to be damaged");
         await WriteAsync("data", Sqlite);
-        await WriteAsync("data", Sqlite);
-        Database.Change(At("data"), "UPDATE entries SET entry = x'00' WHERE idx = (SELECT max(idx) - 1 FROM entries)");
+        // Not by its place: the entry that activates a format comes at a time of its own, and no checkpoint has that.
+        Database.Change(At("data"), "UPDATE entries SET entry = x'00' WHERE instr(entry, CAST('to be damaged' AS BLOB)) > 0");
 
         await HasKeyAsync("data", Sqlite);
 
