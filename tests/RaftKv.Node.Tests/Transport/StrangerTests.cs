@@ -100,6 +100,37 @@ public sealed class StrangerTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task The_frames_behind_one_whose_length_was_damaged_do_not_keep_its_connection_open()
+    {
+        ManualTime time = new();
+        TcpMember two = Member(new TcpMember(2) { Time = time, HandshakeTimeout = TimeSpan.FromDays(1) });
+        two.Start((3, Member(new TcpMember(3)).Address));
+        using Socket damaged = await IntroducedAsync(new NodeId(3), two);
+        await damaged.SendAsync(SealedFrame(20_000_000).AsMemory(0, 100));
+        byte[] later = [.. Enumerable.Repeat(SealedFrame(100), 400).SelectMany(frame => frame)];
+        await Until.True(
+            () =>
+            {
+                damaged.Send(later, SocketFlags.None, out SocketError _);
+                time.Advance(two.FrameTimeout / 20);
+                return two.Log.Lines(RefusedEvent).Length == 1;
+            },
+            "it is said");
+        Assert.EndsWith(": a frame did not become whole in time", two.Log.Lines(RefusedEvent)[0], StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_header_is_found_among_other_bytes_and_its_beginning_alone_is_none()
+    {
+        WireFormat format = WireFormat.OfHandshake("orders") with { Version = WireFormat.VersionMax };
+        byte[] frame = SealedFrame(100);
+        byte[] beginnings = [.. frame[..3], .. frame[..7], .. new byte[20], .. frame[..4]];
+        Assert.False(Frame.HoldsHeader(beginnings, format));
+        Assert.True(Frame.HoldsHeader([.. beginnings, .. frame], format));
+        Assert.False(Frame.HoldsHeader(frame, format with { ClusterTag = 1 }));
+    }
+
+    [Fact]
     public void Pauses_double_up_to_a_second_and_differ_between_members()
     {
         Backoff one = new(1);

@@ -69,6 +69,18 @@ internal static class Frame
         return FrameStatus.Done;
     }
 
+    /// <summary>Whether what looks like the header of a frame stands anywhere in some bytes.</summary>
+    public static bool HoldsHeader(ReadOnlySpan<byte> bytes, WireFormat format)
+    {
+        ReadOnlySpan<byte> beginning = [Magic & 0xFF, Magic >> 8, format.Version];
+        for (int at; (at = bytes.IndexOf(beginning)) >= 0 && bytes.Length - at >= HeaderBytes; bytes = bytes[(at + 1)..])
+        {
+            if (CheckHeader(bytes.Slice(at, HeaderBytes), format, int.MaxValue) == FrameStatus.Done)
+                return true;
+        }
+        return false;
+    }
+
     // Judges the bytes that are there, so that garbage is refused at its first bytes instead of waited out.
     private static FrameStatus CheckHeader(ReadOnlySpan<byte> header, WireFormat format, int bodyBytesMax)
     {

@@ -10,7 +10,7 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Con
 {
     private const int KeptBytesMax = 1024 * 1024;
 
-    // Less than this is no progress: heartbeats would keep a frame growing whose length was damaged.
+    // Less than this is no progress.
     private const int ProgressBytesMin = 32 * 1024;
 
     private readonly List<(GroupId Group, LogIndex Applied)> _progress = [];
@@ -44,7 +44,7 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Con
                 Deliver(messages, keepalive, stopping);
             if (status != FrameStatus.NeedMore)
                 return status;
-            if (left > 0 && (!deadline.IsRunning || left - bytesAtStart >= ProgressBytesMin))
+            if (left > 0 && (!deadline.IsRunning || HasProgressed(bytesAtStart)))
             {
                 deadline.Start();
                 bytesAtStart = left;
@@ -52,6 +52,13 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Con
         }
         while (connection.Receive());
         return FrameStatus.NeedMore;
+    }
+
+    // Frames that are taken for the rest of a damaged one are no progress: heartbeats alone would keep it growing for hours.
+    private bool HasProgressed(long bytesAtStart)
+    {
+        ReadOnlySpan<byte> since = connection.Arrived.All.FirstSpan[(int)bytesAtStart..];
+        return since.Length >= ProgressBytesMin && !Frame.HoldsHeader(since, connection.Format);
     }
 
     // A member that has no room for more is slow, not dead, and says so.
