@@ -60,7 +60,7 @@ internal sealed class RestingShrinker(MvccStore store, int pauseMilliseconds) : 
             {
                 if (Shrinker.PagesMade > pagesMadeMax)
                     return true;
-                store.Trees.LetWriterPass();
+                store.Trees.LetWaiterPass();
             }
             while (!_isClosed && store.ShrinkStep(PagesPerSlice));
         }

@@ -159,7 +159,7 @@ internal sealed class TreeStore : IDisposable
     /// <summary>Begins the one write transaction, waiting for the one before to end.</summary>
     public TreeTransaction BeginWrite()
     {
-        _writing.EnterToWrite();
+        _writing.Enter();
         try
         {
             Pages.PrepareTransaction();
@@ -176,8 +176,7 @@ internal sealed class TreeStore : IDisposable
     /// <inheritdoc cref="FileSpace.KeepHeadroom"/>
     public bool KeepHeadroom()
     {
-        // The writer asks after each batch, so slices must let this pass like a batch.
-        _writing.EnterToWrite();
+        _writing.Enter();
         try
         {
             Pages.ThrowIfUnusable();
@@ -226,8 +225,8 @@ internal sealed class TreeStore : IDisposable
     /// <inheritdoc cref="Checkpointer.Pace"/>
     public void Pace(long bytesMax) => _checkpointer.Pace(bytesMax);
 
-    /// <inheritdoc cref="WriterGate.LetWriterPass"/>
-    public void LetWriterPass() => _writing.LetWriterPass();
+    /// <inheritdoc cref="WriterGate.LetWaiterPass"/>
+    public void LetWaiterPass() => _writing.LetWaiterPass();
 
     /// <summary>Closes without a checkpoint. Memory goes when the last reader has ended.</summary>
     public void Dispose()

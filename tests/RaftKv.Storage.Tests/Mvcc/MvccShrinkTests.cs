@@ -201,23 +201,25 @@ public class MvccShrinkTests
         Assert.Empty(store.Check().Defects);
     }
 
-    [Fact]
-    public void A_writer_that_looks_for_room_gets_its_turn_between_two_slices()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_look_for_room_or_a_check_gets_its_turn_between_two_slices(bool checks)
     {
         var disk = new SimulatedDisk(new SplittableRandom(1));
         using MvccStore store = MvccStore.Open(disk.Root, new MvccOptions());
-        var writer = new Thread(() => store.KeepHeadroom());
+        var waiter = new Thread(checks ? () => store.Trees.EndRead(store.Trees.BeginCheck(out _, out _, out _)) : () => store.KeepHeadroom());
         TimeSpan patience = TimeSpan.FromMinutes(1);
         using (store.BeginSlice())
         {
-            writer.Start();
-            Assert.True(SpinWait.SpinUntil(() => writer.ThreadState == ThreadState.WaitSleepJoin, patience));
+            waiter.Start();
+            Assert.True(SpinWait.SpinUntil(() => waiter.ThreadState == ThreadState.WaitSleepJoin, patience));
         }
-        store.Trees.LetWriterPass();
+        store.Trees.LetWaiterPass();
         bool hasPassed;
         using (store.BeginSlice())
-            hasPassed = writer.Join(patience);
-        writer.Join();
+            hasPassed = waiter.Join(patience);
+        waiter.Join();
         Assert.True(hasPassed);
     }
 

@@ -3,27 +3,24 @@ using System.Diagnostics.CodeAnalysis;
 namespace RaftKv.Storage.Trees;
 
 /// <summary>
-/// Lets one at a time change a store: its writer, with a transaction, or whoever has to keep the writer out for a moment. A writer that waits goes
-/// first.
+/// Lets one at a time change a store: its writer, with a transaction, or whoever has to keep the writer out for a moment. Work in slices lets
+/// whoever waits go first.
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "A semaphore without a wait handle holds nothing.")]
 internal sealed class WriterGate
 {
     private readonly SemaphoreSlim _free = new(1, 1);
-    private int _writersWaiting;
-    private int _writersSeen;
+    private int _waiting;
+    private int _turns;
 
-    /// <summary>Waits for a transaction's turn; <see cref="Leave"/> ends it.</summary>
-    public void EnterToWrite()
+    /// <summary>Waits for a turn; <see cref="Leave"/> ends it.</summary>
+    public void Enter()
     {
-        Interlocked.Increment(ref _writersWaiting);
+        Interlocked.Increment(ref _waiting);
         _free.Wait();
-        Interlocked.Decrement(ref _writersWaiting);
-        Volatile.Write(ref _writersSeen, _writersSeen + 1);
+        Interlocked.Decrement(ref _waiting);
+        Volatile.Write(ref _turns, _turns + 1);
     }
-
-    /// <summary>Keeps the writer out until <see cref="Leave"/>.</summary>
-    public void Enter() => _free.Wait();
 
     public void Leave() => _free.Release();
 
@@ -33,7 +30,7 @@ internal sealed class WriterGate
     {
         for (bool more = true; more;)
         {
-            LetWriterPass();
+            LetWaiterPass();
             Enter();
             try
             {
@@ -46,11 +43,11 @@ internal sealed class WriterGate
         }
     }
 
-    /// <summary>Waits until a writer that waits has had its turn, so that who comes again and again does not keep it out.</summary>
-    public void LetWriterPass()
+    /// <summary>Waits until one of those who wait has its turn, so that who comes again and again does not keep them out.</summary>
+    public void LetWaiterPass()
     {
-        int seen = Volatile.Read(ref _writersSeen);
-        while (Volatile.Read(ref _writersWaiting) > 0 && Volatile.Read(ref _writersSeen) == seen)
+        int turns = Volatile.Read(ref _turns);
+        while (Volatile.Read(ref _waiting) > 0 && Volatile.Read(ref _turns) == turns)
             Thread.Yield();
     }
 }
