@@ -88,6 +88,7 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
         long bytesLeft = query.BytesMax > 0 ? query.BytesMax : long.MaxValue;
         var items = new List<KeyValue>();
         Memory<byte> buffer = query.Buffer;
+        RunReader? runs = null;
         long count = 0;
         while (scan.MoveNext())
         {
@@ -98,11 +99,15 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
             bytesLeft -= RangeResult.PairBytes + scan.Key.Length + (query.KeysOnly ? 0 : record.ValueLength);
             if (items.Count == limit || (bytesLeft < 0 && items.Count > 0))
             {
+                runs?.Finish();
                 long total = query.SkipsCount ? items.Count : KeyCount.At(this, interval, revision);
                 return new RangeResult(RevisionStatus.Ok, items, total, more: true) { IsCut = items.Count < limit };
             }
-            items.Add(Materialize(scan.Key, record, query.KeysOnly, ref buffer));
+            if (record.IsRun && !query.KeysOnly)
+                runs ??= new RunReader(store.File);
+            items.Add(Materialize(scan.Key, record, query.KeysOnly, ref buffer, runs));
         }
+        runs?.Finish();
         return new RangeResult(RevisionStatus.Ok, items, count, more: false);
     }
 
@@ -110,17 +115,20 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
     public KeyValue Materialize(ReadOnlySpan<byte> key, in VersionRecord record, bool keysOnly)
     {
         Memory<byte> none = default;
-        return Materialize(key, record, keysOnly, ref none);
+        return Materialize(key, record, keysOnly, ref none, runs: null);
     }
 
-    private KeyValue Materialize(ReadOnlySpan<byte> key, in VersionRecord record, bool keysOnly, ref Memory<byte> buffer)
+    // With a reader of runs, a large value is there when that has finished.
+    private KeyValue Materialize(ReadOnlySpan<byte> key, in VersionRecord record, bool keysOnly, ref Memory<byte> buffer, RunReader? runs)
     {
         int length = key.Length + (keysOnly ? 0 : checked((int)record.ValueLength));
         Memory<byte> bytes = length <= buffer.Length ? buffer[..length] : new byte[length];
         if (length <= buffer.Length)
             buffer = buffer[length..];
         key.CopyTo(bytes.Span);
-        if (!keysOnly)
+        if (runs is not null && record.IsRun)
+            runs.Add(RunReference.FromEnd(record.Value), bytes[key.Length..]);
+        else if (!keysOnly)
             record.CopyValue(store.File, bytes.Span[key.Length..]);
         return new KeyValue(bytes[..key.Length], bytes[key.Length..], record.CreateRevision, record.ModRevision, record.Version, record.Lease)
         {

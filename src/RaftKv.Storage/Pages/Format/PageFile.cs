@@ -33,7 +33,14 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
     public void Read(uint page, uint checksum, Span<byte> destination)
     {
         file.ReadExactly(OffsetOf(page), destination);
-        if (PageChecksum.Of(destination) != checksum)
+        Check(page, checksum, destination);
+    }
+
+    /// <summary>Checks what was read at a page.</summary>
+    /// <inheritdoc cref="Read" path="/exception"/>
+    public void Check(uint page, uint checksum, ReadOnlySpan<byte> bytes)
+    {
+        if (PageChecksum.Of(bytes) != checksum)
             throw Corrupt(page, $"page {page} does not have the checksum its pointer carries");
     }
 

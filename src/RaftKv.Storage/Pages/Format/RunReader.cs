@@ -1,0 +1,60 @@
+using System.Buffers;
+
+namespace RaftKv.Storage.Pages;
+
+/// <summary>
+/// Reads short runs that lie behind each other with one call of the system, which costs several times as much as a copy of one of them. What was
+/// put in the order of its keys lies like that.
+/// </summary>
+internal sealed class RunReader(PageFile file)
+{
+    private const int RunBytesMax = 16 << 10;
+    private const int ReadBytesMax = 64 << 10;
+
+    private readonly List<(RunReference Run, Memory<byte> Destination)> _waiting = [];
+
+    /// <summary>Has a run read and checked, by <see cref="Finish"/> at the latest.</summary>
+    public void Add(RunReference run, Memory<byte> destination)
+    {
+        if (_waiting is [.., var (last, _)]
+            && (run.Page != last.Page + last.PageCount(file.PageSizeBytes) || Math.Max(run.Length, last.Length) > RunBytesMax
+                || PlaceOf(run) + run.Length > ReadBytesMax))
+        {
+            Finish();
+        }
+        _waiting.Add((run, destination));
+    }
+
+    /// <summary>Reads the runs that wait.</summary>
+    /// <exception cref="StorageCorruptException">As with <see cref="PageFile.Read"/>.</exception>
+    public void Finish()
+    {
+        if (_waiting is [var (run, destination)])
+            file.ReadRun(run, destination.Span);
+        else if (_waiting.Count > 0)
+            ReadTogether();
+        _waiting.Clear();
+    }
+
+    private void ReadTogether()
+    {
+        RunReference last = _waiting[^1].Run;
+        byte[] bytes = ArrayPool<byte>.Shared.Rent(ReadBytesMax);
+        try
+        {
+            file.File.ReadExactly(file.OffsetOf(_waiting[0].Run.Page), bytes.AsSpan(0, PlaceOf(last) + (int)last.Length));
+            foreach ((RunReference run, Memory<byte> destination) in _waiting)
+            {
+                ReadOnlySpan<byte> value = bytes.AsSpan(PlaceOf(run), (int)run.Length);
+                file.Check(run.Page, run.Checksum, value);
+                value.CopyTo(destination.Span);
+            }
+        }
+        finally
+        {
+            ArrayPool<byte>.Shared.Return(bytes);
+        }
+    }
+
+    private int PlaceOf(RunReference run) => (int)file.OffsetOf(run.Page - _waiting[0].Run.Page);
+}
