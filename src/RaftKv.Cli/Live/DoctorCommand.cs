@@ -55,7 +55,7 @@ internal static class DoctorCommand
         yield return $"Cluster {facts.Cluster} has {Count(facts.Members.Count, "member")}{bears}.";
         if (NotExamined(facts) is { Length: > 0 } silent)
             yield return $"Not examined, for lack of an answer: {Members(silent)}.";
-        yield return hashed.Length > 0 ? $"Hashed: {Members(hashed)}." : "No hashes: they were skipped, or none was ready in 30 s.";
+        yield return hashed.Length > 0 ? $"Hashed: {Members(hashed)}." : "No hashes: they were skipped, or none was ready in time.";
         yield return facts.FindBackup() switch
         {
             null => "No backups are set up.",

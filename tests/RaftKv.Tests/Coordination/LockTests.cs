@@ -7,8 +7,8 @@ namespace RaftKv.Tests.Coordination;
 /// <summary>Locks as <see cref="Locks"/> promises them.</summary>
 public sealed class LockTests
 {
-    /// <summary>For holds whose clock stands still, so that they are neither kept alive nor watched: only then can calls be counted.</summary>
-    internal static readonly LockOptions Lasting = new() { TimeToLive = TimeSpan.FromMinutes(10) };
+    /// <summary>For holds under a test's clock. While it stands they are neither kept alive nor watched, so calls can be counted.</summary>
+    internal static readonly LockOptions TenMinutes = new() { TimeToLive = TimeSpan.FromMinutes(10) };
 
     private static readonly LockOptions Shared = new() { Shared = true };
 
@@ -102,11 +102,11 @@ public sealed class LockTests
         await using OneMember member = await OneMember.OpenAsync();
         Interposed store = new(member.Store);
         Locks locks = new Coordinator(store, new ManualTime()).Locks;
-        await (await locks.AcquireAsync("first", Lasting)).DisposeAsync();
+        await (await locks.AcquireAsync("first", TenMinutes)).DisposeAsync();
         store.Calls.Clear();
 
-        await (await locks.AcquireAsync("job", Lasting)).DisposeAsync();
-        await (await locks.TryAcquireAsync("job", Lasting))!.DisposeAsync();
+        await (await locks.AcquireAsync("job", TenMinutes)).DisposeAsync();
+        await (await locks.TryAcquireAsync("job", TenMinutes))!.DisposeAsync();
 
         Assert.Equal(["Transact", "Transact", "RangeHere", "Transact", "Transact"], store.Calls);
         Assert.Single(await store.Leases.ListAsync());
@@ -118,12 +118,12 @@ public sealed class LockTests
         await using OneMember member = await OneMember.OpenAsync();
         Interposed[] processes = [new(member.Store), new(member.Store)];
         Locks[] locks = [.. processes.Select(store => new Coordinator(store, new ManualTime()).Locks)];
-        LockHandle held = await locks[0].AcquireAsync("job", Lasting);
+        LockHandle held = await locks[0].AcquireAsync("job", TenMinutes);
         List<Task<LockHandle>> waiting = [];
         for (int i = 1; i <= 20; i++)
         {
             // The last ten are of one process.
-            waiting.Add(locks[i <= 10 ? i % 2 : 0].AcquireAsync("job", Lasting).AsTask());
+            waiting.Add(locks[i <= 10 ? i % 2 : 0].AcquireAsync("job", TenMinutes).AsTask());
             // Its key is in the store before its neighbours know of it.
             await Until.True(() => processes.Sum(store => store.Calls.Count(call => call == "RangeHere")) == waiting.Count, "it has looked");
         }

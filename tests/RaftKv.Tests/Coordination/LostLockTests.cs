@@ -8,15 +8,13 @@ namespace RaftKv.Tests.Coordination;
 /// <summary>How a holder learns that it holds no more, by a clock that the test moves; the store's own goes on as usual.</summary>
 public sealed class LostLockTests
 {
-    private static readonly LockOptions TenMinutes = new() { TimeToLive = TimeSpan.FromMinutes(10) };
-
     [Fact]
     public async Task A_lock_is_kept_alive_and_lost_before_its_time_is_over_if_that_fails()
     {
         await using OneMember member = await OneMember.OpenAsync();
         Interposed store = new(member.Store);
         ManualTime time = new();
-        await using LockHandle held = await new Coordinator(store, time).Locks.AcquireAsync("job", TenMinutes);
+        await using LockHandle held = await new Coordinator(store, time).Locks.AcquireAsync("job", LockTests.TenMinutes);
         HeldLease lease = held.Place.Lease;
 
         time.Advance(TimeSpan.FromMinutes(8.9));
@@ -43,7 +41,7 @@ public sealed class LostLockTests
             time.Advance(call is "Grant" or "KeepAlive" ? TimeSpan.FromMinutes(5) : TimeSpan.Zero);
             return Task.CompletedTask;
         };
-        await using LockHandle held = await new Coordinator(store, time).Locks.AcquireAsync("job", TenMinutes);
+        await using LockHandle held = await new Coordinator(store, time).Locks.AcquireAsync("job", LockTests.TenMinutes);
 
         Assert.True(held.IsHeld);
         store.Before = call => call == "KeepAlive" ? Interposed.NoLeader(call) : Task.CompletedTask;
@@ -57,7 +55,7 @@ public sealed class LostLockTests
     {
         await using OneMember member = await OneMember.OpenAsync();
         ManualTime time = new();
-        LockHandle held = await new Coordinator(member.Store, time).Locks.AcquireAsync("job", TenMinutes);
+        LockHandle held = await new Coordinator(member.Store, time).Locks.AcquireAsync("job", LockTests.TenMinutes);
 
         await member.Store.Leases.RevokeAsync(Assert.Single(await member.Store.Leases.ListAsync()));
         time.Advance(TimeSpan.FromMinutes(3));
@@ -73,7 +71,7 @@ public sealed class LostLockTests
         await using OneMember member = await OneMember.OpenAsync();
         Interposed store = new(member.Store) { RefusesWatches = true };
         ManualTime time = new();
-        await using LockHandle held = await new Coordinator(store, time).Locks.AcquireAsync("job", TenMinutes);
+        await using LockHandle held = await new Coordinator(store, time).Locks.AcquireAsync("job", LockTests.TenMinutes);
         time.Advance(TimeSpan.FromSeconds(1));
         await Until.True(() => store.Calls.Contains("Watch"), "it has tried to watch");
 
@@ -88,7 +86,7 @@ public sealed class LostLockTests
     {
         await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;
-        await using LockHandle held = await store.Locks.AcquireAsync("job", TenMinutes);
+        await using LockHandle held = await store.Locks.AcquireAsync("job", LockTests.TenMinutes);
         Task<LockHandle> waiting = store.Locks.AcquireAsync("job").AsTask();
         await LockTests.UntilInLineAsync(store, "job", 2);
 

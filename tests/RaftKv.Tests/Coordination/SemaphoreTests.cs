@@ -78,7 +78,7 @@ public sealed class SemaphoreTests
         await using OneMember member = await OneMember.OpenAsync();
         Interposed store = new(member.Store);
         Semaphores semaphores = new Coordinator(store, new ManualTime()).Semaphores;
-        Task<SemaphoreHandle> AcquireAsync() => semaphores.AcquireAsync("s", 2, LockTests.Lasting).AsTask();
+        Task<SemaphoreHandle> AcquireAsync() => semaphores.AcquireAsync("s", 2, LockTests.TenMinutes).AsTask();
         SemaphoreHandle[] held = [await AcquireAsync(), await AcquireAsync()];
         Task<SemaphoreHandle>[] places = [.. Enumerable.Range(0, 30).Select(_ => AcquireAsync())];
         await Until.True(() => store.Calls.Count(call => call == "Watch") == places.Length, "all wait");
