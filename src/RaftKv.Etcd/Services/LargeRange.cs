@@ -99,12 +99,25 @@ internal sealed class LargeRange(RangeReader reader, ResponseHeader header, bool
         RangeResponse part = new();
         part.Kvs.AddRange(reader.Read(buffer.Memory[..PartBytes]).Select(pair => Conversions.Pair(pair, hidesLeases)));
         if (!_isJson)
-            part.WriteTo(Body);
+            Write(part);
         for (int i = 0; _isJson && i < part.Kvs.Count; i++)
         {
             WriteText(isFirst && i == 0 ? "" : ",");
             WriteText(JsonMessages.Write(part.Kvs[i]));
         }
+    }
+
+    // In one piece: the body's own blocks have 4 KB, and each costs the pipes more than its bytes. Larger pieces would stay in a pool.
+    private void Write(RangeResponse part)
+    {
+        int bytes = part.CalculateSize();
+        if (bytes is 0 or > PartBytes)
+        {
+            part.WriteTo(Body);
+            return;
+        }
+        part.WriteTo(Body.GetSpan(bytes)[..bytes]);
+        Body.Advance(bytes);
     }
 
     private void End(RangeResponse last)
