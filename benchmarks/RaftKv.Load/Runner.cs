@@ -115,6 +115,6 @@ internal static class Runner
     private static string Method(LoadOptions options, string directory) =>
         $"{Environment.ProcessorCount} processors, {RuntimeInformation.OSDescription}, {new DriveInfo(directory).DriveFormat}, "
         + $"{RuntimeInformation.FrameworkDescription}; {(options.RaftKv.IsNative ? "native raftkv" : "raftkv, not native")}, "
-        + $"{options.Etcd?.Version() ?? "no etcd"}. Runs last {options.Seconds} s (steady: {options.SecondsOr(Steady.UsualSeconds)} s); "
-        + $"{options.Runs} of each (at 500 requests/s: {options.RunsOr(Steady.RunsAtUsualRate)}).";
+        + $"{options.Etcd?.Version() ?? "no etcd"}. {options.Runs} runs of {options.Seconds} s; "
+        + $"at 500 requests/s, {options.RunsOr(Steady.RunsAtUsualRate)} of {options.SecondsOr(Steady.UsualSeconds)} s.";
 }

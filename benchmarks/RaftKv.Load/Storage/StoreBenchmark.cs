@@ -118,7 +118,7 @@ internal sealed class StoreBenchmark(string root, int count, IReadOnlyList<PeerK
     {
         if (!_figures.TryGetValue((what, store), out double measured))
             return;
-        report.Add(new Figure($"{what}: {store}", measured, unit)
+        report.Add(new Figure(store == PeerKind.Mvcc ? what : $"{what}: {store}", measured, unit)
         {
             Peers = [.. kinds.Where(kind => kind.Name != store && _figures.GetValueOrDefault((what, kind.Name)) > 0.01)
                 .Select(kind => new PeerFigure(kind.Name, Measured(what, kind.Name)))],
