@@ -18,7 +18,8 @@ internal static class SessionWrites
     public const string NoSession = "raftkv: the session of the write is not known";
 
     /// <summary>The text of a write's status when it was sent again, had happened, and its answer was not kept.</summary>
-    public const string AnswerNotKept = "raftkv: the write has happened, but its answer was too large to be kept";
+    public const string AnswerNotKept =
+        "raftkv: the write has run, but its answer was too large to be kept; a transaction may have taken either branch";
 
     /// <summary>The text of a write's status when it was refused for the size of its answer.</summary>
     public const string AnswerTooLarge = "raftkv: the answer would be too large; nothing was changed";

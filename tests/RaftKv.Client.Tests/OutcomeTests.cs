@@ -33,6 +33,7 @@ public sealed class OutcomeTests(Homes homes)
         await using RaftKvClient client = new(server.Address);
         RaftKvException failed = await Assert.ThrowsAsync<RaftKvException>(async () => await client.PutAsync("a", "1"));
         Assert.Equal((error, outcome), (failed.Error, failed.Outcome));
+        Assert.Equal(outcome == WriteOutcome.Unknown, failed.Message.EndsWith(". The write may have happened.", StringComparison.Ordinal));
         Assert.Single(server.Requests);
     }
 

@@ -48,6 +48,7 @@ public sealed class SessionWriteTests(Homes homes)
             "once/large", static client => client.PutAsync("once/large", "new", new PutOptions { ReturnPrevious = true })));
 
         Assert.Equal((RaftKvError.AnswerTooLarge, WriteOutcome.Applied), (failed.Error, failed.Outcome));
+        Assert.Contains("a transaction may have taken either branch", failed.Message, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -164,7 +164,9 @@ internal sealed class CallRunner(ConnectionSet connections, Login login, TimeSpa
             : mayHaveHappened ? WriteOutcome.Unknown : WriteOutcome.NotApplied;
         string fate = outcome == WriteOutcome.Unknown ? " The write may have happened." : "";
         string advice = failed.StatusCode == StatusCode.Cancelled ? " If the cluster is only busy, ask less at once or raise RequestTimeout." : "";
-        return new RaftKvException($"{at.Address}: {Reason(failed)}{fate}{advice}", outcome, inner: failed) { Error = verdict.Error };
+        string reason = Reason(failed);
+        string fullStop = fate.Length > 0 && !reason.EndsWith('.') ? "." : "";
+        return new RaftKvException($"{at.Address}: {reason}{fullStop}{fate}{advice}", outcome, inner: failed) { Error = verdict.Error };
     }
 
     /// <summary>Why an attempt failed, in the server's words if it said any.</summary>

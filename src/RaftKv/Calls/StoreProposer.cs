@@ -177,7 +177,8 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
         StoreStatus.Compacted => throw new CompactedException(result.RequestedRevision, result.CompactedRevision),
         StoreStatus.FutureRevision => throw new FutureRevisionException(result.RequestedRevision, result.Revision),
         StoreStatus.AnswerTooLarge => throw TooLarge($"The answer would be larger than {AnswerSize.BytesMax} bytes; nothing was changed."),
-        StoreStatus.AppliedUnanswered => throw TooLarge("The write has happened, but its answer was too large to be kept.", WriteOutcome.Applied),
+        StoreStatus.AppliedUnanswered => throw TooLarge(
+            "The write has run, but its answer was too large to be kept; a transaction may have taken either branch.", WriteOutcome.Applied),
         StoreStatus.GivenUp => throw new RaftKvException("A later write has had this one's place in its session.", WriteOutcome.Unknown),
         StoreStatus.LeaseNotFound => throw LeaseNotFound(result.RequestedRevision),
         StoreStatus.LeaseTaken => throw Refusal(RaftKvError.LeaseTaken, $"There is a lease {result.RequestedRevision} already."),
