@@ -11,6 +11,7 @@ namespace RaftKv.Tests.Network;
 public sealed class DeadConnectionTests
 {
     private const string Lost = "cannot send to member";
+    private const int PeerPort = 2380;
 
     [Fact]
     public async Task Followers_that_return_at_other_addresses_serve_again()
@@ -69,8 +70,10 @@ public sealed class DeadConnectionTests
         await present.ServesAsync();
         int before = Count(servers[0], Lost) + Count(servers[1], Lost);
         await NoticesAsync([present], () => network.Partition(present.Host));
-        network.Heal();
+        // After so short a partition the kernel's next attempt could revive their connections. After a long one it is minutes away.
+        network.HealExcept(present.Host, PeerPort);
         await Until.True(() => Count(servers[0], Lost) + Count(servers[1], Lost) > before, "they give up their connections");
+        network.Heal();
         await present.ServesAsync();
     }
 
