@@ -61,7 +61,7 @@ public sealed class EntryRepair
 
     /// <summary>
     /// What a core is shown that only waits for the log to be mended: the machine's position with nothing behind it, and the newest
-    /// configuration that can be read.
+    /// configuration that can be read, with no identity but one that is known to be committed.
     /// </summary>
     /// <param name="machineApplied">The last command the machine holds.</param>
     public RaftRestore RestoreMeanwhile(LogPosition machineApplied)
@@ -72,10 +72,21 @@ public sealed class EntryRepair
         {
             HardState = new HardState(term, NodeId.None, start.Index),
             Base = start,
-            Configuration = _group.NewestReadable(_group.LastConfiguration),
+            Configuration = NewestWithIdentityAt(LogIndex.Max(_group.State.HardState.Commit, start.Index)),
             Last = start.Index,
             Applied = start.Index,
         };
+    }
+
+    // The core takes it for committed. An identity that a deposed leader alone has appended would make it a stranger to those who are to help it.
+    private Configuration NewestWithIdentityAt(LogIndex committed)
+    {
+        Configuration newest = _group.NewestReadable(_group.LastConfiguration);
+        Configuration known = _group.NewestReadable(committed);
+        return newest.Identity == known.Identity ? newest : new Configuration(
+            newest.Voters, newest.VotersOutgoing, newest.Learners, newest.LearnersNext, newest.AutoLeave, newest.Joining, newest.Witnesses,
+            newest.Incarnations, newest.Addresses, newest.Format)
+        { Identity = known.Identity, HasChanged = known.HasChanged };
     }
 
     /// <summary>
