@@ -12,6 +12,9 @@ internal interface IPeerPort
     /// <summary>Whether the log or the state is being repaired, so that <see cref="Status"/> may show less than the node has.</summary>
     bool IsRepairing { get; }
 
+    /// <summary>Whether a configuration with an identity is known to be committed.</summary>
+    bool HasCommittedIdentity { get; }
+
     /// <summary>The node's disk identity.</summary>
     long Disk { get; }
 

@@ -156,9 +156,13 @@ internal sealed class PeerFinder
         status.Last.Index > LogIndex.Zero || !status.Configuration.Voters.IsEmpty || _ledAt != Contact.Never || status.Leader != NodeId.None
         || _port.IsRepairing || _founder.HasBootstrapped;
 
-    private long ClusterOf(RaftStatus status) => status.Configuration.Identity is not 0 and var identity ? identity
+    private long ClusterOf(RaftStatus status) => status.Configuration.Identity is not 0 and var identity && !MayLoseIdentity(status) ? identity
         : _founder.HasBootstrapped ? _founder.Bound!.Identity
         : _met?.Cluster ?? 0;
+
+    // A cluster that ran without one gets it by an entry, which the next leader may replace. Whoever had heard of both would see two clusters.
+    private bool MayLoseIdentity(RaftStatus status) =>
+        status.Commit > LogIndex.Zero && status.ConfigurationIndex > status.Commit && !_port.HasCommittedIdentity;
 
     private bool IsForeign(PeerReport other, RaftStatus status) =>
         other.Cluster != 0 && ClusterOf(status) is not 0 and var own && own != other.Cluster;

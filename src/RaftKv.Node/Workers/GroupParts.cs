@@ -99,7 +99,8 @@ internal sealed class GroupParts : ICarriedGroup, IAsyncDisposable
         _ = _host.WorkThreads.RunAsync(CloseWhenStoppedAsync);
         if (_joining is not null)
             _joined = _host.WorkThreads.RunAsync(() => _joining.RunAsync(_leaving.Token));
-        _host.Discovery?.Start(new DiscoveredNode(this, (TcpTransport)_host.Transport, () => _drivers.Disk, Post, _leaving.Token));
+        _host.Discovery?.Start(new DiscoveredNode(
+            this, (TcpTransport)_host.Transport, () => _drivers.Disk, () => _host.Register.HasIdentity(Id), Post, _leaving.Token));
 
         // What the core owes from the start, such as the lone member's campaign, must not wait for the first tick.
         Post(TickInput.Instance);

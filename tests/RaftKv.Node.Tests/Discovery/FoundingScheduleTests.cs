@@ -27,6 +27,19 @@ public sealed class FoundingScheduleTests
         Assert.InRange(withRivals, 20, int.MaxValue);
     }
 
+    [Theory]
+    [InlineData(3, false, 0)]
+    [InlineData(3, true, 7)]
+    [InlineData(4, false, 7)]
+    public void An_identity_that_the_next_leader_may_replace_is_told_to_nobody(long commit, bool wasCommittedBefore, long told)
+    {
+        Replica replica = new Schedule(1).Any();
+        replica.Hold(identity: 7, at: new LogIndex(4), new LogIndex(commit));
+        replica.HasCommittedIdentity = wasCommittedBefore;
+        PeerReport question = new() { Node = new NodeId(99), Disk = 99, Run = 99, Formats = LogFormatRange.First };
+        Assert.Equal(told, replica.Finder.Answer(question, replica.Address).Cluster);
+    }
+
     [Fact]
     public void A_report_is_read_back_and_no_damaged_one_throws()
     {
@@ -138,6 +151,8 @@ public sealed class FoundingScheduleTests
 
         public bool IsRepairing => false;
 
+        public bool HasCommittedIdentity { get; set; }
+
         public long Disk => _self.Value;
 
         public void Restart(bool losesDisk)
@@ -146,6 +161,28 @@ public sealed class FoundingScheduleTests
                 (_self, _bound) = (new NodeId(10 + _schedule.Random.Next(int.MaxValue - 10)), null);
             Start();
         }
+
+        public void Hold(long identity, LogIndex at, LogIndex commit) => Status = new RaftStatus
+        {
+            Self = _self,
+            Role = Role.Follower,
+            Term = new Term(1),
+            VotedFor = NodeId.None,
+            Leader = NodeId.None,
+            Commit = commit,
+            Applied = commit,
+            Last = new LogPosition(new Term(1), at),
+            Durable = at,
+            Base = LogPosition.Zero,
+            Configuration = new Configuration([_self], format: LibraryFormat.With(1, 1).Max) { Identity = identity },
+            ConfigurationIndex = at,
+            Formats = Status.Formats,
+            Peers = [],
+            UncommittedBytes = 0,
+            RefusedMessages = 0,
+            IsQuiesced = false,
+            Fault = null,
+        };
 
         private void Start() => Finder = new PeerFinder(
             new PeerFinderOptions

@@ -51,6 +51,9 @@ internal sealed class SimulatedReplica : IPeerPort
 
     public bool IsRepairing => Node.Driver!.IsRepairing;
 
+    /// <summary>Every cluster here is founded by discovery, and so has its identity from the first entry on.</summary>
+    public bool HasCommittedIdentity => Status.Commit > LogIndex.Zero;
+
     public long Disk => Node.Driver!.Incarnation;
 
     public void Tick()

@@ -55,6 +55,8 @@ internal sealed class DiscoveryWorker : IPeerPort, IProbeReceiver
 
     bool IPeerPort.IsRepairing => Group.Status is { IsRepairing: true } or { IsRebuilding: true };
 
+    bool IPeerPort.HasCommittedIdentity => _node!.HasCommittedIdentity();
+
     long IPeerPort.Disk => _node!.Disk();
 
     private ICarriedGroup Group => _node!.Group;

@@ -63,6 +63,13 @@ internal sealed class MemberRegister(NodeId self, string clusterId, long run, Cl
             Changed();
     }
 
+    /// <summary>Whether a committed configuration of a group has an identity.</summary>
+    public bool HasIdentity(GroupId group)
+    {
+        lock (_lock)
+            return _groups.GetValueOrDefault(group).Identity != 0;
+    }
+
     /// <summary>A group is not carried here any more.</summary>
     public void Leave(GroupId group)
     {
