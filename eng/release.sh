@@ -3,7 +3,7 @@
 # Arguments go to dotnet pack, such as -p:RepositoryUrl=... where the checkout has no remote.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-last_release=7cecf6b
+last_release=4ad1ca47
 output=$PWD/artifacts/release
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
@@ -11,7 +11,7 @@ export CI=true
 
 git archive "$last_release" | tar -x -C "$scratch"
 dotnet pack "$scratch" --output "$scratch/packages" -p:RunAnalyzers=false -p:PackageVersion=0.0.0
-dotnet pack --output "$output" -p:LastReleasePackages="$scratch/packages" "$@"
+dotnet pack --output "$output" -p:Lint=true -p:LastReleasePackages="$scratch/packages" "$@"
 
 own=$(dotnet msbuild src/RaftKv.Cli -getProperty:NETCoreSdkPortableRuntimeIdentifier)
 for platform in linux-x64 linux-arm64 win-x64 osx-arm64; do
