@@ -10,7 +10,7 @@ if (source.Errors.Count > 0)
 SourceCopy.Update(source);
 
 string tests = Path.Combine(SourceCopy.Folder, "tests", "RaftKv.Mutants.Tests");
-int built = Dotnet(["build", tests, "-v:q", "-p:RunAnalyzers=false", "-p:GenerateDocumentationFile=false", "-p:TreatWarningsAsErrors=false"]);
+int built = Dotnet(["build", tests, "-v:q", "-p:GenerateDocumentationFile=false", "-p:TreatWarningsAsErrors=false"]);
 return built != 0 ? built : Dotnet(["test", "--project", tests, "--no-build", .. args]);
 
 static int Dotnet(string[] arguments)
