@@ -57,13 +57,13 @@ public sealed class ArrowTests
     }
 
     [Fact]
-    public void Internals_are_visible_to_a_projects_own_tests_only()
+    public void Internals_are_visible_only_to_a_projects_own_tests_and_along_the_arrows()
     {
         List<string> wrong = [];
         foreach (string project in Repository.Files("src/", ".csproj"))
         {
-            string own = Path.GetFileNameWithoutExtension(project) + ".Tests";
-            wrong.AddRange(Items(project, "InternalsVisibleTo").Where(friend => friend != own)
+            string name = Path.GetFileNameWithoutExtension(project);
+            wrong.AddRange(Items(project, "InternalsVisibleTo").Where(friend => friend != name + ".Tests" && !Reaches(friend, name))
                 .Select(friend => $"{project} -> {friend}"));
         }
 
@@ -80,6 +80,8 @@ public sealed class ArrowTests
         Offenders.None(Repository.Files("", ".csproj").Except(Repository.Files("tests/RaftKv.Mutants.Tests/"))
             .Where(project => !solution.Contains(project, StringComparison.Ordinal)));
     }
+
+    private static bool Reaches(string from, string to) => Allowed.GetValueOrDefault(from, []).Any(next => next == to || Reaches(next, to));
 
     private static bool IsAbstraction(string package) =>
         package.StartsWith("Microsoft.Extensions.", StringComparison.Ordinal)
