@@ -63,7 +63,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         Alarms = new StoreAlarms(node, machine, _proposer);
         History = new HistorySize(node, _reader, options);
         Records = new StoreRecords(_reader, _proposer);
-        if (options.Backup is { } backup && !HasOneThread)
+        if (options.Backup is { } backup)
             _backups = new BackupKeeper(node, machine, _reader, Records, new BackupSettings(options, backup));
         _keeper = new StoreKeeper(node, machine, guard, _proposer, History, options)
         {
@@ -98,6 +98,8 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     internal WatchHub Watches { get; }
 
     internal HistorySize History { get; }
+
+    internal BackupKeeper? Backups => _backups;
 
     internal ObjectHost Objects { get; }
 

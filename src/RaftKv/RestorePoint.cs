@@ -1,6 +1,7 @@
 using RaftKv.Backups;
 using RaftKv.Node;
 using RaftKv.Raft;
+using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;
 
 namespace RaftKv;
@@ -23,11 +24,17 @@ public sealed class RestorePoint
     /// <inheritdoc cref="BackupRange.History"/>
     public string History => BackupName.Describe(_plan.History.Id);
 
+    /// <summary>The file that holds it.</summary>
+    internal BackupName File => _plan.Last;
+
     /// <summary>Chooses a state by the names of the files.</summary>
     /// <param name="options">Which one.</param>
     /// <param name="cancellationToken">Gives up this, and what is done with the result.</param>
     /// <exception cref="RaftKvException">There is no such state; the message says which there are.</exception>
-    public static RestorePoint Find(RestoreOptions options, CancellationToken cancellationToken = default)
+    public static RestorePoint Find(RestoreOptions options, CancellationToken cancellationToken = default) =>
+        Find(options, TimeProvider.System.GetUtcNow(), cancellationToken);
+
+    internal static RestorePoint Find(RestoreOptions options, DateTimeOffset now, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(options);
         if (string.Join(' ', options.Mistakes()) is { Length: > 0 } mistakes)
@@ -56,15 +63,30 @@ public sealed class RestorePoint
         ArgumentNullException.ThrowIfNull(options);
         ArgumentOutOfRangeException.ThrowIfNegative(revisionBump);
         long revision = 0;
-        StateBuilder builder = new(_place, _plan, new MvccOptions { CacheBytes = options.DivideMemory().CacheBytes }, progress);
         ClusterRecovery.Found(options.ForNode(), directory =>
         {
-            using MvccStore store = builder.Build(directory, keepsHistory: revisionBump == 0);
-            if (revisionBump > 0)
-                StoreRecovery.Bump(store, Math.Max(1, checked(_plan.Newest + revisionBump) - store.Revision));
+            using MvccStore store = Build(directory, options, revisionBump, progress);
             revision = store.Revision;
             return new LogPosition(new Term(store.Applied.Term), new LogIndex(store.Applied.Index));
         });
         return revision;
+    }
+
+    /// <summary>Makes the member's store, and leaves it open.</summary>
+    internal MvccStore Build(IStorageDirectory directory, KeyValueStoreOptions options, long revisionBump, Action<long, long>? progress)
+    {
+        StateBuilder builder = new(_place, _plan, new MvccOptions { CacheBytes = options.DivideMemory().CacheBytes }, progress);
+        MvccStore store = builder.Build(directory, keepsHistory: revisionBump == 0);
+        try
+        {
+            if (revisionBump > 0)
+                StoreRecovery.Bump(store, Math.Max(1, checked(_plan.Newest + revisionBump) - store.Revision));
+            return store;
+        }
+        catch
+        {
+            store.Dispose();
+            throw;
+        }
     }
 }

@@ -93,6 +93,15 @@ public abstract class Workload
     /// <param name="micros">Microseconds.</param>
     protected Task DelayAsync(long micros) => Run.DelayAsync(micros);
 
+    /// <summary>The cluster of the run.</summary>
+    internal SimulatedCluster Cluster => Run.Cluster;
+
+    /// <summary>Fails the run if a task that nobody awaits throws.</summary>
+    internal void Guard(Task task) => _ = Run.GuardAsync(task);
+
+    /// <summary>Adds steps to a scenario that was drawn.</summary>
+    internal virtual Scenario Extend(Scenario scenario) => scenario;
+
     /// <summary>A tick by a clock that is right.</summary>
     internal long TickMicros => Run.Cluster.Options.TickMicros;
 

@@ -5,6 +5,7 @@ using RaftKv.Raft;
 using RaftKv.Storage;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;
+using RaftKv.Testing.Backups;
 using RaftKv.Testing.Checkers;
 using RaftKv.Testing.Histories;
 using RaftKv.Testing.Scenarios;
@@ -42,9 +43,6 @@ public sealed class KeyValueWorkload : Workload
         PageSizeBytes = 1024, CacheBytes = 1 << 20, CheckpointBytes = 2048, ReserveBytes = 0, SettledBytesMax = 0,
     };
 
-    // Longer than the members' own patience, so that writes of unknown fate are tried again. Watches find some of what they missed in memory.
-    private static readonly KeyValueStoreOptions Limits = new() { RequestTimeout = TimeSpan.FromSeconds(15), WatchCacheBytes = 4096 };
-
     private readonly SortedDictionary<NodeId, (IRaftNode Requests, KeyValueStore Store)> _stores = [];
     private readonly SortedDictionary<string, string?> _lastSeen = new(StringComparer.Ordinal);
     private readonly List<StoreWatcher> _watchers = [];
@@ -53,6 +51,7 @@ public sealed class KeyValueWorkload : Workload
     private readonly SplittableRandom _random = new(0x7761746368);
     private long _lastRevision = 1;
     private long _compacted;
+    private BackupRun? _backups;
 
     /// <inheritdoc/>
     public override bool IsUndecided { get; protected set; }
@@ -74,6 +73,7 @@ public sealed class KeyValueWorkload : Workload
         foreach (HeldView view in _views.Where(view => view.Member == member))
             view.Dispose();
         _views.RemoveAll(view => view.Member == member);
+        _backups?.Close(member);
         if (_stores.Remove(member, out (IRaftNode, KeyValueStore Store) open))
             _ = open.Store.DisposeAsync().AsTask();
         else
@@ -98,6 +98,7 @@ public sealed class KeyValueWorkload : Workload
         return words.Split(' ') switch
         {
             ["watch", var pause] => Watch(client, pause).FollowAsync(node),
+            ["backup", .. var step] => BackupAsync(step, node, random),
             ["open"] => OpenAccountsAsync(client, node),
             ["put", var key, var value] => CallAsync(client, node, $"put {key} {value}"),
             ["del", var key] => CallAsync(client, node, $"del {key}"),
@@ -138,7 +139,7 @@ public sealed class KeyValueWorkload : Workload
     public override bool IsSettled()
     {
         long revision = Nodes.Where(node => node.IsWorking).Max(node => Machine(node).Store.Revision);
-        return _watchers.TrueForAll(watcher => watcher.Next == revision + 1) && HaveLeasesEnded();
+        return _watchers.TrueForAll(watcher => watcher.Next == revision + 1) && HaveLeasesEnded() && _backups?.IsSettled() != false;
     }
 
     /// <inheritdoc/>
@@ -164,8 +165,21 @@ public sealed class KeyValueWorkload : Workload
         IReadOnlyList<IHistoryChecker> all = HistoryCheckers.All;
         IReadOnlyList<string> found = HistoryCheckers.Check(History, [.. all, .. more]);
         IsUndecided = all.OfType<LinearizableCalls>().Any(calls => calls.Undecided > 0);
+        if (breaches.Count + found.Count == 0)
+            _backups?.Judge();
         return [.. breaches, .. found];
     }
+
+    /// <inheritdoc/>
+    public override void Check(SimulatedNode node)
+    {
+        // Whoever leads saves the backups, which takes a store over each member.
+        if (_backups is not null && node is { IsWorking: true })
+            _ = Store(node);
+        _backups?.Look();
+    }
+
+    internal override Scenario Extend(Scenario scenario) => BackupRun.Extend(scenario);
 
     internal void Record(Func<long, HistoryEvent> happened) => History.Add(happened(NowMicros));
 
@@ -205,9 +219,27 @@ public sealed class KeyValueWorkload : Workload
     {
         if (_stores.TryGetValue(node.Id, out (IRaftNode Requests, KeyValueStore Store) known) && known.Requests == node.Requests)
             return known.Store;
-        KeyValueStore store = KeyValueStore.Over(node.Requests!, Machine(node), Limits);
+        KeyValueStore store = KeyValueStore.Over(node.Requests!, Machine(node), Options(node));
         _stores[node.Id] = (node.Requests!, store);
         return store;
+    }
+
+    // The timeout is longer than the members' own, so that writes of unknown outcome are retried. Watches find some of what they missed in memory.
+    private KeyValueStoreOptions Options(SimulatedNode node) => new()
+    {
+        RequestTimeout = TimeSpan.FromSeconds(15),
+        WatchCacheBytes = 4096,
+        Backup = _backups?.Site.Options(node),
+        TimeProvider = _backups?.Site.Clock(node) ?? TimeProvider.System,
+    };
+
+    private Task BackupAsync(string[] step, SimulatedNode node, SplittableRandom random)
+    {
+        if (step is ["on", var streams])
+            _backups = new BackupRun(this, canSeek: streams == "seeks");
+        else
+            _backups?.Act(step, node, Store(node), random);
+        return Task.CompletedTask;
     }
 
     // Whoever leads ends them, which takes a store over each member.

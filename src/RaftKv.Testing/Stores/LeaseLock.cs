@@ -25,8 +25,8 @@ internal sealed class LeaseLock(KeyValueWorkload workload, string name, long id,
     private readonly string _key = FormattableString.Invariant($"{Prefix}{name}/{id:x}");
     private bool _isReleased;
 
-    /// <summary>Whether a key belongs to these locks. They are judged by their holders: the history knows nothing of them.</summary>
-    public static bool Owns(string key) => key.StartsWith('~');
+    /// <summary>Whether a key belongs to these locks or to the library. They have their own checks: the history knows nothing of them.</summary>
+    public static bool Owns(string key) => key.StartsWith('~') || key.StartsWith("raftkv/", StringComparison.Ordinal);
 
     /// <summary>The revision that created its key.</summary>
     public long Token { get; private set; }

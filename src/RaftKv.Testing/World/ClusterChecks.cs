@@ -21,6 +21,9 @@ internal sealed class ClusterChecks
     /// <summary>How many commands were applied anywhere so far.</summary>
     public long Commands { get; private set; }
 
+    /// <summary>Takes each command when it is first applied anywhere, so in the order of the log.</summary>
+    public Action<Command>? Committed { get; set; }
+
     /// <summary>State Machine Safety: no two members apply different commands at one index.</summary>
     public void Applied(NodeId member, in Command command)
     {
@@ -32,6 +35,7 @@ internal sealed class ClusterChecks
         {
             _applied[index] = (command.Position.Term, command.Payload.ToArray());
             Commands++;
+            Committed?.Invoke(new Command(command.Position, _applied[index].Payload, command.Format));
             return;
         }
         if (known.Term != command.Position.Term || !command.Payload.Span.SequenceEqual(known.Payload))

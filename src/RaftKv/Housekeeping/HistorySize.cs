@@ -87,14 +87,21 @@ internal sealed class HistorySize
             _node.ContinueRead(() => Measure(usedBytes));
     }
 
+    /// <summary>Updates <see cref="BytesMax"/> from the cluster's members and records, and returns it.</summary>
+    public long ReadBound()
+    {
+        if (_isBoundByPeers && (HasOlderMember || Has(OlderRecord)))
+            Volatile.Write(ref _bytesMax, 0);
+        if (_hasNoOption && BytesMax == 0 && Has(ObjectsRecord))
+            Volatile.Write(ref _bytesMax, PeersBytesMax);
+        return BytesMax;
+    }
+
     private void Measure(long usedBytes)
     {
         try
         {
-            if (_isBoundByPeers && (HasOlderMember || Has(OlderRecord)))
-                Volatile.Write(ref _bytesMax, 0);
-            if (_hasNoOption && BytesMax == 0 && Has(ObjectsRecord))
-                Volatile.Write(ref _bytesMax, PeersBytesMax);
+            ReadBound();
             long steps = PassBytesMax / _stepBytes;
             while (steps > 0 && _reader.Read(_meter.Measure))
                 steps--;

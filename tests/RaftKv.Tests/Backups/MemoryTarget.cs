@@ -5,12 +5,18 @@ namespace RaftKv.Tests.Backups;
 /// <summary>A target as an application would write it, which a test can make fail, hang or garble.</summary>
 internal sealed class MemoryTarget : IBackupTarget
 {
+    private int _requests;
+
     public ConcurrentDictionary<string, byte[]> Files { get; } = new();
 
     /// <summary>Runs before a file is read from the store, with its name.</summary>
     public Func<string, Task> BeforeWrite { get; set; } = static _ => Task.CompletedTask;
 
     public bool Garbles { get; set; }
+
+    public bool CanSeek { get; init; } = true;
+
+    public int Requests => Volatile.Read(ref _requests);
 
     public async Task WriteAsync(string name, Stream content, CancellationToken cancellationToken)
     {
@@ -24,9 +30,20 @@ internal sealed class MemoryTarget : IBackupTarget
     }
 
     public Task<Stream> OpenAsync(string name, CancellationToken cancellationToken) =>
-        Task.FromResult<Stream>(Files.TryGetValue(name, out byte[]? bytes) ? new MemoryStream(bytes) : throw new FileNotFoundException(name));
+        Respond<Stream>(() => Files.TryGetValue(name, out byte[]? bytes) ? new Download(bytes, CanSeek) : throw new FileNotFoundException(name));
 
-    public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken) => Task.FromResult<IReadOnlyList<string>>([.. Files.Keys]);
+    public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken) => Respond<IReadOnlyList<string>>(() => [.. Files.Keys]);
 
-    public Task DeleteAsync(string name, CancellationToken cancellationToken) => Task.FromResult(Files.TryRemove(name, out _));
+    public Task DeleteAsync(string name, CancellationToken cancellationToken) => Respond(() => Files.TryRemove(name, out _));
+
+    private Task<T> Respond<T>(Func<T> serve)
+    {
+        Interlocked.Increment(ref _requests);
+        return Task.FromResult(serve());
+    }
+
+    private sealed class Download(byte[] bytes, bool canSeek) : MemoryStream(bytes)
+    {
+        public override bool CanSeek => canSeek;
+    }
 }

@@ -25,6 +25,88 @@ public sealed class SavingTests
     }
 
     [Fact]
+    public async Task An_idle_store_makes_almost_no_requests_to_its_target()
+    {
+        await using Site site = new();
+        MemoryTarget target = new();
+        KeyValueStore store = await site.OpenAsync(site.Backup with { Folder = null, Target = target });
+        await Site.SavedAsync(store);
+        await Site.SavedAsync(store);
+        int before = target.Requests;
+
+        for (int round = 0; round < 10; round++)
+            await Site.SavedAsync(store);
+
+        Assert.InRange(target.Requests - before, 0, 5);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_clean_stop_saves_a_last_backup(bool isFirst)
+    {
+        await using Site site = new();
+        KeyValueStore store = await (isFirst ? site.OpenAsync(site.Backup with { Interval = TimeSpan.FromHours(1) }) : site.OpenSlowAsync());
+        long revision = await Site.PutAsync(store, "key");
+
+        await store.DisposeAsync();
+
+        Assert.Equal(revision, RestorePoint.Find(site.Newest).Revision);
+    }
+
+    [Fact]
+    public async Task A_target_that_hangs_does_not_keep_a_store_from_stopping()
+    {
+        await using Site site = new();
+        MemoryTarget target = new() { BeforeWrite = static _ => new TaskCompletionSource().Task };
+        KeyValueStore store = await site.OpenAsync(new KeyValueStoreOptions
+        {
+            DataDirectory = site.NewDirectory(),
+            Backup = new BackupOptions { Target = target, Timeout = TimeSpan.FromHours(1) },
+            StopTimeout = TimeSpan.FromSeconds(1),
+        });
+        await Site.PutAsync(store, "key");
+
+        await store.DisposeAsync().AsTask().WaitAsync(Until.Patience);
+
+        Assert.Empty(target.Files);
+    }
+
+    [Fact]
+    public async Task A_truncated_file_is_found_in_a_target_whose_streams_cannot_seek()
+    {
+        await using Site site = new();
+        MemoryTarget target = new() { CanSeek = false };
+        KeyValueStore store = await site.OpenAsync(site.Backup with { Folder = null, Target = target });
+        await Site.SavedAsync(store);
+        string full = Assert.Single(target.Files.Keys, name => name.EndsWith(".full", StringComparison.Ordinal));
+
+        target.Files[full] = target.Files[full][..^9];
+
+        await Until.True(() => Said(site, "is cut off") > 0, "it is logged");
+        await Site.SavedAsync(store);
+        Assert.Empty(await Site.ContentAsync(await site.RestoreAsync(new RestoreOptions { Target = target })));
+    }
+
+    [Theory]
+    [InlineData(1.0)]
+    [InlineData(15.6)]
+    public void A_job_rests_as_long_as_it_works_however_coarse_the_timer_is(double timerMilliseconds)
+    {
+        ManualTime time = new();
+        long start = time.GetTimestamp();
+        BackupPace pace = new(time, rest => time.Advance(TimeSpan.FromMilliseconds(Math.Ceiling(rest.TotalMilliseconds / timerMilliseconds) * timerMilliseconds)));
+
+        for (int step = 0; step < 1000; step++)
+        {
+            time.Advance(TimeSpan.FromMilliseconds(1));
+            pace.Step();
+        }
+
+        Assert.InRange(time.GetElapsedTime(start).TotalMilliseconds, 1950, 2050);
+    }
+
+    [Fact]
     public async Task Only_so_many_full_backups_are_kept_with_the_changes_since_and_other_files_stay()
     {
         await using Site site = new();

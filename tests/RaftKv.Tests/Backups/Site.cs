@@ -40,6 +40,31 @@ internal sealed class Site : IAsyncDisposable
     public static async Task<long> PutAsync(KeyValueStore store, string key, string value = "v") =>
         (await Patient.AskAsync(() => store.PutAsync(key, value))).Revision;
 
+    public static void CopyDirectory(string from, string to)
+    {
+        foreach (string file in Directory.GetFiles(from, "*", SearchOption.AllDirectories))
+        {
+            string copy = Path.Combine(to, Path.GetRelativePath(from, file));
+            Directory.CreateDirectory(Path.GetDirectoryName(copy)!);
+            File.Copy(file, copy);
+        }
+    }
+
+    /// <summary>Opens a store that has saved its first backup and saves nothing more until it stops.</summary>
+    public async Task<KeyValueStore> OpenSlowAsync()
+    {
+        KeyValueStore store = await OpenAsync(Backup with { Interval = TimeSpan.FromHours(1) }, directory: PathOf("slow"));
+        await Until.True(() => store.BackupStatus!.LastGood is not null, "the first backup is saved");
+        return store;
+    }
+
+    /// <summary>Has everything that such a store holds saved in one file, by the next process if not by this one.</summary>
+    public async Task SaveAtNextStartAsync(KeyValueStore slow)
+    {
+        await slow.DisposeAsync();
+        await SavedAsync(await OpenAsync(Backup, directory: PathOf("slow")));
+    }
+
     public string PathOf(string name) => Path.Combine(_folder.Path, name);
 
     public string NewDirectory() => PathOf($"member-{Interlocked.Increment(ref _directories)}");

@@ -18,7 +18,7 @@ internal static class BackupFrames
     private static ReadOnlySpan<byte> Start => "RKBK\u0001\0\0\0"u8;
 
     /// <summary>The bytes of a file, in parts that are good until the next is asked for.</summary>
-    public static IEnumerable<ReadOnlyMemory<byte>> Write(BackupName name, IEnumerable<ReadOnlyMemory<byte>> content)
+    public static IEnumerable<ReadOnlyMemory<byte>> Write(string name, IEnumerable<ReadOnlyMemory<byte>> content)
     {
         yield return Start.ToArray();
         uint sum = Seed(name);
@@ -45,7 +45,7 @@ internal static class BackupFrames
 
     /// <summary>The content of a file, in parts that are checked, and good until the next is asked for.</summary>
     /// <exception cref="InvalidDataException">The file is cut or damaged; the message says where.</exception>
-    public static IEnumerable<ReadOnlyMemory<byte>> Read(BackupName name, Stream file)
+    public static IEnumerable<ReadOnlyMemory<byte>> Read(string name, Stream file)
     {
         byte[] header = new byte[HeaderBytes];
         byte[] payload = [];
@@ -95,7 +95,7 @@ internal static class BackupFrames
         return BinaryPrimitives.ReadInt32LittleEndian(last) == 0 && last.ContainsAnyExcept((byte)0);
     }
 
-    private static uint Seed(BackupName name) => Crc32C.Compute(Encoding.ASCII.GetBytes(name.ToString()));
+    private static uint Seed(string name) => Crc32C.Compute(Encoding.ASCII.GetBytes(name));
 
     private static uint Sum(uint before, ReadOnlySpan<byte> header, ReadOnlySpan<byte> payload) =>
         Crc32C.Compute(Crc32C.Compute(before, header[..4]), payload);

@@ -23,6 +23,9 @@ internal sealed record BackupName(ulong History, DateTimeOffset Time, long From,
 
     public bool IsFull => From == 0;
 
+    /// <summary>The name as a target takes it.</summary>
+    public static implicit operator string(BackupName name) => name.ToString();
+
     /// <summary>Null for a name that is no backup's.</summary>
     public static BackupName? Parse(string name)
     {

@@ -25,10 +25,11 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(50);
 
     private readonly int _pieceBytes = Math.Min(PieceBytesMax, options.RequestBytesMax - CommandOverhead);
+    private readonly BackupThreads _threads = new(machine, node.Time);
 
     /// <summary>Completes once the member holds a store that may be used: at once, unless it is empty and to be restored, or half restored.</summary>
     /// <exception cref="RaftKvException">This member leads and cannot restore, or has stopped.</exception>
-    public Task CompleteAsync() => IsPending(out _) ? BackupThread.Run(Run) : Task.CompletedTask;
+    public Task CompleteAsync() => IsPending(out _) ? _threads.Run(RunAsync) : Task.CompletedTask;
 
     private bool IsPending(out LoadProgress? progress)
     {
@@ -50,7 +51,7 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
         }
     }
 
-    private void Run()
+    private async Task RunAsync()
     {
         Tell("opens once it has its cluster's state; if the cluster is new, the leader restores the backup");
         try
@@ -60,9 +61,8 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
                 if (node.Status.StopReason is { } stopped)
                     throw stopped;
                 if (node.Status.Raft.Role == Role.Leader)
-                    Lead();
-                cancellationToken.WaitHandle.WaitOne(Pause);
-                cancellationToken.ThrowIfCancellationRequested();
+                    await LeadAsync().InPlace();
+                await _threads.Pause(Pause, cancellationToken);
             }
         }
         finally
@@ -73,17 +73,17 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
         }
     }
 
-    private void Lead()
+    private async Task LeadAsync()
     {
         try
         {
-            BackupThread.Wait(node.ReadBarrierAsync(cancellationToken));
+            await _threads.Wait(node.ReadBarrierAsync(cancellationToken));
             if (!IsPending(out LoadProgress? progress))
                 return;
             if (options.Restore is not { } restore)
                 throw BackupCatalog.Refusal("The cluster is half restored. Set Restore as it was, or begin with empty directories on all members.");
             if (node.Status.ActiveFormat.Machine >= MachineFormat.Fourth)
-                Send(restore, progress);
+                await SendAsync(restore, progress).InPlace();
             else if (!options.ActivatesFormats)
                 throw BackupCatalog.Refusal("Restore needs the newest format: found the cluster with ActivatesFormats on.");
         }
@@ -98,7 +98,7 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
         }
     }
 
-    private void Send(RestoreOptions restore, LoadProgress? progress)
+    private async Task SendAsync(RestoreOptions restore, LoadProgress? progress)
     {
         BackupPlace place = new(BackupPlace.TargetOf(restore.Folder, restore.Target), cancellationToken);
         BackupCatalog catalog = new(place);
@@ -116,12 +116,17 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
         (long offset, long sent) = (0, progress?.Offset ?? 0);
         using MvccReadTransaction view = store.BeginRead();
         long revision = plan.Newest + StoreRecovery.RevisionBump;
+        Task sending = Task.CompletedTask;
         Stream(view, revision, memory.AnswerBytes, bytes =>
         {
+            // On the job's own thread each piece is applied before the next is read. A simulation cannot block here, so its pieces queue up.
             for (int at = (int)Math.Clamp(sent - offset, 0, bytes.Length); at < bytes.Length; at += _pieceBytes)
-                Propose(new LoadCommand(source, offset + at, bytes.Slice(at, Math.Min(_pieceBytes, bytes.Length - at))));
+                sending = ProposeAsync(sending, new(source, offset + at, bytes.Slice(at, Math.Min(_pieceBytes, bytes.Length - at)).ToArray()));
             offset += bytes.Length;
+            if (sending.IsCompleted)
+                sending.GetAwaiter().GetResult();
         });
+        await sending.InPlace();
         Tell($"has restored the backup; the cluster begins at revision {revision}");
     }
 
@@ -157,13 +162,14 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
     }
 
     // A member that has lost the leadership goes on, through the leader: to build the state again would take longer.
-    private void Propose(LoadCommand piece)
+    private async Task ProposeAsync(Task previous, LoadCommand piece)
     {
+        await previous.InPlace();
         while (!IsPast(piece))
         {
             try
             {
-                BackupThread.Wait(node.ProposeAsync(CommandCodec.Write(piece), cancellationToken));
+                await _threads.Wait(node.ProposeAsync(CommandCodec.Write(piece), cancellationToken));
             }
             catch (RaftKvException full) when (full.Error == RaftKvError.NoSpace)
             {
@@ -171,7 +177,7 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
             }
             catch (RaftKvException) when (node.Status.StopReason is null)
             {
-                cancellationToken.WaitHandle.WaitOne(Pause);
+                await _threads.Pause(Pause, cancellationToken);
                 continue;
             }
             if (!IsPast(piece))

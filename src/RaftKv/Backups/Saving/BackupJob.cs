@@ -5,37 +5,51 @@ using RaftKv.Storage.Mvcc;
 namespace RaftKv.Backups;
 
 /// <summary>
-/// One piece of work for the target, on a thread of its own. It rests about as long as it works, so that writers keep processors and disk. Once it
-/// is cancelled it holds nothing of the store, even if its thread hangs in the target.
+/// One piece of work for the target, on its own thread. Once it is cancelled it holds nothing of the store, even if its thread hangs in the target.
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "A thread that hangs in the target may use the token at any time.")]
 internal sealed class BackupJob
 {
-    private static readonly TimeSpan Stretch = TimeSpan.FromMilliseconds(1);
-    private static readonly TimeSpan RestMax = TimeSpan.FromMilliseconds(20);
-
     private readonly CancellationTokenSource _cancellation = new();
     private readonly Lock _lock = new();
     private readonly StoreReader _reader;
-    private readonly TimeProvider _time;
+    private readonly IBackupTarget _target;
+    private readonly BackupThreads _threads;
+    private readonly BackupPace _pace;
     private readonly long _start;
     private (MvccStore Store, IDisposable View)? _held;
-    private long _progressAt;
 
-    public BackupJob(IBackupTarget target, StoreReader reader, TimeProvider time)
+    public BackupJob(IBackupTarget target, StoreReader reader, BackupThreads threads)
     {
-        (_reader, _time, Place) = (reader, time, new BackupPlace(target, _cancellation.Token));
-        _start = _progressAt = time.GetTimestamp();
+        (_target, _reader, _threads, _start) = (target, reader, threads, threads.Time.GetTimestamp());
+        _pace = new BackupPace(threads.Time, threads.IsSimulated ? static _ => { } : length => _cancellation.Token.WaitHandle.WaitOne(length));
     }
 
-    public BackupPlace Place { get; }
+    /// <summary>Completes when the work has ended; null until <see cref="Start"/>.</summary>
+    public Task? Running { get; private set; }
+
+    /// <summary>How long the work took.</summary>
+    public TimeSpan Duration { get; private set; }
 
     public bool IsCancelled => _cancellation.IsCancellationRequested;
 
-    public TimeSpan Elapsed => _time.GetElapsedTime(_start);
+    public TimeSpan Elapsed => _threads.Time.GetElapsedTime(_start);
 
     /// <summary>How long it has made no progress.</summary>
-    public TimeSpan Stalled => _time.GetElapsedTime(Volatile.Read(ref _progressAt));
+    public TimeSpan Stalled => _pace.Stalled;
+
+    public void Start(Func<Task> work) => Running = _threads.Run(async () =>
+    {
+        try
+        {
+            await work().InPlace();
+        }
+        finally
+        {
+            Release();
+            Duration = Elapsed;
+        }
+    });
 
     /// <summary>Opens a view of the store, whose pages are not used again until <see cref="Release"/>.</summary>
     public T Hold<T>(Func<MvccStore, T> open)
@@ -84,33 +98,56 @@ internal sealed class BackupJob
     /// <summary>Notes progress, and rests if it is time to.</summary>
     public void Step()
     {
-        TimeSpan worked = Stalled;
-        if (worked >= Stretch)
-        {
-            _cancellation.Token.WaitHandle.WaitOne(worked < RestMax ? worked : RestMax);
-            Volatile.Write(ref _progressAt, _time.GetTimestamp());
-        }
+        _pace.Step();
         _cancellation.Token.ThrowIfCancellationRequested();
     }
 
-    /// <summary>Writes a file, lets go of the view, and reads the file back. One that is not as it was written is deleted.</summary>
-    public void Save(BackupName name, IEnumerable<ReadOnlyMemory<byte>> content)
+    public InPlaceAwait.Awaitable<IReadOnlyList<string>> List() => _threads.Wait(_target.ListAsync(_cancellation.Token), _cancellation.Token);
+
+    public InPlaceAwait.Awaitable Delete(string name) => _threads.Wait(_target.DeleteAsync(name, _cancellation.Token), _cancellation.Token);
+
+    /// <summary>Opens a file; null if it does not exist.</summary>
+    public async Task<Stream?> OpenAsync(string name)
     {
-        Place.Write(name, content.Select(piece =>
+        try
         {
-            Step();
-            return piece;
-        }));
+            return await _threads.Wait(_target.OpenAsync(name, _cancellation.Token), _cancellation.Token);
+        }
+        catch (FileNotFoundException)
+        {
+            return null;
+        }
+    }
+
+    public async Task<bool> HasAsync(BackupName name)
+    {
+        using Stream? file = await OpenAsync(name).InPlace();
+        return file is not null;
+    }
+
+    /// <summary>Writes a file, releases the view, and reads the file back. A file that differs from what was written is deleted.</summary>
+    public async Task SaveAsync(string name, IEnumerable<ReadOnlyMemory<byte>> content)
+    {
+        using (IEnumerator<ReadOnlyMemory<byte>> frames = BackupFrames.Write(name, Paced(content)).GetEnumerator())
+        using (PieceStream stream = new(frames))
+            await _threads.Wait(_target.WriteAsync(name, stream, _cancellation.Token), _cancellation.Token);
         Release();
         try
         {
-            foreach (ReadOnlyMemory<byte> _ in Place.Read(name))
+            using Stream file = await OpenAsync(name).InPlace() ?? throw new IOException($"{name} was written to {_target}, but is not there.");
+            foreach (ReadOnlyMemory<byte> _ in BackupFrames.Read(name, file))
                 Step();
         }
         catch (InvalidDataException damage)
         {
-            Place.Delete(name.ToString());
+            await Delete(name);
             throw new IOException($"{name} was read back, and {damage.Message}.", damage);
         }
     }
+
+    public IEnumerable<ReadOnlyMemory<byte>> Paced(IEnumerable<ReadOnlyMemory<byte>> pieces) => pieces.Select(piece =>
+    {
+        Step();
+        return piece;
+    });
 }

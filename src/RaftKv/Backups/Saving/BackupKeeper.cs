@@ -19,12 +19,13 @@ internal sealed class BackupKeeper : IDisposable
     private readonly IRaftNode _node;
     private readonly StoreReader _reader;
     private readonly BackupSettings _settings;
+    private readonly BackupThreads _threads;
     private readonly Func<BackupWriter> _beginTerm;
     private readonly DateTimeOffset _openedAt;
     private readonly ITimer _passes;
     private readonly Lock _lock = new();
     private BackupWriter? _writer;
-    private (BackupJob Job, Task Running)? _round;
+    private BackupJob? _round;
     private Task _givingUp = Task.CompletedTask;
     private bool _isWanted;
     private bool _isClosed;
@@ -34,7 +35,8 @@ internal sealed class BackupKeeper : IDisposable
     public BackupKeeper(IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreRecords records, BackupSettings settings)
     {
         (_node, _reader, _settings, _openedAt) = (node, reader, settings, settings.Now);
-        _beginTerm = () => new BackupWriter(node, machine, reader, records, settings);
+        _threads = new BackupThreads(machine, node.Time);
+        _beginTerm = () => new BackupWriter(node, machine, reader, records, settings, _threads);
         TimeSpan pass = settings.Interval / 2 < PassMax ? settings.Interval / 2 : PassMax;
         _passes = node.Time.CreateTimer(static self => ((BackupKeeper)self!).Pass(), this, pass, pass);
     }
@@ -78,6 +80,8 @@ internal sealed class BackupKeeper : IDisposable
         }
     }
 
+    public Task SaveLastAsync(TimeSpan patience) => Task.CompletedTask;
+
     public void Dispose()
     {
         _passes.Dispose();
@@ -87,7 +91,10 @@ internal sealed class BackupKeeper : IDisposable
             _isClosed = true;
             ended = GiveUp(_writer, null);
         }
-        Task.WaitAny([ended], StopPatience);
+        if (_threads.IsSimulated)
+            Cancel(_round, _writer);
+        else
+            Task.WaitAny([ended], StopPatience);
     }
 
     private BackupState ReadState()
@@ -130,63 +137,65 @@ internal sealed class BackupKeeper : IDisposable
             }
             else if (_round is not { Running.IsCompleted: false } && (_isWanted || IsDue(writer)))
             {
-                BackupJob job = new(_settings.Target, _reader, _node.Time);
-                (_round, _isWanted) = ((job, BackupThread.Run(() => Run(writer, job))), false);
+                BackupJob job = new(_settings.Target, _reader, _threads);
+                (_round, _isWanted) = (job, false);
+                job.Start(() => RunAsync(writer, job));
             }
         }
     }
 
     private bool IsDue(BackupWriter writer) =>
-        _round is not { } last || last.Job.Elapsed >= _settings.Interval || (writer.Full is { Saving.IsCompleted: true } && _state.Failure is null);
+        _round is not { } last || last.Elapsed >= _settings.Interval || (writer.Full is { Job.Running.IsCompleted: true } && _state.Failure is null);
 
     private bool HasStalled(BackupWriter writer) =>
-        (_round is { Running.IsCompleted: false } round && round.Job.Stalled > _settings.Timeout)
-        || (writer.Full is { Saving.IsCompleted: false } full && full.Job.Stalled > _settings.Timeout);
+        (_round is { Running.IsCompleted: false } round && round.Stalled > _settings.Timeout)
+        || (writer.Full is { Job.Running.IsCompleted: false } full && full.Job.Stalled > _settings.Timeout);
 
-    // Ends when the writer's threads have ended. Cancelling runs code of the target, so it has a thread too.
+    private static void Cancel(BackupJob? round, BackupWriter? writer)
+    {
+        round?.Cancel();
+        writer?.Full?.Job.Cancel();
+    }
+
+    // Completes when the writer's threads have ended. Cancelling runs code of the target, so it has a thread too.
     private Task GiveUp(BackupWriter? writer, string? failure)
     {
-        (BackupJob Job, Task Running)? round = _round;
-        return writer is null ? _givingUp : BackupThread.Run(() =>
+        BackupJob? round = _round;
+        return writer is null ? _givingUp : _threads.Run(async () =>
         {
-            round?.Job.Cancel();
-            writer.Full?.Job.Cancel();
+            Cancel(round, writer);
             if (failure is not null)
-                Fail(writer, failure);
-            round?.Running.Wait();
-            // The round may have begun one meanwhile.
-            writer.Full?.Job.Cancel();
-            Task.WaitAny(writer.Full?.Saving ?? Task.CompletedTask);
+                await FailAsync(writer, failure).InPlace();
+            await _threads.Wait(round?.Running ?? Task.CompletedTask);
+            // The round may have started a job meanwhile.
+            Cancel(null, writer);
+            await _threads.Wait(Task.WhenAny(writer.Full?.Job.Running ?? Task.CompletedTask));
         });
     }
 
-    private void Run(BackupWriter writer, BackupJob job)
+    private async Task RunAsync(BackupWriter writer, BackupJob job)
     {
         try
         {
-            _state = writer.Round(job);
+            _state = await writer.RoundAsync(job).InPlace();
         }
         catch (Exception e)
         {
-            // The target is the application's code. What the cluster fails in, requests tell; the age shows what it means here.
+            // The target is the application's code. Failures of the cluster are reported by requests, and show here as a growing age.
             if (!job.IsCancelled && e is not RaftKvException { Error: not RaftKvError.Storage })
-                Fail(writer, e.Message);
-        }
-        finally
-        {
-            job.Release();
+                await FailAsync(writer, e.Message).InPlace();
         }
     }
 
-    private void Fail(BackupWriter writer, string failure)
+    private async Task FailAsync(BackupWriter writer, string failure)
     {
         try
         {
-            _state = writer.Fail(failure);
+            _state = await writer.FailAsync(failure).InPlace();
         }
         catch (RaftKvException)
         {
-            // It is in the log, and the next round meets it again.
+            // The failure is logged, and the next round meets it again.
         }
     }
 }

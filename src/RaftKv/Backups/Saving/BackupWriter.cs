@@ -10,7 +10,8 @@ namespace RaftKv.Backups;
 /// Saves backups for one term in which this member leads, a round at a time. Each round goes on from the file on record and puts its own on record,
 /// unless another leader has been there since: then its file is a branch that nothing follows.
 /// </summary>
-internal sealed class BackupWriter(IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreRecords records, BackupSettings settings)
+internal sealed class BackupWriter(
+    IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreRecords records, BackupSettings settings, BackupThreads threads)
 {
     // Each round looks for the last file and the full backup. Those between take a list of all, which is made less often the longer it is.
     private const int RoundsPerAuditMax = 60;
@@ -40,19 +41,19 @@ internal sealed class BackupWriter(IRaftNode node, KeyValueStateMachine machine,
 
     /// <summary>Saves what has changed, and begins a full backup if one is due.</summary>
     /// <returns>What is on record afterwards.</returns>
-    public BackupState Round(BackupJob job)
+    public async Task<BackupState> RoundAsync(BackupJob job)
     {
         DateTimeOffset began = settings.Now;
-        BackupThread.Wait(node.ReadBarrierAsync());
+        await threads.Wait(node.ReadBarrierAsync());
         try
         {
-            BackupState state = CheckEnds(job, Audit(job, TakeFull(Claim())));
-            state = Save(job, state, began) with { Failure = _fullFailure, FailedAt = _fullFailure is null ? null : began };
-            state = Record(state);
-            if (_full is { Saving: null } due)
+            BackupState state = await CheckEndsAsync(job, await AuditAsync(job, TakeFull(await ClaimAsync().InPlace())).InPlace()).InPlace();
+            state = await SaveAsync(job, state, began).InPlace() with { Failure = _fullFailure, FailedAt = _fullFailure is null ? null : began };
+            state = await RecordAsync(state).InPlace();
+            if (_full is { Job.Running: null } due)
                 due.Start();
             if (_isPruningDue && state.Full is { } newest)
-                Prune(job, newest);
+                await PruneAsync(job, newest).InPlace();
             return state;
         }
         catch
@@ -63,7 +64,7 @@ internal sealed class BackupWriter(IRaftNode node, KeyValueStateMachine machine,
         finally
         {
             // A full backup counts only with its changes on record.
-            if (_full is { Saving: null } unused)
+            if (_full is { Job.Running: null } unused)
             {
                 unused.Job.Release();
                 _full = null;
@@ -73,10 +74,10 @@ internal sealed class BackupWriter(IRaftNode node, KeyValueStateMachine machine,
 
     /// <summary>Tells all members that saving fails.</summary>
     /// <exception cref="RaftKvException">They cannot be told.</exception>
-    public BackupState Fail(string failure)
+    public Task<BackupState> FailAsync(string failure)
     {
         BackupState state = reader.Read(BackupState.Read);
-        return Record(state with { Failure = Announce(failure, state.Failure), FailedAt = settings.Now });
+        return RecordAsync(state with { Failure = Announce(failure, state.Failure), FailedAt = settings.Now });
     }
 
     private string Announce(string failure, string? known)
@@ -88,23 +89,23 @@ internal sealed class BackupWriter(IRaftNode node, KeyValueStateMachine machine,
     }
 
     // A cluster that was restored or forced anew has another identity or name, and may differ from what the files of its record hold.
-    private BackupState Claim()
+    private async Task<BackupState> ClaimAsync()
     {
         BackupState state = reader.Read(BackupState.Read);
         uint own = Crc32C.Compute(Encoding.UTF8.GetBytes($"{settings.ClusterId} {node.Status.Raft.Configuration.Identity:x}"));
         if (state.History != 0 && (uint)state.History == own)
             return state;
         ulong family = (state.History != 0 ? state.History : (ulong)node.DrawNumber()) >> 32;
-        return Record(new BackupState { Version = state.Version, History = (family << 32) | own });
+        return await RecordAsync(new BackupState { Version = state.Version, History = (family << 32) | own }).InPlace();
     }
 
     private BackupState TakeFull(BackupState state)
     {
-        if (_full is not { Saving.IsCompleted: true } ended)
+        if (_full is not { Job.Running.IsCompleted: true } ended)
             return state;
         _full = null;
-        _rest = (node.Time.GetTimestamp(), RestPerFull * ended.Duration);
-        if (ended.Saving!.Exception?.GetBaseException() is { } failure)
+        _rest = (node.Time.GetTimestamp(), RestPerFull * ended.Job.Duration);
+        if (ended.Job.Running!.Exception?.GetBaseException() is { } failure)
         {
             _fullFailure = Announce(ended.Job.IsCancelled ? $"{ended.Name} made no progress for {settings.Timeout}." : failure.Message, _fullFailure);
             _rest.Time += settings.Interval;
@@ -119,17 +120,17 @@ internal sealed class BackupWriter(IRaftNode node, KeyValueStateMachine machine,
     }
 
     // Changes are of use only behind all that came before them, in this member's target.
-    private BackupState Audit(BackupJob job, BackupState state)
+    private async Task<BackupState> AuditAsync(BackupJob job, BackupState state)
     {
-        if (_roundsToAudit-- > 0 && state is { Last: { } last, Full: { } full } && job.Place.Has(last) && job.Place.Has(full))
+        if (_roundsToAudit-- > 0 && state is { Last: { } last, Full: { } full } && await job.HasAsync(last).InPlace() && await job.HasAsync(full).InPlace())
             return state;
         // Until the full backup is whole there is nothing to find.
         if (_full is not null && state.Full is null)
             return state;
-        IReadOnlyList<string> names = job.Place.List();
+        IReadOnlyList<string> names = await job.List();
         _roundsToAudit = Math.Min(RoundsPerAuditMax, names.Count / FilesPerRound);
         foreach (string name in names.Where(name => IsLeftOver(name, state.History)))
-            job.Place.Delete(name);
+            await job.Delete(name);
         BackupHistory history = new(state.History, BackupHistory.Parse(names));
         if (state.Last is { } known && history.Has(known) && history.FullsBefore(known).FirstOrDefault() is { } found)
         {
@@ -141,23 +142,24 @@ internal sealed class BackupWriter(IRaftNode node, KeyValueStateMachine machine,
             return state with { Full = found };
         }
         if (state.Full is not null)
-            BackupLog.Gap(settings.Logger, Self, $"{job.Place} lacks files that lead to {state.Last}; is it shared by all members?");
+            BackupLog.Gap(settings.Logger, Self, $"{settings.Target} lacks files that lead to {state.Last}; is it shared by all members?");
         return state with { Last = null, Full = null };
     }
 
     // Each file was read back when it was written. To read all again and again would cost the target too much.
-    private BackupState CheckEnds(BackupJob job, BackupState state)
+    private async Task<BackupState> CheckEndsAsync(BackupJob job, BackupState state)
     {
         for (int left = EndsPerRound; left > 0 && state.Full is not null && _unchecked.TryDequeue(out BackupName? file); left--)
         {
-            bool? isCut = job.Place.IsCut(file);
+            using Stream? opened = await job.OpenAsync(file).InPlace();
+            bool? isCut = opened is null ? false : opened.CanSeek ? !BackupFrames.HasEnd(opened) : null;
             job.Step();
             if (isCut == false)
                 continue;
             _unchecked.Clear();
             if (isCut is null)
                 break;
-            BackupLog.Gap(settings.Logger, Self, $"{file} in {job.Place} is cut off");
+            BackupLog.Gap(settings.Logger, Self, $"{file} in {settings.Target} is cut off");
             return state with { Last = null, Full = null };
         }
         return state;
@@ -166,7 +168,7 @@ internal sealed class BackupWriter(IRaftNode node, KeyValueStateMachine machine,
     private bool IsLeftOver(string name, ulong history) => name.EndsWith(FolderTarget.Partial, StringComparison.Ordinal)
         && BackupName.Parse(name[..^FolderTarget.Partial.Length]) is { } file && file.History == history && file != _full?.Name;
 
-    private BackupState Save(BackupJob job, BackupState state, DateTimeOffset began)
+    private async Task<BackupState> SaveAsync(BackupJob job, BackupState state, DateTimeOffset began)
     {
         ChangeSource source = new(job);
         BackupName? last = state.Last is { } known && known.Revision >= source.CompactedRevision ? known : null;
@@ -189,7 +191,7 @@ internal sealed class BackupWriter(IRaftNode node, KeyValueStateMachine machine,
         if (isChanged || full is not null)
         {
             BackupName name = new(state.History, After(state.Last), from, source.Revision, full?.Name.Id ?? DrawId(), last?.Id ?? 0);
-            job.Save(name, source.Read(from, full is null ? state.Digests : null));
+            await job.SaveAsync(name, source.Read(from, full is null ? state.Digests : null)).InPlace();
             state = state with { Last = name, Full = last is null ? null : state.Full, Digests = source.Digests };
         }
         return state.Full is null ? state : state with { LastGood = began, GoodRevision = source.Revision };
@@ -203,7 +205,7 @@ internal sealed class BackupWriter(IRaftNode node, KeyValueStateMachine machine,
             return true;
         });
         return new FullBackup(
-            new BackupJob(settings.Target, reader, node.Time), reader, revision => new(state.History, After(state.Last), 0, revision, DrawId(), 0));
+            new BackupJob(settings.Target, reader, threads), reader, revision => new(state.History, After(state.Last), 0, revision, DrawId(), 0));
     }
 
     // Times rise from file to file, whatever the clocks of two leaders say.
@@ -212,20 +214,20 @@ internal sealed class BackupWriter(IRaftNode node, KeyValueStateMachine machine,
 
     private long DrawId() => (node.DrawNumber() & BackupName.IdMask) | 1;
 
-    private void Prune(BackupJob job, BackupName newest)
+    private async Task PruneAsync(BackupJob job, BackupName newest)
     {
-        foreach (BackupName file in new BackupHistory(newest.History, BackupHistory.Parse(job.Place.List())).Outdated(newest, settings.Keep))
+        foreach (BackupName file in new BackupHistory(newest.History, BackupHistory.Parse(await job.List())).Outdated(newest, settings.Keep))
         {
-            job.Place.Delete(file.ToString());
+            await job.Delete(file.ToString());
             job.Step();
         }
         _isPruningDue = false;
     }
 
-    private BackupState Record(BackupState state)
+    private async Task<BackupState> RecordAsync(BackupState state)
     {
         RecordChange change = new() { Name = BackupState.RecordName, Value = state.Encode(), Version = state.Version };
-        return node.Status.Raft is { Role: Role.Leader } raft && raft.Term == Term && BackupThread.Wait(records.ChangeAsync([change])) is { } version
+        return node.Status.Raft is { Role: Role.Leader } raft && raft.Term == Term && await threads.Wait(records.ChangeAsync([change])) is { } version
             ? state with { Version = version }
             : throw new RaftKvException("Another leader saves the backups.", WriteOutcome.NotApplied) { Error = RaftKvError.Busy };
     }

@@ -20,27 +20,13 @@ internal sealed class FullBackup
 
     public BackupName Name { get; }
 
-    /// <summary>Ends when the file is saved and verified; null until <see cref="Start"/>.</summary>
-    public Task? Saving { get; private set; }
-
-    /// <summary>How long it took.</summary>
-    public TimeSpan Duration { get; private set; }
-
-    public void Start() => Saving = BackupThread.Run(() =>
+    public void Start() => Job.Start(() =>
     {
-        try
-        {
-            // Pages are copied unread. A damaged one would be found by the restore, when the good backups are gone.
-            CheckReport report = _reader.Use(store => store.Check(_ => Job.Step()));
-            if (!report.IsClean)
-                throw new IOException($"This member's store is damaged, so it is not saved: {report.Defects[0]}.");
-            Job.Save(Name, Pieces());
-        }
-        finally
-        {
-            Job.Release();
-            Duration = Job.Elapsed;
-        }
+        // Pages are copied without being checked. A restore would find a damaged page only after the good backups are gone.
+        CheckReport report = _reader.Use(store => store.Check(_ => Job.Step()));
+        return report.IsClean
+            ? Job.SaveAsync(Name, Pieces())
+            : throw new IOException($"This member's store is damaged, so it is not saved: {report.Defects[0]}.");
     });
 
     private IEnumerable<ReadOnlyMemory<byte>> Pieces()

@@ -1,0 +1,56 @@
+using System.Text;
+using RaftKv.Objects;
+using RaftKv.Raft;
+using RaftKv.Records;
+
+namespace RaftKv.Testing.Backups;
+
+/// <summary>Writes of the kinds that only backups treat specially: users and other records, cache entries, leases, and a replicated object.</summary>
+internal static class BackupActions
+{
+    /// <summary>Old values of these keys are dropped if they begin with <see cref="CacheMark"/>.</summary>
+    public const string CachePrefix = "~cache/";
+
+    public const string CacheMark = "c";
+
+    private static readonly string[] Words = ["user", "record", "cache", "cache", "grant", "command", "command", "snapshot"];
+
+    public static string Draw(SplittableRandom random) => Words[random.Next(Words.Length)];
+
+    public static async Task RunAsync(string word, KeyValueStore store, Func<ReplicatedObject<Tally>> tally, SplittableRandom random)
+    {
+        string number = FormattableString.Invariant($"{random.Next(1000)}");
+        switch (word)
+        {
+            case "user" or "record":
+                RecordChange change = new()
+                {
+                    Name = word == "user" ? "etcd/auth" : $"record/{number[^1]}",
+                    Value = Encoding.ASCII.GetBytes(number),
+                    IsDeletion = random.Chance(0.2),
+                };
+                await store.Records.ChangeAsync([change]).InPlace();
+                break;
+            case "cache":
+                // The rule may come before or after the first entries.
+                if (random.Chance(0.5))
+                    await store.DropOldValuesAsync(Encoding.ASCII.GetBytes(CachePrefix), Encoding.ASCII.GetBytes(CacheMark)).InPlace();
+                await store.PutAsync(CachePrefix + "entry", random.Next(4) switch { 0 => "", 1 => number, _ => CacheMark + number }).InPlace();
+                break;
+            case "grant":
+                long lease = (await store.Leases.GrantAsync(TimeSpan.FromMilliseconds(1000 + random.Next(1000))).InPlace()).Id;
+                await store.PutAsync("~leased/" + number, "", new PutOptions { Lease = lease }).InPlace();
+                if (random.Chance(0.5))
+                    await store.Leases.RevokeAsync(lease).InPlace();
+                break;
+            case "command":
+                await tally().ExecuteAsync(Tally.Increment).InPlace();
+                break;
+            case "snapshot":
+                await tally().SnapshotAsync().InPlace();
+                break;
+            default:
+                throw new FormatException($"'{word}' is no action of a backup scenario.");
+        }
+    }
+}

@@ -1,0 +1,154 @@
+using System.Globalization;
+using RaftKv.Backups;
+using RaftKv.Objects;
+using RaftKv.Raft;
+using RaftKv.Storage;
+using RaftKv.Storage.Mvcc;
+using RaftKv.Testing.Scenarios;
+using RaftKv.Testing.World;
+
+namespace RaftKv.Testing.Backups;
+
+/// <summary>The part of a random scenario that concerns backups.</summary>
+/// <remarks>
+/// Its steps are clients' actions that begin with <c>backup</c>:
+/// <code>
+/// on seeks|streams        members save backups, to a target whose streams can seek or not
+/// target fault millis     see SimulatedTarget.Fault
+/// clock hours millis      the member's wall clock is wrong
+/// check, drill            see RestoreCheck and RecoveryStory.Drill
+/// user, cache, ...        see BackupActions
+/// </code>
+/// </remarks>
+internal sealed class BackupRun
+{
+    private static readonly string[] TargetFaults = ["refuses", "hangs", "drops", "garbles"];
+    private static readonly int[] ClockErrorHours = [2, 60 * 24, -2, -60 * 24];
+
+    private readonly Workload _workload;
+    private readonly SplittableRandom _random;
+    private readonly SortedDictionary<NodeId, ReplicatedObject<Tally>> _tallies = [];
+    private int _faults;
+    private bool _areObjectsSound = true;
+
+    public BackupRun(Workload workload, bool canSeek)
+    {
+        (_workload, _random) = (workload, workload.Cluster.Random.Fork("restores"));
+        DateTimeOffset start = new(2030, 1, 1, 0, 0, 0, TimeSpan.Zero);
+        Site = new BackupSite(workload.Cluster, new SimulatedTarget { CanSeek = canSeek }, new StateLedger(null), start)
+        {
+            IsTrusted = node => workload.Trust(node).IsGiven,
+        };
+    }
+
+    public BackupSite Site { get; }
+
+    /// <summary>Adds backups to some scenarios, mostly to those whose build can save them from the start.</summary>
+    public static Scenario Extend(Scenario scenario)
+    {
+        SplittableRandom random = new SplittableRandom(scenario.Seed).Fork("backups");
+        if (!random.Chance(scenario.Build == Builds.Last ? 0.7 : 0.1))
+            return scenario;
+        List<ScenarioStep> steps = [new(0, $"do b0 1 backup on {(random.Chance(0.5) ? "seeks" : "streams")}"), .. scenario.Steps];
+        void Add(double perSecond, Func<FormattableString> draw)
+        {
+            for (int left = (int)(random.NextDouble() + (perSecond * scenario.RunMicros / 1e6)); left > 0; left--)
+            {
+                string client = FormattableString.Invariant($"b{steps.Count} {1 + random.Next(scenario.Members)}");
+                steps.Add(new(1 + random.Next(scenario.RunMicros - 1), $"do {client} {FormattableString.Invariant(draw())}"));
+            }
+        }
+        double Sometimes(double perSecond) => random.Chance(0.5) ? perSecond * random.NextDouble() : 0;
+
+        Add(2 + (8 * random.NextDouble()), () => $"backup {BackupActions.Draw(random)}");
+        Add(Sometimes(0.6), () => $"backup target {TargetFaults[random.Next(TargetFaults.Length)]} {100 + random.Next(1500)}");
+        Add(Sometimes(1), () => $"backup clock {ClockErrorHours[random.Next(ClockErrorHours.Length)]} {100 + random.Next(1000)}");
+        Add(Sometimes(2), () => $"compact {0}");
+        Add(Sometimes(0.1), () => $"backup {"drill"}");
+        Add(0.1, () => $"backup {"check"}");
+        return scenario.With([.. steps.OrderBy(static step => step.AtMicros)]);
+    }
+
+    public void Act(string[] words, SimulatedNode node, KeyValueStore store, SplittableRandom random)
+    {
+        switch (words)
+        {
+            case ["target", var fault, var millis]:
+                Site.Target.Fault = fault;
+                End(millis, () => Site.Target.Fault = null);
+                break;
+            case ["clock", var hours, var millis]:
+                Site.ClockErrors[node.Id] = TimeSpan.FromHours(int.Parse(hours, CultureInfo.InvariantCulture));
+                End(millis, () => Site.ClockErrors.Remove(node.Id));
+                break;
+            case ["check"]:
+                new RestoreCheck(Site, random).CheckAll(samples: 1);
+                break;
+            case ["drill"]:
+                RecoveryStory.Drill(Site, random);
+                break;
+            default:
+                // Whether a write succeeds does not matter: the ledger has what was committed.
+                _workload.Guard(WriteAsync(words[0], node, store, random));
+                break;
+        }
+    }
+
+    /// <summary>A member has applied something.</summary>
+    public void Look() => _areObjectsSound &= Site.Cluster.Nodes.All(Site.IsTrusted);
+
+    public void Close(NodeId member)
+    {
+        if (_tallies.Remove(member, out ReplicatedObject<Tally>? tally))
+            tally.Dispose();
+    }
+
+    /// <summary>Whether everything is saved, as it must be some time after the last fault if the cluster's format allows backups.</summary>
+    public bool IsSettled()
+    {
+        if (Site.Target.IsDistorted || Site.Cluster.Leader is not { IsWorking: true } leader || leader.Driver!.Status.Configuration.Identity == 0)
+            return _faults == 0;
+        try
+        {
+            using MvccReadTransaction view = ((KeyValueStateMachine)leader.Machine!).Store.BeginRead();
+            return _faults == 0 && BackupState.Read(view) is { Full: not null, Failure: null } state && state.GoodRevision == view.Revision;
+        }
+        catch (StorageException)
+        {
+            // A leader whose store is damaged is about to be replaced.
+            return false;
+        }
+    }
+
+    /// <summary>Throws if the property Restore is broken.</summary>
+    public void Judge()
+    {
+        new RestoreCheck(Site, _random).CheckAll(samples: 4);
+        using RecoveryStory story = new(Site, _random, _areObjectsSound);
+        story.Run();
+    }
+
+    private void End(string millis, Action end)
+    {
+        _faults++;
+        Site.Cluster.Events.After(1000 * long.Parse(millis, CultureInfo.InvariantCulture), () =>
+        {
+            _faults--;
+            end();
+        });
+    }
+
+    private async Task WriteAsync(string word, SimulatedNode node, KeyValueStore store, SplittableRandom random)
+    {
+        StateTrust trust = _workload.Trust(node);
+        ReplicatedObject<Tally> Open() => _tallies.TryGetValue(node.Id, out ReplicatedObject<Tally>? open) ? open : _tallies[node.Id] = Tally.Open(store);
+        try
+        {
+            await BackupActions.RunAsync(word, store, Open, random).InPlace();
+        }
+        catch (Exception refused) when (refused is RaftKvException or ObjectDisposedException || (!trust.IsGiven && refused is not FormatException))
+        {
+            // Members come and go.
+        }
+    }
+}

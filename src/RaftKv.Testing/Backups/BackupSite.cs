@@ -1,0 +1,63 @@
+using RaftKv.Raft;
+using RaftKv.Testing.World;
+
+namespace RaftKv.Testing.Backups;
+
+/// <summary>A simulated cluster that saves backups: its target, its members' wall clocks, and the record of what it really held.</summary>
+internal sealed class BackupSite
+{
+    public const int Keep = 2;
+
+    public static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
+    public static readonly TimeSpan FullInterval = TimeSpan.FromSeconds(3);
+
+    private readonly DateTimeOffset _start;
+    private readonly SplittableRandom _random;
+
+    public BackupSite(SimulatedCluster cluster, SimulatedTarget target, StateLedger ledger, DateTimeOffset start)
+    {
+        (Cluster, Target, Ledger, _start, _random) = (cluster, target, ledger, start, cluster.Random.Fork("backups"));
+        cluster.Checks.Committed = ledger.Add;
+    }
+
+    public SimulatedCluster Cluster { get; }
+
+    public SimulatedTarget Target { get; }
+
+    public StateLedger Ledger { get; }
+
+    /// <summary>The true time of day.</summary>
+    public DateTimeOffset Now => _start.AddMicroseconds(Cluster.NowMicros);
+
+    /// <summary>By how much each member's wall clock is wrong.</summary>
+    public SortedDictionary<NodeId, TimeSpan> ClockErrors { get; } = [];
+
+    public Func<SimulatedNode, bool> IsTrusted { get; init; } = static _ => true;
+
+    public bool IsClockRight(SimulatedNode node) => ClockErrors.GetValueOrDefault(node.Id) == TimeSpan.Zero;
+
+    /// <summary>The options for a member's current process.</summary>
+    public BackupOptions Options(SimulatedNode node) => new()
+    {
+        Target = new TargetConnection(this, node, _random),
+        Interval = Interval,
+        FullInterval = FullInterval,
+        Keep = Keep,
+        Timeout = TimeSpan.FromSeconds(1),
+    };
+
+    /// <summary>The clock of a member's current process.</summary>
+    public TimeProvider Clock(SimulatedNode node) => new WallClock(this, node.Id, node.Requests!.Time);
+
+    private sealed class WallClock(BackupSite site, NodeId member, TimeProvider process) : TimeProvider
+    {
+        public override long TimestampFrequency => process.TimestampFrequency;
+
+        public override long GetTimestamp() => process.GetTimestamp();
+
+        public override DateTimeOffset GetUtcNow() => site.Now + site.ClockErrors.GetValueOrDefault(member);
+
+        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
+            process.CreateTimer(callback, state, dueTime, period);
+    }
+}

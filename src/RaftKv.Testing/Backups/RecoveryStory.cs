@@ -1,0 +1,177 @@
+using RaftKv.Raft;
+using RaftKv.Testing.World;
+
+namespace RaftKv.Testing.Backups;
+
+/// <summary>
+/// What happens after a cluster has lost all its disks. It is restored, must work, and then meets what would break the other properties in the
+/// main run: its only directory is put back from a copy. Drills, wrong clocks, compactions and damage to the target are mixed in.
+/// </summary>
+internal sealed class RecoveryStory(BackupSite lost, SplittableRandom random, bool areObjectsSound) : IDisposable
+{
+    private const int Steps = 5;
+    private const int RepairRoundsMax = 40;
+
+    private static readonly string Name = new KeyValueStoreOptions().ClusterId;
+
+    private RestoredCluster? _live;
+    private bool _hasRival = lost.Target.Written.Exists(file => file.Ledger != lost.Ledger || file.Name is null);
+
+    private RestoredCluster Live => _live!;
+
+    private RestoreCheck Check => new(_live?.Site ?? lost, random);
+
+    /// <summary>Restores a cluster's backups under another name, and lets the copy write and save to the same target.</summary>
+    public static void Drill(BackupSite production, SplittableRandom random)
+    {
+        RestoreCheck check = new(production, random);
+        if (production.Target is not { IsDistorted: false, IsDamaged: false, Fault: null } || check.Own is not { } own)
+            return;
+        if (BackupReport.Examine(own).Ranges.LastOrDefault(range => range.History == own.History) is not { } range)
+            return;
+        RestorePoint point = check.Find(own with { Revision = range.LastRevision });
+        using (RestoredCluster drill = RestoredCluster.FromPoint("drill", point, production, random))
+        {
+            drill.Await(drill.Store.PutAsync("drill", "").AsTask());
+            drill.Save();
+        }
+        check.CheckNewest(mayBeAmbiguous: true);
+    }
+
+    public void Run()
+    {
+        if (lost.Target.IsDistorted || Check.Own is not { } own)
+            return;
+        Restore(own);
+        for (int step = 0; step < Steps; step++)
+        {
+            Take(random.Next(7));
+            Live.Save();
+            Check.CheckNewest(_hasRival);
+        }
+        Check.CheckAll(samples: 2);
+        if (!Live.HasDrawnId && Live.Store.History.ReadBound() == 0)
+            throw new SimulationException("Restore: the restored cluster has lost the history bound that Peers gives it.");
+    }
+
+    public void Dispose() => _live?.Dispose();
+
+    private void Restore(RestoreOptions options)
+    {
+        RestoreCheck check = Check;
+        RestorePoint point = check.Find(options);
+        if (random.Chance(0.7) || point.Revision == 1)
+        {
+            _live = RestoredCluster.FromPoint(Name, point, lost, random);
+        }
+        else
+        {
+            _live = new RestoredCluster(Name, new Dictionary<string, byte[]>(), new StateLedger(null), lost, random) { HasDrawnId = true };
+            Live.RestoreBySetting(options, random);
+        }
+        check.Compare(point, Live.Machine.Store);
+        if (areObjectsSound)
+            Live.Await(Live.Tally.ExecuteAsync(Tally.Increment).AsTask());
+        Live.Save();
+    }
+
+    private void Take(int step)
+    {
+        Write();
+        switch (step)
+        {
+            case 0:
+                PutBack();
+                break;
+            case 1:
+                Live.Site.ClockErrors[Live.Node.Id] = TimeSpan.FromHours(random.Chance(0.5) ? 2 : 60 * 24) * (random.Chance(0.7) ? 1 : -1);
+                Live.Save();
+                Live.Site.ClockErrors.Clear();
+                Write();
+                break;
+            case 2:
+                Live.Await(Live.Store.CompactAsync(Put()).AsTask());
+                break;
+            case 3:
+                Live.Save();
+                Drill(Live.Site, random);
+                _hasRival = true;
+                break;
+            case 4:
+                Damage();
+                break;
+            case 5:
+                StopCleanly();
+                break;
+            default:
+                Live.Restart();
+                break;
+        }
+    }
+
+    private long Put()
+    {
+        Task<PutResult> put = Live.Store.PutAsync($"k{random.Next(3)}", $"{random.NextUInt64():x}").AsTask();
+        Live.Await(put);
+        return put.Result.Revision;
+    }
+
+    private void Write()
+    {
+        for (int writes = 1 + random.Next(4); writes > 0; writes--)
+        {
+            string word = BackupActions.Draw(random);
+            if (areObjectsSound || word is not ("command" or "snapshot"))
+                Live.Await(BackupActions.RunAsync(word, Live.Store, () => Live.Tally, random));
+            if (random.Chance(0.7))
+                Put();
+        }
+    }
+
+    private void PutBack()
+    {
+        (IReadOnlyDictionary<string, byte[]> files, StateLedger ledger) = Live.Copy();
+        for (int saves = 1 + random.Next(2); saves > 0; saves--)
+        {
+            Write();
+            Live.Save();
+        }
+        Live.Dispose();
+        _live = new RestoredCluster(Name, files, ledger, Live.Site, random) { HasDrawnId = Live.HasDrawnId };
+        for (int writes = random.Next(3); writes > 0; writes--)
+            Write();
+    }
+
+    private void StopCleanly()
+    {
+        long revision = Put();
+        Live.Await(Live.Store.Backups!.SaveLastAsync(TimeSpan.FromSeconds(5)));
+        if (Check.Find(Check.Own!).Revision < revision)
+            throw new SimulationException($"Restore: revision {revision} was not saved by a clean stop.");
+        Live.Restart();
+    }
+
+    // The leader must notice that a file which the newest state needs is gone or truncated, and take a full backup.
+    private void Damage()
+    {
+        Live.Save();
+        SimulatedTarget target = lost.Target;
+        string name = Check.Find(Check.Own!).File;
+        target.IsDamaged = true;
+        if (random.Chance(0.5))
+            target.Files.Remove(name);
+        else
+            target.Files[name].Bytes = target.Files[name].Bytes[..^9];
+        int written = target.Written.Count;
+        for (int round = 0; !target.Written.Skip(written).Any(static file => file.Name is { Parent: 0, IsFull: false }); round++)
+        {
+            // A planned full backup repairs it too, but much later.
+            if (target.Written.Skip(written).Any(static file => file.Name is { IsFull: true }))
+                return;
+            if (round == RepairRoundsMax)
+                throw new SimulationException($"Restore: the damage to {name} goes unnoticed.");
+            Put();
+            Live.Save();
+        }
+    }
+}

@@ -1,0 +1,174 @@
+using RaftKv.Backups;
+using RaftKv.Raft;
+using RaftKv.Storage.Mvcc;
+using RaftKv.Testing.World;
+
+namespace RaftKv.Testing.Backups;
+
+/// <summary>
+/// The property Restore: every revision or time that the catalog offers restores exactly the state that the cluster had then. A restore may be
+/// refused only if a file is damaged or incomplete, or the request is ambiguous.
+/// </summary>
+/// <param name="site">The cluster whose state is wanted.</param>
+/// <param name="random">Chooses the samples.</param>
+internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
+{
+    private SimulatedTarget Target => site.Target;
+
+    private IEnumerable<SavedFile> Changes => Target.Files.Values.Where(static file => file.Name is { IsFull: false });
+
+    /// <summary>The newest file that the cluster has reported as saved.</summary>
+    private SavedFile? Newest => Target.Written.Where(IsRecorded).MaxBy(static file => file.Index);
+
+    /// <summary>Options that name the cluster's history; null before its first backup.</summary>
+    public RestoreOptions? Own => Newest is { } file ? new() { Target = Target, History = BackupName.Describe(file.Name!.History) } : null;
+
+    /// <summary>Checks the newest state, the restore window, and some revisions and times.</summary>
+    public void CheckAll(int samples)
+    {
+        if (Target.IsDistorted || Own is not { } own)
+            return;
+        CheckNewest(mayBeAmbiguous: true);
+        BackupRange[] ranges = [.. BackupReport.Examine(own).Ranges.Where(range => range.History == own.History)];
+        SavedFile[] files = [.. Changes.Where(file => file.Name!.History == Newest!.Name!.History).OrderBy(static file => file.Index)];
+        CheckWindow(files);
+        for (int sample = 0; sample < samples && ranges.Length > 0; sample++)
+        {
+            BackupRange range = ranges[random.Next(ranges.Length)];
+            CheckRevision(own with { Revision = range.FirstRevision + random.Next(range.LastRevision - range.FirstRevision + 1) }, files);
+            CheckTime(own with { Time = files[random.Next(files.Length)].Time.AddMilliseconds(5) }, files);
+        }
+        CheckTime(own with { Time = site.Now.AddMilliseconds(5) }, files);
+    }
+
+    /// <summary>A restore without a revision gives what the cluster saved last, and never the state of a drill or an abandoned copy.</summary>
+    public void CheckNewest(bool mayBeAmbiguous)
+    {
+        if (Target.IsDistorted || Newest is not { } newest)
+            return;
+        try
+        {
+            RestorePoint point = Find(new RestoreOptions { Target = Target });
+            SavedFile file = FileOf(point);
+            Require(file.Ledger == site.Ledger || file == newest, $"The newest state is {file.Name}, which this cluster has not saved.");
+            Require(file.Index >= newest.Index, $"The newest state is {file.Name}, although {newest.Name} was saved later.");
+            Compare(point);
+        }
+        catch (RaftKvException refusal)
+        {
+            bool listsBoth = refusal.Message.Contains("several clusters", StringComparison.Ordinal)
+                && refusal.Message.Contains(Own!.History!, StringComparison.Ordinal);
+            Require((mayBeAmbiguous && listsBoth) || IsOfFile(refusal), $"The newest state is refused: {refusal.Message}");
+        }
+    }
+
+    public RestorePoint Find(RestoreOptions options) => RestorePoint.Find(options, site.Now, default);
+
+    /// <summary>Compares a store that was restored with what the cluster had.</summary>
+    public void Compare(RestorePoint point, MvccStore restored)
+    {
+        using MvccReadTransaction view = restored.BeginRead();
+        StoreState found = StoreState.Read(view, 0);
+        SavedFile file = FileOf(point);
+        bool isWhole = point.Revision == file.Name!.Revision;
+        StoreState[] had = [.. file.Ledger.States.Where(state => state.Revision == point.Revision && state.Index <= file.Index)];
+        string where = $"Revision {point.Revision} from {file.Name}";
+        Require(had.Length > 0, $"{where} never existed.");
+        foreach (string key in had[^1].Keys.Keys.Union(found.Keys.Keys))
+        {
+            (string Value, string Facts) wanted = had[^1].Keys.GetValueOrDefault(key), got = found.Keys.GetValueOrDefault(key);
+            // A cache entry's value may have left the history before it was saved.
+            bool mayLack = !isWhole && key.StartsWith(BackupActions.CachePrefix, StringComparison.Ordinal)
+                && (wanted.Value?.StartsWith(BackupActions.CacheMark, StringComparison.Ordinal) == true || (wanted.Value == "" && !IsExact(file)));
+            Require(wanted == got || (mayLack && got.Value is null), $"{where} has {key} = {got}, but the cluster had {wanted}.");
+        }
+        if (isWhole || IsExact(file))
+        {
+            Require(
+                had.Any(state => (!isWhole || state == had[^1])
+                    && (state.Leases ?? found.Leases, state.Records, state.Settings) == (found.Leases, found.Records, found.Settings)),
+                $"{where} has leases [{found.Leases}] and records [{found.Records} {found.Settings}], "
+                + $"but the cluster had [{had[^1].Leases}] and [{had[^1].Records} {had[^1].Settings}].");
+            return;
+        }
+        // A leader that has restarted cannot know of a record that was changed and changed back between two files.
+        Require(
+            had.Any(state => state.Records == found.Records) || file.Ledger.States.Last(state => state.Index <= file.Index).Records == found.Records,
+            $"{where} has records [{found.Records}], but the cluster had [{had[^1].Records}].");
+    }
+
+    private static void Require(bool holds, string breach)
+    {
+        if (!holds)
+            throw new SimulationException($"Restore: {breach}");
+    }
+
+    private bool IsRecorded(SavedFile file) => file.Name is { } name && site.Ledger.Recorded.Contains(name);
+
+    private SavedFile FileOf(RestorePoint point) => Target.Files[point.File];
+
+    // Whether one leader has seen everything between the previous file and this one.
+    private bool IsExact(SavedFile file) =>
+        Target.Written.Exists(parent => parent.Name is { IsFull: false } name && name.Id == file.Name!.Parent && parent.Writer == file.Writer);
+
+    // Without damage the only file that can be missing is a full backup that was never completed.
+    private bool IsOfFile(RaftKvException refusal) => Target.IsDamaged
+        ? refusal.Message.Contains(".changes", StringComparison.Ordinal) || refusal.Message.Contains(".full", StringComparison.Ordinal)
+        : refusal.Message.Contains("lacks the full backup", StringComparison.Ordinal);
+
+    private void Compare(RestorePoint point)
+    {
+        using MemoryDirectory directory = new();
+        using MvccStore store = point.Build(directory, new KeyValueStoreOptions(), random.Chance(0.2) ? 0 : StoreRecovery.RevisionBump, null);
+        Compare(point, store);
+    }
+
+    private void CheckRevision(RestoreOptions options, SavedFile[] files)
+    {
+        RestorePoint? point = null;
+        try
+        {
+            point = Find(options);
+            Require(point.Revision == options.Revision, $"Revision {options.Revision} was asked for, and {point.Revision} is restored.");
+            SavedFile? last = files.LastOrDefault(file => file.Name!.Revision == options.Revision && IsRecorded(file));
+            Require(Target.IsDamaged || !(FileOf(point).Index < last?.Index), $"{point.File} is restored, although {last?.Name} was saved later.");
+            Compare(point);
+        }
+        catch (RaftKvException refusal)
+        {
+            bool isUnknown = point is not null && !IsExact(FileOf(point)) && refusal.Message.Contains("records", StringComparison.Ordinal);
+            Require(isUnknown || (Target.IsDamaged && IsOfFile(refusal)), $"Revision {options.Revision} is offered but refused: {refusal.Message}");
+        }
+    }
+
+    private void CheckTime(RestoreOptions options, SavedFile[] files)
+    {
+        // A wrong clock can be noticed only between files whose times are right.
+        SavedFile[] chain = [.. files.Where(IsRecorded)];
+        if (Target.IsDamaged || chain is not [{ IsClockRight: true }, ..] || !chain[^1].IsClockRight || !files[0].IsClockRight || !files[^1].IsClockRight)
+            return;
+        SavedFile? last = chain.LastOrDefault(file => file.Time <= options.Time);
+        try
+        {
+            SavedFile file = FileOf(Find(options));
+            Require(
+                file.Time <= options.Time && !(file.Ledger == site.Ledger && file.Index < last?.Index),
+                $"{BackupName.Describe(options.Time!.Value)} gives {file.Name}, although {last?.Name} was the last one saved by then.");
+        }
+        catch (RaftKvException refusal)
+        {
+            bool isOfClock = refusal.Message.Contains("clock", StringComparison.Ordinal) && files.Any(file => !file.IsClockRight)
+                && (options.Time < site.Now || files.Any(file => !file.IsClockRight && file.Name!.Time < site.Now));
+            Require(last is null || isOfClock || IsOfFile(refusal), $"{BackupName.Describe(options.Time!.Value)} is refused: {refusal.Message}");
+        }
+    }
+
+    // Retention never deletes a recent state. The margin is for monotonic clocks that run twice as fast and for frequent failovers.
+    private void CheckWindow(SavedFile[] files)
+    {
+        DateTimeOffset start = site.Now - ((BackupSite.Keep - 1) * BackupSite.FullInterval / 4);
+        SavedFile? gone = Target.Written.Find(file => IsRecorded(file) && file.Time > start && !files.Contains(file)
+            && file.Name!.History == Newest!.Name!.History);
+        Require(Target.IsDamaged || gone is null, $"{gone?.Name} was deleted {(site.Now - gone?.Time)?.TotalSeconds} s after it was saved.");
+    }
+}

@@ -1,0 +1,139 @@
+using RaftKv.Backups;
+using RaftKv.Objects;
+using RaftKv.Raft;
+using RaftKv.Storage.Mvcc;
+using RaftKv.Testing.Disk;
+using RaftKv.Testing.Scenarios;
+using RaftKv.Testing.World;
+
+namespace RaftKv.Testing.Backups;
+
+/// <summary>A simulated cluster of one member that begins with a restore, or with a copy of a directory, and saves to the same target.</summary>
+internal sealed class RestoredCluster : IDisposable
+{
+    private const string StoreFile = "store/" + MvccStore.FileName;
+
+    private readonly string _name;
+    private KeyValueStateMachine? _machine;
+    private KeyValueStore? _store;
+    private ReplicatedObject<Tally>? _tally;
+
+    /// <param name="name">Its cluster id.</param>
+    /// <param name="files">What its directory holds.</param>
+    /// <param name="ledger">Its history so far.</param>
+    /// <param name="earlier">The cluster that ran before, for the target and the time.</param>
+    /// <param name="random">Decides its run.</param>
+    public RestoredCluster(string name, IReadOnlyDictionary<string, byte[]> files, StateLedger ledger, BackupSite earlier, SplittableRandom random)
+    {
+        _name = name;
+        SimulatedCluster cluster = new(new SimulatedClusterOptions
+        {
+            Seed = random.NextUInt64(),
+            Members = 1,
+            Formats = Builds.Formats(Builds.Last, 1, Builds.KeyValueFormatMax),
+            OpenMachine = (_, directory) => _machine = new KeyValueStateMachine(directory, StateLedger.Files, wakesWatchesInline: true),
+        })
+        {
+            TraceLine = earlier.Cluster.TraceLine is { } trace ? line => trace($"{name}: {line.TrimStart()}") : null,
+        };
+        Site = new BackupSite(cluster, earlier.Target, ledger, earlier.Now.AddMilliseconds(10));
+        Node.Restore(files);
+        Restart();
+    }
+
+    public BackupSite Site { get; }
+
+    /// <summary>Whether a real member would have drawn its id: a simulated one is always member 1, which counts as older than Peers.</summary>
+    public bool HasDrawnId { get; init; }
+
+    public KeyValueStateMachine Machine => _machine!;
+
+    /// <summary>The store, which begins to save backups when it is first used.</summary>
+    public KeyValueStore Store => _store ??= KeyValueStore.Over(Node.Requests!, Machine, new KeyValueStoreOptions
+    {
+        ClusterId = _name, Peers = HasDrawnId ? null : "replicas:7000", Backup = Site.Options(Node), TimeProvider = Site.Clock(Node),
+    });
+
+    public ReplicatedObject<Tally> Tally => _tally ??= Backups.Tally.Open(Store);
+
+    public SimulatedNode Node => Site.Cluster.Nodes[0];
+
+    /// <summary>Restores as <see cref="RestorePoint.Restore"/> does.</summary>
+    public static RestoredCluster FromPoint(string name, RestorePoint point, BackupSite earlier, SplittableRandom random)
+    {
+        SimulatedDisk disk = new(random.Fork("disk"));
+        using (MvccStore store = point.Build(disk.Root.OpenDirectory("store"), new KeyValueStoreOptions(), StoreRecovery.RevisionBump, null))
+        {
+            // A simulated member's log begins at its first entry.
+            using (MvccWriteTransaction batch = store.BeginWrite())
+                batch.Commit(default);
+            store.Checkpoint();
+        }
+        return new RestoredCluster(name, FilesOf(disk), new StateLedger(disk.ReadFile(StoreFile)), earlier, random);
+    }
+
+    /// <summary>Restores as <see cref="KeyValueStoreOptions.Restore"/> does, with a power cut on the way.</summary>
+    public void RestoreBySetting(RestoreOptions restore, SplittableRandom random)
+    {
+        Task Begin() => new FoundingRestore(Node.Requests!, Machine, new KeyValueStoreOptions
+        {
+            Restore = restore, RequestBytesMax = 512 + random.Next(1024), TimeProvider = Site.Clock(Node),
+        }, default).CompleteAsync();
+
+        Task first = Begin();
+        Site.Cluster.RunUntil(() => first.IsCompleted || Machine.Store.Revision > 1);
+        Site.Cluster.Run(random.Next(5000));
+        Restart();
+        Await(Begin());
+    }
+
+    /// <summary>Copies the directory, as a snapshot of its volume does.</summary>
+    public (IReadOnlyDictionary<string, byte[]> Files, StateLedger Ledger) Copy() => (FilesOf(Node.Disk), Site.Ledger.Copy());
+
+    /// <summary>Cuts the power and starts the member again.</summary>
+    public void Restart()
+    {
+        Dispose();
+        Node.Start();
+        Site.Cluster.RunUntil(() => Node.Requests!.Status is { Raft: { Role: Role.Leader, Configuration.Identity: not 0 } raft } status
+            && status.ActiveFormat == Node.Speaks.Max && raft.Applied == raft.Last.Index);
+    }
+
+    public void Await(Task task)
+    {
+        Site.Cluster.RunUntil(() => task.IsCompleted);
+        task.GetAwaiter().GetResult();
+    }
+
+    /// <summary>Waits until everything that was written is saved.</summary>
+    public void Save()
+    {
+        _ = Store;
+        long index = Machine.Applied.Index.Value;
+        int rounds = 0;
+        // The first round that ends may have begun before the last write.
+        Site.Cluster.RunUntil(() =>
+        {
+            if (Machine.Applied.Index.Value == index)
+                return false;
+            using MvccReadTransaction view = Machine.Store.BeginRead();
+            BackupState state = BackupState.Read(view);
+            rounds += state.Version > index && state is { Full: not null, Failure: null } && state.GoodRevision == view.Revision ? 1 : 0;
+            index = Machine.Applied.Index.Value;
+            return rounds == 2;
+        });
+    }
+
+    public void Dispose()
+    {
+        Node.Crash();
+        _tally?.Dispose();
+        if (_store is not null)
+            _ = _store.DisposeAsync().AsTask();
+        else
+            _machine?.Dispose();
+        (_machine, _store, _tally) = (null, null, null);
+    }
+
+    private static Dictionary<string, byte[]> FilesOf(SimulatedDisk disk) => disk.Files().ToDictionary(static path => path, disk.ReadFile);
+}

@@ -1,0 +1,26 @@
+using RaftKv.Backups;
+
+namespace RaftKv.Testing.Backups;
+
+/// <summary>A file in the simulated target, and the truth about it that its name cannot be trusted for.</summary>
+internal sealed class SavedFile
+{
+    /// <summary>Null for a file that holds no state.</summary>
+    public required BackupName? Name { get; init; }
+
+    /// <summary>The history of the cluster that wrote it.</summary>
+    public required StateLedger Ledger { get; init; }
+
+    /// <summary>The last log entry that its writer had applied.</summary>
+    public required long Index { get; init; }
+
+    /// <summary>The true time at which it was begun.</summary>
+    public required DateTimeOffset Time { get; init; }
+
+    public required bool IsClockRight { get; init; }
+
+    /// <summary>The process and the term in which it was written.</summary>
+    public required (object Process, long Term) Writer { get; init; }
+
+    public byte[] Bytes { get; set; } = [];
+}

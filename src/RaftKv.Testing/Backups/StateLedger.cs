@@ -1,0 +1,78 @@
+using RaftKv.Backups;
+using RaftKv.Node;
+using RaftKv.Storage.Disk;
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv.Testing.Backups;
+
+/// <summary>Every state that a cluster has had, found by applying its committed commands one at a time to a store that no fault touches.</summary>
+/// <param name="origin">The store's file when the cluster began; null for an empty store.</param>
+internal sealed class StateLedger(byte[]? origin) : ICommandResults
+{
+    public static readonly MvccOptions Files = new() { PageSizeBytes = 1024, CacheBytes = 1 << 20, ReserveBytes = 0 };
+
+    private readonly List<Command> _commands = [];
+    private readonly List<StoreState> _states = [];
+    private readonly HashSet<BackupName> _recorded = [];
+    private int _replayed = -1;
+
+    /// <summary>Oldest first.</summary>
+    public IReadOnlyList<StoreState> States => Replay()._states;
+
+    /// <summary>The files that the cluster has reported as saved.</summary>
+    public IReadOnlySet<BackupName> Recorded => Replay()._recorded;
+
+    public void Add(Command command)
+    {
+        if (_commands.Count == 0 || _commands[^1].Position.Index < command.Position.Index)
+            _commands.Add(command);
+    }
+
+    /// <summary>The ledger of a copy of the cluster's directory that is made now.</summary>
+    public StateLedger Copy()
+    {
+        StateLedger copy = new(origin);
+        copy._commands.AddRange(_commands);
+        return copy;
+    }
+
+    bool ICommandResults.IsAwaited(int position) => false;
+
+    void ICommandResults.Set(int position, ReadOnlyMemory<byte> result)
+    {
+    }
+
+    private StateLedger Replay()
+    {
+        if (_replayed == _commands.Count)
+            return this;
+        using MemoryDirectory directory = new();
+        if (origin is not null)
+        {
+            using IStorageFile file = directory.Create(MvccStore.FileName);
+            file.Write(0, origin);
+        }
+        using KeyValueStateMachine machine = new(directory, Files, wakesWatchesInline: true);
+        for (int next = 0; next <= _commands.Count; next++)
+        {
+            if (next > 0)
+                machine.Apply([_commands[next - 1]], this);
+            if (next > _replayed)
+                Note(machine);
+        }
+        _replayed = _commands.Count;
+        return this;
+    }
+
+    private void Note(KeyValueStateMachine machine)
+    {
+        using MvccReadTransaction view = machine.Store.BeginRead();
+        long index = machine.Applied.Index.Value;
+        // Leases that expire together get one revision each.
+        for (long revision = Math.Max(_states is [.., var last] ? last.Revision + 1 : view.Revision, view.CompactedRevision); revision < view.Revision;)
+            _states.Add(StoreState.Read(view, index, revision++));
+        _states.Add(StoreState.Read(view, index));
+        if (BackupState.Read(view) is { Last: { } saved, Full: not null })
+            _recorded.Add(saved);
+    }
+}

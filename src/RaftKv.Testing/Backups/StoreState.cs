@@ -1,0 +1,39 @@
+using System.Collections.Immutable;
+using System.Text;
+using RaftKv.Machine;
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv.Testing.Backups;
+
+/// <summary>Everything that a restore must bring back, in a form that can be compared.</summary>
+/// <param name="Index">The last log entry in it.</param>
+/// <param name="Revision">The store's revision.</param>
+/// <param name="Keys">Each key's value, and its revisions, version and lease.</param>
+/// <param name="Leases">Null for a revision inside one command, where leases cannot be observed.</param>
+/// <param name="Records">The application's records, users among them.</param>
+/// <param name="Settings">The library's records that hold settings of the cluster.</param>
+internal sealed record StoreState(
+    long Index, long Revision, ImmutableSortedDictionary<string, (string Value, string Facts)> Keys, string? Leases, string Records, string Settings)
+{
+    public static StoreState Read(MvccReadTransaction view, long index, long revision = 0)
+    {
+        Storage.Mvcc.RangeResult all = view.Range(new RangeQuery { Key = new byte[1], RangeEnd = new byte[1], Revision = revision });
+        ILookup<bool, string> records = view.ListBlobs(BlobNames.Record([]), default, int.MaxValue)
+            .Select(static blob => $"{Text(blob.Name[1..])}={Convert.ToHexString(StoredRecords.Read("", blob.Value).Value.Span)}")
+            .Where(static record => !record.StartsWith("raftkv/backup", StringComparison.Ordinal)
+                && !record.StartsWith("raftkv/restored", StringComparison.Ordinal))
+            .ToLookup(static record => record.StartsWith("raftkv/", StringComparison.Ordinal));
+        return new StoreState(
+            index,
+            revision == 0 ? view.Revision : revision,
+            all.Items.ToImmutableSortedDictionary(
+                static pair => Text(pair.Key),
+                static pair => (Text(pair.Value), $"{pair.CreateRevision} {pair.ModRevision} {pair.Version} {pair.Lease}"),
+                StringComparer.Ordinal),
+            revision == 0 ? string.Join(' ', LeaseRecord.ReadAll(view).Select(static lease => $"{lease.Id}:{lease.Record?.TimeToLive}")) : null,
+            string.Join(' ', records[false]),
+            string.Join(' ', records[true]));
+    }
+
+    private static string Text(ReadOnlyMemory<byte> bytes) => Encoding.Latin1.GetString(bytes.Span);
+}

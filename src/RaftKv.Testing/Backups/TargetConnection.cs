@@ -1,0 +1,90 @@
+using RaftKv.Backups;
+using RaftKv.Node;
+using RaftKv.Raft;
+using RaftKv.Testing.World;
+
+namespace RaftKv.Testing.Backups;
+
+/// <summary>
+/// The target as one process sees it. Requests take virtual time and ignore cancellation, and a request that was sent takes effect even if the
+/// process has died or lost its leadership since.
+/// </summary>
+internal sealed class TargetConnection(BackupSite site, SimulatedNode node, SplittableRandom random) : IBackupTarget
+{
+    private const long UsualMicrosMax = 20_000;
+    private const long HangMicrosMax = 3_000_000;
+
+    private readonly IRaftNode _process = node.Requests!;
+
+    private SimulatedTarget Target => site.Target;
+
+    public Task WriteAsync(string name, Stream content, CancellationToken cancellationToken)
+    {
+        Target.IsDistorted |= !site.IsTrusted(node);
+        SavedFile file = new()
+        {
+            Name = BackupName.Parse(name),
+            Ledger = site.Ledger,
+            Index = node.Machine!.Applied.Index.Value,
+            Time = site.Now,
+            IsClockRight = site.IsClockRight(node),
+            Writer = (_process, _process.Status.Raft.Term.Value),
+        };
+        return UploadAsync(name, content, file);
+    }
+
+    public Task<Stream> OpenAsync(string name, CancellationToken cancellationToken) => RequestAsync(() => Target.Open(name));
+
+    public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken) =>
+        RequestAsync<IReadOnlyList<string>>(() => [.. Target.Files.Keys]);
+
+    public Task DeleteAsync(string name, CancellationToken cancellationToken) => RequestAsync(() =>
+    {
+        site.Cluster.Note(node.Id, $"deletes {name}");
+        return Target.Files.Remove(name);
+    });
+
+    public override string ToString() => Target.ToString();
+
+    // The store goes on changing while its view is read.
+    private async Task UploadAsync(string name, Stream content, SavedFile file)
+    {
+        await Task.Delay(TimeSpan.FromMilliseconds(1 + random.Next(10)), _process.Time).InPlace();
+        using MemoryStream bytes = new();
+        await content.CopyToAsync(bytes).InPlace();
+        file.Bytes = bytes.ToArray();
+        if (Target.Fault == "garbles")
+        {
+            file.Bytes[random.Next(file.Bytes.Length)] ^= 1;
+            Target.IsDamaged = true;
+        }
+        await RequestAsync(() =>
+        {
+            site.Cluster.Note(node.Id, $"saves {name}");
+            Target.Written.Add(file);
+            return Target.Files[name] = file;
+        }).InPlace();
+    }
+
+    private async Task<T> RequestAsync<T>(Func<T> serve)
+    {
+        string? fault = Target.Fault;
+        TaskCompletionSource<T> served = new();
+        site.Cluster.Events.After(1 + random.Next(fault == "hangs" ? HangMicrosMax : UsualMicrosMax), () =>
+        {
+            try
+            {
+                T result = fault == "refuses" ? throw new IOException("The target refuses the request.") : serve();
+                served.SetResult(fault == "drops" ? throw new IOException("The target's response was lost.") : result);
+            }
+            catch (IOException failure)
+            {
+                served.SetException(failure);
+            }
+        });
+        await Task.WhenAny(served.Task).InPlace();
+        // The process's own clock holds the response during a pause, and for ever after a crash.
+        await Task.Delay(TimeSpan.FromMilliseconds(1), _process.Time).InPlace();
+        return await served.Task.InPlace();
+    }
+}
