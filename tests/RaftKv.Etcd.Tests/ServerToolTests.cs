@@ -91,10 +91,10 @@ public sealed partial class ServerToolTests
     }
 
     [Fact]
-    public async Task A_member_of_the_last_release_gives_one_clear_error()
+    public async Task A_member_of_a_release_without_operator_access_gives_one_clear_error()
     {
-        string? released = Environment.GetEnvironmentVariable("RAFTKV_LAST_RELEASE");
-        Assert.SkipWhen(released is null, "RAFTKV_LAST_RELEASE names no build of the last release.");
+        string? released = Environment.GetEnvironmentVariable("RAFTKV_RELEASE_7CECF6B");
+        Assert.SkipWhen(released is null, "RAFTKV_RELEASE_7CECF6B does not name the RaftKv.Cli.dll of that release.");
         string peer = $"127.0.0.1:{TestServer.FreePort()}";
         await using TestServer server = await TestServer.StartReleasedAsync(released,
             $"--listen-peer-urls=http://{peer}", $"--initial-advertise-peer-urls=http://{peer}", $"--initial-cluster=default=http://{peer}");

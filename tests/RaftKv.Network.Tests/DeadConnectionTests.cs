@@ -62,8 +62,8 @@ public sealed class DeadConnectionTests
     [Fact]
     public async Task Members_of_an_earlier_release_are_noticed_too_and_made_to_connect_anew()
     {
-        string? earlier = Environment.GetEnvironmentVariable("RAFTKV_LAST_RELEASE");
-        Assert.SkipWhen(earlier is null, "RAFTKV_LAST_RELEASE names no RaftKv.Cli.dll of an earlier release.");
+        string? earlier = Environment.GetEnvironmentVariable("RAFTKV_RELEASE_7CECF6B");
+        Assert.SkipWhen(earlier is null, "RAFTKV_RELEASE_7CECF6B does not name the RaftKv.Cli.dll of that release.");
         using TestNetwork network = TestNetwork.Create();
         HostedServer[] servers = await HostedServer.StartThreeAsync(network, earlier, earlier);
         HostedServer present = servers[2];

@@ -1,4 +1,5 @@
 using RaftKv.Node;
+using RaftKv.Objects;
 using RaftKv.Raft;
 using RaftKv.Storage.Mvcc;
 
@@ -43,6 +44,55 @@ public sealed class ReleasedDataTests
     }
 
     [Theory]
+    [MemberData(nameof(ReleasedFiles.ReleasesWithObjects), MemberType = typeof(ReleasedFiles))]
+    public async Task A_cluster_of_peers_opens_whole_with_the_same_members(string release)
+    {
+        using IDisposable ports = await ReleasedPorts.TakeAsync();
+        using ReleasedFiles files = new(release, "peers");
+        KeyValueStore[] replicas = await Task.WhenAll(Layout.Members.Select(replica =>
+            KeyValueStore.OpenAsync(Layout.Replica(files.PathOf("peers"), replica))));
+        try
+        {
+            foreach (KeyValueStore replica in replicas)
+            {
+                Assert.Equal(files.Seen("peers"), await Contents.DescribeAsync(replica));
+                Assert.Equal(files.Seen("peers.members"), Contents.DescribeMembers(replica));
+            }
+
+            foreach (KeyValueStore replica in replicas)
+                await WritesAsync(replica);
+        }
+        finally
+        {
+            await Task.WhenAll(replicas.Select(replica => replica.DisposeAsync().AsTask()));
+        }
+    }
+
+    [Theory]
+    [MemberData(nameof(ReleasedFiles.ReleasesWithObjects), MemberType = typeof(ReleasedFiles))]
+    public async Task A_store_with_its_log_in_SQLite_opens_whole(string release) => await OpensWholeAsync(release, "sqlite", Layout.OnSqlite);
+
+    [Theory]
+    [MemberData(nameof(ReleasedFiles.ReleasesWithObjects), MemberType = typeof(ReleasedFiles))]
+    public async Task Objects_with_and_without_a_snapshot_open_whole_and_take_commands(string release)
+    {
+        using ReleasedFiles files = new(release, "objects");
+        for (int start = 0; start < 2; start++)
+        {
+            await using KeyValueStore store = await KeyValueStore.OpenAsync(Layout.Alone(files.PathOf("objects")));
+            foreach (string name in Layout.Objects)
+            {
+                using ReplicatedObject<Bank> bank = store.OpenObject<Bank, BankJson>(name);
+                Assert.Equal(files.Seen($"objects.{name}"), await bank.QueryAsync(Bank.Describe));
+                Assert.Equal(69, await bank.ExecuteAsync(new Transfer("ada", "bob", 1)));
+                await bank.SnapshotAsync();
+                Assert.Equal(25, await bank.ExecuteAsync(new Transfer("bob", "ada", 1)));
+                Assert.Null(bank.Warning);
+            }
+        }
+    }
+
+    [Theory]
     [MemberData(nameof(ReleasedFiles.Releases), MemberType = typeof(ReleasedFiles))]
     public async Task A_host_opens_whole_with_all_its_groups(string release)
     {
@@ -76,18 +126,19 @@ public sealed class ReleasedDataTests
         await WritesAsync(store);
     }
 
-    private static async Task OpensWholeAsync(string release, string name)
+    private static async Task OpensWholeAsync(string release, string name, Func<string, KeyValueStoreOptions>? options = null)
     {
+        options ??= directory => Layout.Alone(directory);
         using ReleasedFiles files = new(release, name);
         for (int start = 0; start < 2; start++)
         {
-            await using KeyValueStore store = await KeyValueStore.OpenAsync(Layout.Alone(files.PathOf(name)));
+            await using KeyValueStore store = await KeyValueStore.OpenAsync(options(files.PathOf(name)));
             Assert.Equal(files.Seen(name), await Contents.DescribeAsync(store));
         }
 
-        await using (KeyValueStore store = await KeyValueStore.OpenAsync(Layout.Alone(files.PathOf(name))))
+        await using (KeyValueStore store = await KeyValueStore.OpenAsync(options(files.PathOf(name))))
             await WritesAsync(store);
-        await using KeyValueStore again = await KeyValueStore.OpenAsync(Layout.Alone(files.PathOf(name)));
+        await using KeyValueStore again = await KeyValueStore.OpenAsync(options(files.PathOf(name)));
         Assert.Equal("today", (await again.GetAsync("later"))?.ValueText);
     }
 

@@ -31,6 +31,9 @@ internal sealed class ReleasedFiles : IDisposable
     /// <summary>The releases that had a server and RaftKv.Hosting: all but the first.</summary>
     public static TheoryData<string> ReleasesWithHosts() => [.. Commits().Where(commit => commit != "6e1a41e")];
 
+    /// <summary>The releases that had <c>Peers</c>, replicated objects, continuous backups and log stores.</summary>
+    public static TheoryData<string> ReleasesWithObjects() => [.. Commits().Where(commit => commit is not ("6e1a41e" or "7cecf6b"))];
+
     /// <summary>Opens one of a release's archives.</summary>
     public static ZipArchive Open(string release, string archive) => ZipFile.OpenRead(Path.Combine(Folder, release, archive));
 

@@ -2,7 +2,7 @@ using RaftKv.Client;
 
 namespace RaftKv.Released.Tests;
 
-/// <summary>Releases took <c>--wal-dir</c> and kept the log in the data directory all the same.</summary>
+/// <summary>Release 7cecf6b took <c>--wal-dir</c> and kept the log in the data directory all the same.</summary>
 [Long]
 public sealed class ReleasedLogDirectoryTests
 {
@@ -25,10 +25,10 @@ public sealed class ReleasedLogDirectoryTests
     }
 
     [Fact]
-    public async Task What_the_last_release_wrote_with_the_flag_is_served_and_it_refuses_a_log_that_was_moved()
+    public async Task What_release_7cecf6b_wrote_with_the_flag_is_served_and_it_refuses_a_log_that_was_moved()
     {
-        string? released = Environment.GetEnvironmentVariable("RAFTKV_LAST_RELEASE");
-        Assert.SkipWhen(string.IsNullOrEmpty(released), "RAFTKV_LAST_RELEASE does not name the RaftKv.Cli.dll of the last release.");
+        string? released = Environment.GetEnvironmentVariable("RAFTKV_RELEASE_7CECF6B");
+        Assert.SkipWhen(string.IsNullOrEmpty(released), "RAFTKV_RELEASE_7CECF6B does not name the RaftKv.Cli.dll of that release.");
         using ReleasedFiles files = new("7cecf6b", "server");
         (string data, string wal) = (files.PathOf("new"), files.PathOf("wal"));
         string[] programs = [released, ServerProcess.RaftKv, ServerProcess.RaftKv];

@@ -8,3 +8,4 @@ StorageUse.Run(Path.Combine(directory, "storage"));
 SimulationUse.Run();
 await CoordinationUse.RunAsync(Path.Combine(directory, "coordination"));
 await HostingUse.RunAsync(Path.Combine(directory, "hosting"));
+await ObjectUse.RunAsync(Path.Combine(directory, "objects"));

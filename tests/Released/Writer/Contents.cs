@@ -45,6 +45,10 @@ internal static class Contents
         return text.ToString();
     }
 
+    /// <summary>Each member with its role and address.</summary>
+    public static string DescribeMembers(KeyValueStore store) =>
+        string.Concat(store.Members.List().Select(member => $"{member.NodeId.Value} {member.Kind} {member.Address}\n"));
+
     /// <summary>Keys, leases, users and members of a server.</summary>
     public static async Task<string> DescribeServerAsync(RaftKvClient root)
     {

@@ -1,5 +1,6 @@
 using System.Net;
 using RaftKv.Raft;
+using RaftKv.Samples.SqliteLog;
 
 namespace RaftKv.Released;
 
@@ -12,11 +13,40 @@ internal static class Layout
 
     public static readonly GroupId[] Groups = [new(1), new(2), new(3)];
 
+    public static readonly string[] Objects = ["with-snapshot", "commands-only"];
+
     /// <summary>Below the ports that systems hand out by themselves.</summary>
     public static IPEndPoint Address(NodeId member) => new(IPAddress.Loopback, 23810 + (int)member.Value);
 
     public static KeyValueStoreOptions Alone(string directory, string clusterId = ClusterId) =>
         new() { DataDirectory = directory, ClusterId = clusterId, CheckpointBytes = 64 * 1024 };
+
+    public static KeyValueStoreOptions OnSqlite(string directory) =>
+        new() { DataDirectory = directory, ClusterId = ClusterId, CheckpointBytes = 64 * 1024, OpenLog = folder => new SqliteLogStore(folder) };
+
+    /// <summary>The store backed-up below <paramref name="root"/>, which saves to the folder backups beside it.</summary>
+    public static KeyValueStoreOptions BackedUp(string root) => new()
+    {
+        DataDirectory = Path.Combine(root, "backed-up"),
+        ClusterId = ClusterId,
+        Backup = new BackupOptions
+        {
+            Folder = Path.Combine(root, "backups"),
+            Interval = TimeSpan.FromSeconds(1),
+            FullInterval = TimeSpan.FromDays(365),
+        },
+    };
+
+    /// <summary>One of three replicas that find each other through <c>Peers</c>.</summary>
+    public static KeyValueStoreOptions Replica(string directory, NodeId replica) => new()
+    {
+        DataDirectory = Path.Combine(directory, $"replica{replica.Value}"),
+        ClusterId = ClusterId,
+        Peers = string.Join(',', Members.Select(Address)),
+        Listen = Address(replica),
+        SharedSecret = "the secret of the released cluster",
+        RequestTimeout = TimeSpan.FromMinutes(1),
+    };
 
     /// <summary>Members 1 and 2 found the cluster; 3 joins it.</summary>
     public static KeyValueStoreOptions Member(string directory, NodeId member) => new()

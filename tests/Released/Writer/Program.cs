@@ -12,6 +12,20 @@ Directory.CreateDirectory(target);
 
 await ServerWriter.WriteAsync(target);
 await ApplicationWriter.WriteAsync(target);
+await ObjectWriter.WriteAsync(target);
+await BackupWriter.WriteAsync(target);
+
+// These replicas use the ports of the cluster below, so they stop first.
+KeyValueStore[] replicas =
+    await Task.WhenAll(Layout.Members.Select(replica => KeyValueStore.OpenAsync(Layout.Replica(Path.Combine(target, "peers"), replica))));
+await FillAsync(replicas[0]);
+await DescribeAsync(replicas[2], "peers");
+await File.WriteAllTextAsync(Path.Combine(target, "peers.members.txt"), Contents.DescribeMembers(replicas[2]));
+await Task.WhenAll(replicas.Select(replica => replica.DisposeAsync().AsTask()));
+
+KeyValueStore onSqlite = await KeyValueStore.OpenAsync(Layout.OnSqlite(Path.Combine(target, "sqlite")));
+await FillAsync(onSqlite);
+await DescribeAsync(onSqlite, "sqlite");
 
 await using (KeyValueStore closed = await KeyValueStore.OpenAsync(Layout.Alone(Path.Combine(target, "closed"))))
 {

@@ -1,0 +1,57 @@
+using RaftKv.Leases;
+using RaftKv.Objects;
+
+namespace RaftKv.Released;
+
+/// <summary>
+/// Writes a store (backed-up) and its backup chain (backups). For each step, backups.REVISION.txt has the keys and leases, and
+/// backups.REVISION.bank.txt the state of the object.
+/// </summary>
+internal static class BackupWriter
+{
+    public static async Task WriteAsync(string target)
+    {
+        await using KeyValueStore store = await KeyValueStore.OpenAsync(Layout.BackedUp(target));
+        using ReplicatedObject<Bank> bank = store.OpenObject<Bank, BankJson>("bank");
+        await store.PutAsync("orders/1", "paid");
+        await SaveAsync();
+
+        LeaseGrant lease = await store.Leases.GrantAsync(TimeSpan.FromDays(1), id: 4711);
+        await store.PutAsync("leased", "for a day", new PutOptions { Lease = lease.Id });
+        await store.PutAsync("large", new string('x', 200_000));
+        await SaveAsync();
+
+        await bank.ExecuteAsync(new Transfer("reserve", "ada", 100));
+        await bank.SnapshotAsync();
+        await SaveAsync();
+
+        await bank.ExecuteAsync(new Transfer("ada", "bob", 30));
+        // This revision lies in the middle of a file.
+        await DescribeAsync();
+        await store.DeleteAsync(KeyRange.Prefix("orders/"));
+        await bank.ExecuteAsync(new Transfer("bob", "eve", 5));
+        await SaveAsync();
+
+        await store.PutAsync("orders/2", "open");
+        await SaveAsync();
+
+        async Task<long> DescribeAsync()
+        {
+            string state = await bank.QueryAsync(Bank.Describe);
+            string keys = await Contents.DescribeWithLeasesAsync(store);
+            long revision = store.Status.Revision;
+            await File.WriteAllTextAsync(Path.Combine(target, $"backups.{revision}.txt"), keys);
+            await File.WriteAllTextAsync(Path.Combine(target, $"backups.{revision}.bank.txt"), state);
+            return revision;
+        }
+
+        async Task SaveAsync()
+        {
+            long revision = await DescribeAsync();
+            using CancellationTokenSource deadline = new(TimeSpan.FromMinutes(1));
+            using PeriodicTimer timer = new(TimeSpan.FromMilliseconds(20));
+            while (store.BackupStatus?.Revision != revision)
+                await timer.WaitForNextTickAsync(deadline.Token);
+        }
+    }
+}
