@@ -43,7 +43,11 @@ public sealed class ReleasedSurvivorTests : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         foreach (ServerProcess server in _running)
+        {
+            TestContext.Current.TestOutputHelper?.WriteLine(server.Log);
             await server.DisposeAsync();
+        }
+
         _folder.Dispose();
     }
 
