@@ -16,12 +16,12 @@ public sealed record BackupOptions
     /// <value>Default 10 s; 10 ms to a year. Each interval with a change makes one file.</value>
     public TimeSpan Interval { get; set; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>How often the whole store is saved.</summary>
+    /// <summary>How often the whole store is saved, measured in time for which the cluster has run.</summary>
     /// <value>Default one day; 10 ms to a year. Too large: a restore has many changes to apply.</value>
     public TimeSpan FullInterval { get; set; } = TimeSpan.FromDays(1);
 
-    /// <summary>How many full backups are kept, with all changes since the oldest of them.</summary>
-    /// <value>Default 3; 1 or more. There must be room for one more.</value>
+    /// <summary>How many planned full backups are kept, with everything that was saved after the oldest of them.</summary>
+    /// <value>Default 3; 1 or more. Leave room for one more, and for up to 20 unplanned ones that follow gaps.</value>
     public int Keep { get; set; } = 3;
 
     /// <summary>How long the target may make no progress before the backup is given up, and how long automatic compaction waits for one.</summary>

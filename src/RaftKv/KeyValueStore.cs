@@ -680,7 +680,13 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     public ValueTask DisposeAsync()
     {
         Interlocked.CompareExchange(ref _closingSince, Math.Max(1, _time.GetTimestamp()), 0);
-        return new ValueTask(_node.StopAsync(CloseMachineAsync));
+        return new ValueTask(_backups is null || HasOneThread ? _node.StopAsync(CloseMachineAsync) : SaveAndStopAsync(_backups));
+    }
+
+    private async Task SaveAndStopAsync(BackupKeeper backups)
+    {
+        await backups.SaveLastAsync(_stopTimeout / 2).InPlace();
+        await _node.StopAsync(CloseMachineAsync).InPlace();
     }
 
     // Only once the node has stopped: until then somebody may wait for an answer.

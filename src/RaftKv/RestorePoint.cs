@@ -1,6 +1,4 @@
 using RaftKv.Backups;
-using RaftKv.Node;
-using RaftKv.Raft;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;
 
@@ -30,7 +28,7 @@ public sealed class RestorePoint
     /// <summary>Chooses a state by the names of the files.</summary>
     /// <param name="options">Which one.</param>
     /// <param name="cancellationToken">Gives up this, and what is done with the result.</param>
-    /// <exception cref="RaftKvException">There is no such state; the message says which there are.</exception>
+    /// <exception cref="RaftKvException">There is no such state, or the request is ambiguous. The message lists the alternatives.</exception>
     public static RestorePoint Find(RestoreOptions options, CancellationToken cancellationToken = default) =>
         Find(options, TimeProvider.System.GetUtcNow(), cancellationToken);
 
@@ -40,7 +38,7 @@ public sealed class RestorePoint
         if (string.Join(' ', options.Mistakes()) is { Length: > 0 } mistakes)
             throw new RaftKvException(mistakes, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
         BackupPlace place = new(BackupPlace.TargetOf(options.Folder, options.Target), cancellationToken);
-        return new RestorePoint(place, new BackupCatalog(place).Choose(options));
+        return new RestorePoint(place, new BackupCatalog(place).Choose(options, now));
     }
 
     /// <summary>
@@ -55,38 +53,23 @@ public sealed class RestorePoint
     /// <param name="progress">Hears how many files of how many are done; null for nobody.</param>
     /// <returns>The revision with which the member begins.</returns>
     /// <exception cref="RaftKvException">
-    /// <see cref="RaftKvError.Storage"/>: a file is cut or damaged; the message names it, and the last state that can be restored.
+    /// <see cref="RaftKvError.Storage"/>: a file is truncated or damaged, or the revision cannot be restored exactly. The message names a state that
+    /// can be restored, and what was written to the directory is removed.
     /// <see cref="RaftKvError.WrongDirectory"/>: the directory is not empty; it was left alone.
     /// </exception>
     public long Restore(KeyValueStoreOptions options, long revisionBump = StoreRecovery.RevisionBump, Action<long, long>? progress = null)
     {
         ArgumentNullException.ThrowIfNull(options);
         ArgumentOutOfRangeException.ThrowIfNegative(revisionBump);
-        long revision = 0;
-        ClusterRecovery.Found(options.ForNode(), directory =>
-        {
-            using MvccStore store = Build(directory, options, revisionBump, progress);
-            revision = store.Revision;
-            return new LogPosition(new Term(store.Applied.Term), new LogIndex(store.Applied.Index));
-        });
-        return revision;
+        return RestoredDirectory.Make(options, directory => Build(directory, options, revisionBump, progress));
     }
 
     /// <summary>Makes the member's store, and leaves it open.</summary>
     internal MvccStore Build(IStorageDirectory directory, KeyValueStoreOptions options, long revisionBump, Action<long, long>? progress)
     {
+        long first = checked(_plan.Newest + revisionBump);
         StateBuilder builder = new(_place, _plan, new MvccOptions { CacheBytes = options.DivideMemory().CacheBytes }, progress);
         MvccStore store = builder.Build(directory, keepsHistory: revisionBump == 0);
-        try
-        {
-            if (revisionBump > 0)
-                StoreRecovery.Bump(store, Math.Max(1, checked(_plan.Newest + revisionBump) - store.Revision));
-            return store;
-        }
-        catch
-        {
-            store.Dispose();
-            throw;
-        }
+        return RestoredDirectory.Complete(store, options, revisionBump == 0 ? 0 : Math.Max(1, first - store.Revision));
     }
 }

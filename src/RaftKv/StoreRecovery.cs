@@ -1,3 +1,4 @@
+using RaftKv.Backups;
 using RaftKv.Images;
 using RaftKv.Node;
 using RaftKv.Raft;
@@ -74,17 +75,11 @@ public static class StoreRecovery
         ArgumentNullException.ThrowIfNull(options);
         ArgumentNullException.ThrowIfNull(backup);
         ArgumentOutOfRangeException.ThrowIfNegative(revisionBump);
-        long revision = 0;
-        ClusterRecovery.Found(options.ForNode(), directory =>
+        return RestoredDirectory.Make(options, directory =>
         {
             Copy(backup, directory);
-            using MvccStore store = MvccStore.Open(directory, Small);
-            if (revisionBump > 0)
-                Bump(store, revisionBump);
-            revision = store.Revision;
-            return Position(store);
+            return RestoredDirectory.Complete(MvccStore.Open(directory, Small), options, revisionBump);
         });
-        return revision;
     }
 
     /// <summary>
@@ -145,17 +140,6 @@ public static class StoreRecovery
             offset += read;
         }
         copy.Complete();
-    }
-
-    internal static void Bump(MvccStore store, long count)
-    {
-        using (MvccWriteTransaction batch = store.BeginWrite())
-        {
-            batch.SkipRevisions(count);
-            batch.Compact(batch.Revision);
-            batch.Commit(store.Applied);
-        }
-        store.Checkpoint();
     }
 
     private static LogPosition Applied(GroupId group, IStorageDirectory directory)

@@ -18,7 +18,7 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
     private IEnumerable<SavedFile> Changes => Target.Files.Values.Where(static file => file.Name is { IsFull: false });
 
     /// <summary>The newest file that the cluster has reported as saved.</summary>
-    private SavedFile? Newest => Target.Written.Where(IsRecorded).MaxBy(static file => file.Index);
+    private SavedFile? Newest => Target.Written.Where(file => IsRecorded(file) && !file.Name!.IsFull).MaxBy(static file => file.Index);
 
     /// <summary>Options that name the cluster's history; null before its first backup.</summary>
     public RestoreOptions? Own => Newest is { } file ? new() { Target = Target, History = BackupName.Describe(file.Name!.History) } : null;
@@ -28,6 +28,8 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
     {
         if (Target.IsDistorted || Own is not { } own)
             return;
+        SavedFile? garbled = Target.Written.Find(file => file.IsGarbled && IsRecorded(file));
+        Require(garbled is null, $"{garbled?.Name} was reported as saved, but the target has garbled it.");
         CheckNewest(mayBeAmbiguous: true);
         BackupRange[] ranges = [.. BackupReport.Examine(own).Ranges.Where(range => range.History == own.History)];
         SavedFile[] files = [.. Changes.Where(file => file.Name!.History == Newest!.Name!.History).OrderBy(static file => file.Index)];
@@ -111,10 +113,11 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
     private bool IsExact(SavedFile file) =>
         Target.Written.Exists(parent => parent.Name is { IsFull: false } name && name.Id == file.Name!.Parent && parent.Writer == file.Writer);
 
-    // Without damage the only file that can be missing is a full backup that was never completed.
+    // Unless the target is damaged, only a full backup that was never reported as saved can be missing or unusable.
     private bool IsOfFile(RaftKvException refusal) => Target.IsDamaged
         ? refusal.Message.Contains(".changes", StringComparison.Ordinal) || refusal.Message.Contains(".full", StringComparison.Ordinal)
-        : refusal.Message.Contains("lacks the full backup", StringComparison.Ordinal);
+        : refusal.Message.Contains("lacks the full backup", StringComparison.Ordinal)
+            || Target.Written.Exists(file => file.Name is { IsFull: true } && !IsRecorded(file) && refusal.Message.Contains(file.Name, StringComparison.Ordinal));
 
     private void Compare(RestorePoint point)
     {
@@ -137,7 +140,7 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
         catch (RaftKvException refusal)
         {
             bool isUnknown = point is not null && !IsExact(FileOf(point)) && refusal.Message.Contains("records", StringComparison.Ordinal);
-            Require(isUnknown || (Target.IsDamaged && IsOfFile(refusal)), $"Revision {options.Revision} is offered but refused: {refusal.Message}");
+            Require(isUnknown || ((point is not null || Target.IsDamaged) && IsOfFile(refusal)), $"Revision {options.Revision} is offered but refused: {refusal.Message}");
         }
     }
 
@@ -167,7 +170,7 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
     private void CheckWindow(SavedFile[] files)
     {
         DateTimeOffset start = site.Now - ((BackupSite.Keep - 1) * BackupSite.FullInterval / 4);
-        SavedFile? gone = Target.Written.Find(file => IsRecorded(file) && file.Time > start && !files.Contains(file)
+        SavedFile? gone = Target.Written.Find(file => IsRecorded(file) && !file.Name!.IsFull && file.Time > start && !files.Contains(file)
             && file.Name!.History == Newest!.Name!.History);
         Require(Target.IsDamaged || gone is null, $"{gone?.Name} was deleted {(site.Now - gone?.Time)?.TotalSeconds} s after it was saved.");
     }

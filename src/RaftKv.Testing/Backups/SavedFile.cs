@@ -22,5 +22,7 @@ internal sealed class SavedFile
     /// <summary>The process and the term in which it was written.</summary>
     public required (object Process, long Term) Writer { get; init; }
 
+    public bool IsGarbled { get; set; }
+
     public byte[] Bytes { get; set; } = [];
 }

@@ -14,6 +14,7 @@ internal sealed class StateLedger(byte[]? origin) : ICommandResults
     private readonly List<Command> _commands = [];
     private readonly List<StoreState> _states = [];
     private readonly HashSet<BackupName> _recorded = [];
+    private DateTimeOffset? _lastGood;
     private int _replayed = -1;
 
     /// <summary>Oldest first.</summary>
@@ -72,7 +73,9 @@ internal sealed class StateLedger(byte[]? origin) : ICommandResults
         for (long revision = Math.Max(_states is [.., var last] ? last.Revision + 1 : view.Revision, view.CompactedRevision); revision < view.Revision;)
             _states.Add(StoreState.Read(view, index, revision++));
         _states.Add(StoreState.Read(view, index));
-        if (BackupState.Read(view) is { Last: { } saved, Full: not null })
-            _recorded.Add(saved);
+        BackupState backups = BackupState.Read(view);
+        if (backups is { Last: { } saved, Full: { } full } && backups.LastGood != _lastGood)
+            _recorded.UnionWith([saved, full]);
+        _lastGood = backups.LastGood;
     }
 }

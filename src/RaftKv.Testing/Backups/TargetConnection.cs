@@ -56,7 +56,7 @@ internal sealed class TargetConnection(BackupSite site, SimulatedNode node, Spli
         if (Target.Fault == "garbles")
         {
             file.Bytes[random.Next(file.Bytes.Length)] ^= 1;
-            Target.IsDamaged = true;
+            Target.IsDamaged = file.IsGarbled = true;
         }
         await RequestAsync(() =>
         {

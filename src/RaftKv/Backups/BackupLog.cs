@@ -9,12 +9,19 @@ internal static partial class BackupLog
     [LoggerMessage(230, LogLevel.Information, "Node {Node} saved and verified the full backup {File}")]
     public static partial void FullSaved(ILogger logger, NodeId node, string file);
 
-    [LoggerMessage(231, LogLevel.Error, "Node {Node} cannot save backups, and tries again: {Failure}")]
+    [LoggerMessage(231, LogLevel.Error, "Node {Node} cannot save backups and will retry: {Failure}")]
     public static partial void Failed(ILogger logger, NodeId node, string failure);
 
-    [LoggerMessage(232, LogLevel.Warning, "Node {Node} begins anew with a full backup, because {Reason}")]
+    [LoggerMessage(232, LogLevel.Warning, "Node {Node} takes an unplanned full backup, because {Reason}")]
     public static partial void Gap(ILogger logger, NodeId node, string reason);
 
     [LoggerMessage(233, LogLevel.Information, "Node {Node} {Step}")]
     public static partial void Restoring(ILogger logger, NodeId node, string step);
+
+    [LoggerMessage(234, LogLevel.Warning, "Node {Node} starts a new backup history, because {Target} has files up to {File} that this cluster did "
+        + "not write. This is expected if its data directories were put back from a copy. If they were cloned, give the clone its own target")]
+    public static partial void Diverged(ILogger logger, NodeId node, string? target, string file);
+
+    [LoggerMessage(235, LogLevel.Warning, "Node {Node} stops without a last backup, which did not complete within {Timeout}")]
+    public static partial void LastUnsaved(ILogger logger, NodeId node, TimeSpan timeout);
 }

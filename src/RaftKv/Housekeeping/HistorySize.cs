@@ -10,6 +10,9 @@ namespace RaftKv.Housekeeping;
 /// <summary>Watches how much of the store is history: says what to compact for a bound in bytes, and warns where there is no bound at all.</summary>
 internal sealed class HistorySize
 {
+    /// <summary>Exists if the first member was restored without a history. Its small id then does not mean that it is older than Peers.</summary>
+    public const string RestoredRecord = "raftkv/restored";
+
     private const long Mebibyte = 1024 * 1024;
 
     // Less is not worth a word, nor the reading.
@@ -32,19 +35,22 @@ internal sealed class HistorySize
     private readonly IRaftNode _node;
     private readonly StoreReader _reader;
     private readonly ILogger _logger;
+    private readonly bool _usesPeers;
     private readonly bool _isBoundByPeers;
     private readonly bool _hasOtherBound;
     private readonly bool _hasNoOption;
     private readonly long _stepBytes;
     private readonly HistoryMeter _meter;
     private long _bytesMax;
+    private bool? _isRestored;
     private int _isMeasuring;
     private volatile string? _warning;
 
     public HistorySize(IRaftNode node, StoreReader reader, KeyValueStoreOptions options)
     {
         (_node, _reader, _logger) = (node, reader, StoreLog.Of(options));
-        _isBoundByPeers = options is { HistoryBytesMax: null } and ({ Peers: not null } or { PeerSource: not null });
+        _usesPeers = options is { Peers: not null } or { PeerSource: not null };
+        _isBoundByPeers = _usesPeers && options.HistoryBytesMax is null;
         _bytesMax = options.HistoryBytesMax ?? (_isBoundByPeers ? PeersBytesMax : 0);
         _hasOtherBound = options.HistoryRevisionsMax > 0 || options.HistoryTimeMax > TimeSpan.Zero;
         _hasNoOption = options.HistoryBytesMax is null && !_isBoundByPeers && !_hasOtherBound;
@@ -61,10 +67,16 @@ internal sealed class HistorySize
     /// <summary>The revision to compact for the bound; 0 while it holds. An eighth more goes, so that it is seldom due.</summary>
     public long DueRevision => BytesMax is > 0 and var most && _meter.Bytes > most ? _meter.Leaving(most - (most / 8)) : 0;
 
-    /// <summary>What a leader notes so that a cluster older than its Peers keeps its history after its first members have left.</summary>
-    public ChangeRecordsCommand? DueRecord => _isBoundByPeers && !IsRecorded && HasOlderMember
-        ? new ChangeRecordsCommand([new RecordChange { Name = OlderRecord }])
-        : null;
+    /// <summary>
+    /// What a leader notes so that a cluster older than its Peers keeps its history after its first members have left. A restored cluster that runs
+    /// without Peers becomes such a cluster.
+    /// </summary>
+    public ChangeRecordsCommand? DueRecord => (IsRecorded || !HasOlderMember ? null : IsRestored()) switch
+    {
+        false when _isBoundByPeers => new([new RecordChange { Name = OlderRecord }]),
+        true when !_usesPeers => new([new RecordChange { Name = RestoredRecord, IsDeletion = true }]),
+        _ => null,
+    };
 
     /// <summary>Whether this member has written <see cref="DueRecord"/>.</summary>
     public bool IsRecorded { get; set; }
@@ -90,7 +102,7 @@ internal sealed class HistorySize
     /// <summary>Updates <see cref="BytesMax"/> from the cluster's members and records, and returns it.</summary>
     public long ReadBound()
     {
-        if (_isBoundByPeers && (HasOlderMember || Has(OlderRecord)))
+        if (_isBoundByPeers && ((HasOlderMember && !Has(RestoredRecord)) || Has(OlderRecord)))
             Volatile.Write(ref _bytesMax, 0);
         if (_hasNoOption && BytesMax == 0 && Has(ObjectsRecord))
             Volatile.Write(ref _bytesMax, PeersBytesMax);
@@ -115,6 +127,19 @@ internal sealed class HistorySize
         finally
         {
             Volatile.Write(ref _isMeasuring, 0);
+        }
+    }
+
+    // Null while the store cannot be read.
+    private bool? IsRestored()
+    {
+        try
+        {
+            return _isRestored ??= Has(RestoredRecord);
+        }
+        catch (RaftKvException)
+        {
+            return null;
         }
     }
 

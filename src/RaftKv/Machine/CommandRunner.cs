@@ -13,6 +13,7 @@ internal sealed class CommandRunner
     private readonly SessionTable _sessions;
     private readonly OperationRunner _operations;
     private readonly StoredRecords _records;
+    private readonly TableJournal? _journal;
 
     // What the batch was told last.
     private TransientValues[] _dropped = [];
@@ -22,14 +23,20 @@ internal sealed class CommandRunner
     /// <param name="alarms">The alarms that are on then.</param>
     /// <param name="goesOn">Called between parts of what may take long; throws when the batch is to be given up.</param>
     /// <param name="answerBytesMax">How many bytes of large answers the batch may build.</param>
+    /// <param name="journal">Notes changes for backups; null without them.</param>
     public CommandRunner(
-        MvccWriteTransaction transaction, SessionTable sessions, IReadOnlyList<StoreAlarm> alarms, Action goesOn, long answerBytesMax = long.MaxValue)
+        MvccWriteTransaction transaction,
+        SessionTable sessions,
+        IReadOnlyList<StoreAlarm> alarms,
+        Action goesOn,
+        long answerBytesMax = long.MaxValue,
+        TableJournal? journal = null)
     {
         Alarms = new StoredAlarms(transaction, alarms);
-        (_transaction, _sessions) = (transaction, sessions);
+        (_transaction, _sessions, _journal) = (transaction, sessions, journal);
         Leases = new StoredLeases(transaction, goesOn);
         _records = new StoredRecords(transaction);
-        StoreBatch batch = new(transaction, Leases, goesOn);
+        StoreBatch batch = new(transaction, Leases, goesOn) { Journal = journal };
         _operations = new OperationRunner(batch, batch) { AnswerBytesLeft = answerBytesMax };
     }
 
@@ -49,6 +56,7 @@ internal sealed class CommandRunner
     public StoreResult Run(in Command entry, bool isAwaited)
     {
         _transaction.BeginCommand();
+        _journal?.BeginCommand(entry.Position.Index.Value);
         if (entry.Format >= MachineFormat.Fourth && (Transient ??= TransientRecords.Read(_transaction)) != _dropped)
             _transaction.DropOldValues(_dropped = Transient);
         if (TryPut(entry, out StoreResult put))
@@ -57,7 +65,13 @@ internal sealed class CommandRunner
             return _operations.Refuse(StoreStatus.Malformed, 0);
         if (command is ChangeRecordsCommand or PlaceBlobsCommand or LoadCommand)
             (TouchesRecords, Transient) = (true, null);
-        return stamp.Session == 0 ? Run(command!, entry, isAwaited, isStamped: false) : RunOnce(command!, stamp, entry, isAwaited);
+        if (command is PlaceBlobsCommand or LoadCommand)
+            _journal?.Forget();
+        int leaseChanges = Leases.Changes.Count;
+        StoreResult result = stamp.Session == 0 ? Run(command!, entry, isAwaited, isStamped: false) : RunOnce(command!, stamp, entry, isAwaited);
+        for (; _journal is not null && leaseChanges < Leases.Changes.Count; leaseChanges++)
+            _journal.NoteLease(Leases.Changes[leaseChanges], _transaction.Revision);
+        return result;
     }
 
     // The usual case of what follows, without an object for the command and its result; false, with nothing done, when it is not that.
@@ -73,7 +87,8 @@ internal sealed class CommandRunner
         Session? session = stamp.Session == 0 ? null : _sessions.Find(stamp.Session);
         if (stamp.Session != 0 && (session is null || stamp.Sequence <= session[stamp.Slot].Sequence))
             return false;
-        _transaction.Put(key.Span, value.Span);
+        long revision = _transaction.Put(key.Span, value.Span);
+        _journal?.NotePut(key.Span, value.Span, revision);
         result = _operations.Put();
         if (session is not null)
             _sessions.Set(session, stamp.Slot, SessionSlot.Of(stamp.Sequence, result), entry.Position.Index.Value, _transaction);
@@ -115,9 +130,7 @@ internal sealed class CommandRunner
             ? _operations.Done(null)
             : _operations.Refuse(StoreStatus.LeaseNotFound, revoke.Lease),
         ReadLeasesCommand read => Take(read, entry),
-        ChangeRecordsCommand change => _records.TryChange(change.Changes, entry.Position.Index.Value)
-            ? _operations.Done(null, number: entry.Position.Index.Value)
-            : _operations.Refuse(StoreStatus.RecordChanged, 0),
+        ChangeRecordsCommand change => Take(change, entry.Position.Index.Value),
         ChangeAlarmCommand change => Take(change),
         PlaceBlobsCommand place => Take(place),
         LoadCommand load => BackupLoader.Take(_transaction, Leases, load, entry.Position.Index.Value) is not StoreStatus.Applied and var refusal
@@ -125,6 +138,14 @@ internal sealed class CommandRunner
             : _operations.Done(null),
         _ => _operations.Refuse(StoreStatus.Malformed, 0),
     };
+
+    private StoreResult Take(ChangeRecordsCommand change, long index)
+    {
+        if (!_records.TryChange(change.Changes, index))
+            return _operations.Refuse(StoreStatus.RecordChanged, 0);
+        _journal?.NoteRecords(change.Changes, _transaction.Revision);
+        return _operations.Done(null, number: index);
+    }
 
     private StoreResult Take(PlaceBlobsCommand place)
     {

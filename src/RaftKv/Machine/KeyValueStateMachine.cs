@@ -114,6 +114,9 @@ public sealed class KeyValueStateMachine : ISnapshotMachine, IAttestedMachine, I
     /// <summary>Hears what each batch did to leases, once that can be read and before anybody is told that it happened.</summary>
     internal Action<IReadOnlyList<LeaseChange>>? LeasesChanged { get; set; }
 
+    /// <summary>Notes for backups when leases and records change; null without backups.</summary>
+    internal TableJournal? Journal { get; set; }
+
     /// <summary>Rises once a change of records can be read, and before anybody is told that it happened.</summary>
     internal long RecordGeneration => Volatile.Read(ref _recordGeneration);
 
@@ -159,7 +162,12 @@ public sealed class KeyValueStateMachine : ISnapshotMachine, IAttestedMachine, I
             transaction.RaiseFormat(MachineFormat.StoreFormat(commands[^1].Format));
             // A batch that is not committed leaves the sessions in memory ahead of the store: then they are read anew.
             SessionTable sessions = _sessionsOf == Store ? _sessions : SessionTable.Load(transaction);
-            CommandRunner runner = new(transaction, sessions, _alarms, GoOn, AnswerBytesMax) { Transient = _sessionsOf == Store ? _transient : null };
+            TableJournal? journal = Journal;
+            journal?.BeginBatch(Store);
+            CommandRunner runner = new(transaction, sessions, _alarms, GoOn, AnswerBytesMax, journal)
+            {
+                Transient = _sessionsOf == Store ? _transient : null,
+            };
             _sessionsOf = null;
             for (int i = 0; i < commands.Length; i++)
             {

@@ -11,6 +11,8 @@ internal sealed class StoreBatch(MvccWriteTransaction transaction, StoredLeases 
     // About a millisecond of work.
     private const int KeysAtOnce = 4096;
 
+    public TableJournal? Journal { get; init; }
+
     public long Revision => transaction.Revision;
 
     public long CompactedRevision => transaction.CompactedRevision;
@@ -19,7 +21,11 @@ internal sealed class StoreBatch(MvccWriteTransaction transaction, StoredLeases 
 
     public bool HasLease(long id) => leases.Has(id);
 
-    public void Put(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, long lease) => transaction.Put(key.Span, value.Span, lease);
+    public void Put(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, long lease)
+    {
+        long revision = transaction.Put(key.Span, value.Span, lease);
+        Journal?.NotePut(key.Span, value.Span, revision);
+    }
 
     public long Delete(KeyRange keys)
     {

@@ -13,7 +13,10 @@ namespace RaftKv.Storage.Mvcc;
 /// </remarks>
 public sealed class StoreBackup : IDisposable
 {
+    private const int PagesPerReport = 1024;
+
     private readonly TreeStore _store;
+    private readonly MetaPage _meta;
     private readonly PageReader _reader;
     private readonly byte[] _head = new byte[PageFile.MetaAreaBytes];
     private bool _ended;
@@ -22,6 +25,7 @@ public sealed class StoreBackup : IDisposable
     {
         _store = store;
         _reader = store.BeginBackup(out MetaPage meta);
+        _meta = meta;
         meta.Write(_head.AsSpan((int)(meta.Sequence % 2) * MetaPage.SlotBytes));
         Length = Math.Max(store.File.OffsetOf(meta.PageCount), PageFile.MetaAreaBytes);
         Position = new StorePosition(meta.Marks[MvccMark.AppliedTerm], meta.Marks[MvccMark.AppliedIndex]);
@@ -55,6 +59,35 @@ public sealed class StoreBackup : IDisposable
         }
         if (!destination.IsEmpty)
             _store.File.ReadOrZero(offset, destination);
+    }
+
+    /// <summary>
+    /// Verifies the pages of this checkpoint in the file. <see cref="MvccStore.Check"/> cannot do that, because it skips pages that were replaced since.
+    /// </summary>
+    /// <param name="progress">Called now and then; null for none.</param>
+    /// <returns>A sentence for each defect that was found.</returns>
+    public IReadOnlyList<string> FindDefects(Action? progress)
+    {
+        ObjectDisposedException.ThrowIf(_ended, this);
+        var checker = new TreeChecker(_store, _reader, _meta.PageCount)
+        {
+            PageReached = reached =>
+            {
+                if (reached % PagesPerReport == 0)
+                    progress?.Invoke();
+            },
+        };
+        for (int tree = 0; tree < _meta.Trees.Length; tree++)
+            checker.Check(tree, _meta.Trees[tree]);
+        try
+        {
+            FreeListCodec.Read(_store.File, _meta, []);
+        }
+        catch (StorageCorruptException damage)
+        {
+            checker.Report(damage.Message);
+        }
+        return checker.Defects;
     }
 
     /// <summary>Ends the backup.</summary>

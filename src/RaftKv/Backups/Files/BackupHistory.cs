@@ -1,21 +1,23 @@
 namespace RaftKv.Backups;
 
 /// <summary>
-/// The files of one cluster. Each file of changes names the one before it, so they make trees: what a deposed leader or a copy of a member still
-/// wrote is a branch, and no restore mixes branches.
+/// The files of one cluster. Each file of changes names the one before it, so they form trees. What a deposed leader still wrote is a side
+/// branch, and no restore mixes branches. Files are ordered by revision and by these links; times only break ties.
 /// </summary>
 internal sealed class BackupHistory
 {
     private readonly Dictionary<long, BackupName> _changes = [];
     private readonly Dictionary<long, BackupName> _fulls = [];
+    private readonly Dictionary<long, (BackupName Root, int Depth)> _places = [];
 
     public BackupHistory(ulong id, IEnumerable<BackupName> files)
     {
         Id = id;
         foreach (BackupName file in files.Where(file => file.History == id))
             (file.IsFull ? _fulls : _changes)[file.Id] = file;
-        Changes = [.. _changes.Values.Order(BackupName.Order)];
-        Fulls = [.. _fulls.Values.Order(BackupName.Order)];
+        Place();
+        Changes = [.. _changes.Values.OrderBy(Rank)];
+        Fulls = [.. _fulls.Values.OrderBy(full => _changes.TryGetValue(full.Id, out BackupName? changes) ? Rank(changes) : Rank(full))];
     }
 
     public ulong Id { get; }
@@ -26,15 +28,29 @@ internal sealed class BackupHistory
     /// <summary>Oldest first.</summary>
     public IReadOnlyList<BackupName> Fulls { get; }
 
-    public static IEnumerable<BackupName> Parse(IEnumerable<string> names) => names.Select(BackupName.Parse).OfType<BackupName>();
+    /// <summary>The newest file of changes.</summary>
+    public BackupName Head => Changes[^1];
 
     public bool Has(BackupName changes) => _changes.ContainsKey(changes.Id);
 
-    /// <summary>A file of changes and those before it, newest first, as far as they are there.</summary>
+    /// <summary>The history with one more file.</summary>
+    public BackupHistory With(BackupName file) => new(Id, Fulls.Concat(Changes).Append(file));
+
+    /// <summary>The history without some files.</summary>
+    public BackupHistory Without(IEnumerable<BackupName> files) => new(Id, Fulls.Concat(Changes).Except(files));
+
+    /// <summary>A file of changes and those before it, newest first, as far as they exist.</summary>
     public IEnumerable<BackupName> Ancestry(BackupName last)
     {
         for (BackupName? file = last; file is not null; file = ParentOf(file))
             yield return file;
+    }
+
+    /// <summary>The files of changes without side branches, oldest first.</summary>
+    public BackupName[] MainLine()
+    {
+        HashSet<BackupName> main = [.. Changes.Reverse().DistinctBy(file => _places[file.Id].Root).SelectMany(Ancestry)];
+        return [.. Changes.Where(main.Contains)];
     }
 
     /// <summary>The full backups from which a file of changes can be reached, newest first.</summary>
@@ -55,25 +71,33 @@ internal sealed class BackupHistory
         }
     }
 
-    /// <summary>Changes that follow a file which is gone, although older ones are there.</summary>
+    /// <summary>Changes that follow a file which is missing, although older ones exist.</summary>
     public IEnumerable<BackupName> Orphans() =>
         Changes.Where(file => file.Parent != 0 && ParentOf(file) is null && FullOf(file) is null && Changes[0].Revision <= file.From);
 
-    /// <summary>What is not needed beside the full backup given and the newest before it. Newest first, so that no deletion leaves a gap.</summary>
-    public IEnumerable<BackupName> Outdated(BackupName newest, int keep)
+    private void Place()
     {
-        BackupName[] kept =
-            [.. Fulls.Where(full => _changes.ContainsKey(full.Id) && BackupName.Order.Compare(full, newest) <= 0).TakeLast(keep)];
-        if (kept is not [var oldest, ..] || kept[^1] != newest)
-            return [];
-        BackupName first = kept.Select(full => _changes[full.Id]).Min(BackupName.Order)!;
-        return Changes.Where(file => BackupName.Order.Compare(file, first) < 0)
-            .Concat(Fulls.Where(full => BackupName.Order.Compare(full, oldest) < 0)).OrderDescending(BackupName.Order);
+        ILookup<BackupName?, BackupName> children = _changes.Values.ToLookup(ParentOf);
+        Stack<(BackupName File, BackupName Root, int Depth)> open = new(children[null].Select(static root => (root, root, 0)));
+        while (open.TryPop(out (BackupName File, BackupName Root, int Depth) next))
+        {
+            _places[next.File.Id] = (next.Root, next.Depth);
+            foreach (BackupName child in children[next.File])
+                open.Push((child, next.Root, next.Depth + 1));
+        }
+        // Only forged names form a cycle.
+        foreach (long id in _changes.Keys.Except(_places.Keys).ToArray())
+            _changes.Remove(id);
+    }
+
+    private (long, long, DateTimeOffset, int, DateTimeOffset, long) Rank(BackupName file)
+    {
+        (BackupName root, int depth) = file.IsFull ? (file, 0) : _places[file.Id];
+        return (file.Revision, root.From, root.Time, depth, file.Time, file.Id);
     }
 
     private BackupName? FullOf(BackupName changes) => _fulls.GetValueOrDefault(changes.Id);
 
-    // A parent is older, so no names make a circle.
     private BackupName? ParentOf(BackupName file) =>
-        _changes.GetValueOrDefault(file.Parent) is { } parent && parent.Revision == file.From && parent.Time < file.Time ? parent : null;
+        _changes.GetValueOrDefault(file.Parent) is { } parent && parent.Revision == file.From ? parent : null;
 }

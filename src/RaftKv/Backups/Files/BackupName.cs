@@ -4,7 +4,7 @@ namespace RaftKv.Backups;
 
 /// <summary>What the name of a backup's file says (docs/format.md). A restore is planned from names alone.</summary>
 /// <param name="History">The cluster that wrote it. The upper half is inherited by clusters that are restored from it.</param>
-/// <param name="Time">When its content was read, in whole milliseconds; later than its parent's.</param>
+/// <param name="Time">When its content was read, in whole milliseconds, by the leader's wall clock.</param>
 /// <param name="From">Changes: the revision after which they begin. 0 for a full backup.</param>
 /// <param name="Revision">The last revision in it.</param>
 /// <param name="Id">Drawn for each file of changes. A full backup has that of the first changes that reach beyond it.</param>
@@ -13,13 +13,19 @@ internal sealed record BackupName(ulong History, DateTimeOffset Time, long From,
 {
     public const long IdMask = 0xFFFF_FFFF_FFFF;
 
+    private const int GenerationShift = 28;
     private const string TimeFormat = "yyyyMMdd'T'HHmmssfff'Z'";
 
     private static readonly CultureInfo Plain = CultureInfo.InvariantCulture;
 
-    /// <summary>Older states first, within one history.</summary>
-    public static IComparer<BackupName> Order { get; } =
-        Comparer<BackupName>.Create(static (left, right) => (left.Revision, left.Time, left.Id).CompareTo((right.Revision, right.Time, right.Id)));
+    /// <summary>Times that go back by less than this are taken for a harmless difference between clocks.</summary>
+    public static TimeSpan SkewMax { get; } = TimeSpan.FromSeconds(1);
+
+    /// <summary>
+    /// Of a full backup: a number that rises with each planned one, or 0 if it was unplanned. Earlier builds drew odd ids, and each of their full
+    /// backups counts as a negative generation of its own.
+    /// </summary>
+    public long Generation => Id % 2 == 0 ? Id >> GenerationShift : -Id;
 
     public bool IsFull => From == 0;
 
@@ -46,6 +52,11 @@ internal sealed record BackupName(ulong History, DateTimeOffset Time, long From,
             ? read
             : null;
     }
+
+    public static long NextGeneration(long generation) => (generation % (IdMask >> GenerationShift)) + 1;
+
+    /// <summary>An even id that is not 0.</summary>
+    public static long FullId(long generation, long random) => (generation << GenerationShift) | (random & ((1L << GenerationShift) - 4)) | 2;
 
     public static string Describe(ulong history) => history.ToString("x16", Plain);
 

@@ -5,7 +5,7 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Backups;
 
-/// <summary>What the leader notes of the backups in a record: every member can tell how they are, and the next leader where to go on.</summary>
+/// <summary>The record in which the leader notes its backups, so that every member can report their status and the next leader can continue.</summary>
 internal sealed record BackupState
 {
     public const string RecordName = "raftkv/backup";
@@ -23,7 +23,7 @@ internal sealed record BackupState
     /// <summary>The last file of changes.</summary>
     public BackupName? Last { get; init; }
 
-    /// <summary>The newest full backup that is whole and leads to <see cref="Last"/>.</summary>
+    /// <summary>The newest full backup that was verified and leads to <see cref="Last"/>.</summary>
     public BackupName? Full { get; init; }
 
     /// <summary>Digests of the leases and of the records as <see cref="Last"/> leaves them.</summary>
@@ -36,6 +36,21 @@ internal sealed record BackupState
     public string? Failure { get; init; }
 
     public DateTimeOffset? FailedAt { get; init; }
+
+    /// <summary>The last log entry in <see cref="Last"/>.</summary>
+    public long Index { get; init; }
+
+    /// <summary>The <see cref="BackupName.Generation"/> of the last planned full backup; 0 while there is none.</summary>
+    public long Generation { get; init; }
+
+    /// <summary>For how long leaders have been saving since that backup began.</summary>
+    public TimeSpan FullAge { get; init; }
+
+    /// <summary>The history that this one replaces, until a <see cref="Succession"/> says so; 0 for none.</summary>
+    public ulong Origin { get; init; }
+
+    /// <inheritdoc cref="Succession.SharedRevision"/>
+    public long SharedRevision { get; init; }
 
     /// <summary>A record that cannot be read counts as an empty one, after which a new history begins.</summary>
     public static BackupState Read(MvccReadTransaction view)
@@ -57,6 +72,18 @@ internal sealed record BackupState
             Failure = Text(ref reader) is { Length: > 0 } failure ? failure : null,
             FailedAt = Time(ref reader),
         };
+        // Earlier builds ignore these fields, and drop them when they write the record.
+        if (!reader.Complete)
+        {
+            state = state with
+            {
+                Index = reader.Varint(long.MaxValue),
+                Generation = reader.Varint(BackupName.IdMask),
+                FullAge = TimeSpan.FromTicks(reader.Varint(long.MaxValue / 2)),
+                Origin = (ulong)reader.Fixed(),
+                SharedRevision = reader.Varint(long.MaxValue),
+            };
+        }
         return isKnown && !reader.Failed ? state : new BackupState { Version = record.Version };
     }
 
@@ -72,6 +99,11 @@ internal sealed record BackupState
         writer.Varint(GoodRevision);
         writer.Bytes(Encoding.UTF8.GetBytes(Failure ?? ""));
         writer.Varint(FailedAt?.UtcTicks ?? 0);
+        writer.Varint(Index);
+        writer.Varint(Generation);
+        writer.Varint(FullAge.Ticks);
+        writer.Fixed((long)Origin);
+        writer.Varint(SharedRevision);
     });
 
     private static string Text(ref WireReader reader) => Encoding.UTF8.GetString(reader.Bytes().Span);

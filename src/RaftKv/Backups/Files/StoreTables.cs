@@ -9,10 +9,10 @@ namespace RaftKv.Backups;
 /// <summary>Leases and records, which have no history: a backup holds each table whole, read in pages.</summary>
 internal static class StoreTables
 {
-    private const int PageLeases = 4096;
+    /// <summary>Each may be as large as a request.</summary>
+    public const int PageRecords = 8;
 
-    // Each may be as large as a request.
-    private const int PageRecords = 8;
+    private const int PageLeases = 4096;
 
     /// <summary>Lists some blobs of one view.</summary>
     public delegate IReadOnlyList<NamedBlob> Lister(ReadOnlyMemory<byte> prefix, ReadOnlyMemory<byte> after, int count);
@@ -30,6 +30,12 @@ internal static class StoreTables
             if (!record.Name.Span.SequenceEqual(BackupState.Blob.Span))
                 entries.Record(BlobNames.RecordOf(record.Name.Span).ToArray(), StoredRecords.Read("", record.Value).Value);
         });
+
+    public static void PutLease(MvccWriteTransaction batch, long id, long timeToLive) =>
+        batch.PutBlob(BlobNames.Lease(id), new LeaseRecord(timeToLive, BackupLoader.RecordVersion, timeToLive).Encode().Span);
+
+    public static void PutRecord(MvccWriteTransaction batch, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value) =>
+        batch.PutBlob(BlobNames.Record(name), StoredRecords.Write(value, BackupLoader.RecordVersion));
 
     public static long Digest(IEnumerable<ReadOnlyMemory<byte>> table)
     {

@@ -1,22 +1,14 @@
 namespace RaftKv.Backups;
 
-/// <summary>All backups of one place, and the choice of a state among them. Nothing older than what was asked for is ever chosen silently.</summary>
-internal sealed class BackupCatalog
+/// <summary>All backups in a target, and the choice of a state among them. An older or ambiguous state is never chosen silently.</summary>
+internal sealed class BackupCatalog(BackupPlace place)
 {
-    private readonly string _place;
+    private const int ComparedFilesMax = 3;
 
-    public BackupCatalog(BackupPlace place)
-    {
-        _place = place.ToString();
-        Histories =
-        [
-            .. BackupHistory.Parse(place.List()).GroupBy(static file => file.History).Select(static files => new BackupHistory(files.Key, files))
-                .Where(static history => history.Changes.Count > 0).OrderBy(static history => history.Changes[^1].Time),
-        ];
-    }
+    private readonly BackupListing _listing = new(place.List());
 
-    /// <summary>The one that was written to last is the last.</summary>
-    public IReadOnlyList<BackupHistory> Histories { get; }
+    /// <inheritdoc cref="BackupListing.Histories"/>
+    public IReadOnlyList<BackupHistory> Histories => _listing.Histories;
 
     public static RaftKvException Refusal(string message, Exception? cause = null) =>
         new(message, WriteOutcome.NotApplied, null, cause) { Error = RaftKvError.Storage };
@@ -24,73 +16,99 @@ internal sealed class BackupCatalog
     /// <summary>The revisions that can be restored without a gap, oldest first.</summary>
     public static List<(BackupName First, BackupName Last)> Ranges(BackupHistory history) =>
     [
-        .. history.Restorable().GroupBy(static reached => reached.Full).Select(static chain => (chain.Key, chain.Last().Changes))
-            .OrderBy(static range => range.Changes, BackupName.Order),
+        .. history.Restorable().Index().GroupBy(static reached => reached.Item.Full).OrderBy(static chain => chain.Last().Index)
+            .Select(static chain => (chain.Key, chain.Last().Item.Changes)),
     ];
 
     /// <summary>Names the newest state that needs none of some files.</summary>
     public static string LastWithout(BackupHistory history, IReadOnlyCollection<BackupName> bad, long revisionMax) =>
-        new BackupHistory(history.Id, history.Fulls.Concat(history.Changes).Except(bad)).Restorable()
-            .LastOrDefault(reached => reached.Changes.Revision <= revisionMax).Changes is { } last
+        history.Without(bad).Restorable().LastOrDefault(reached => reached.Changes.Revision <= revisionMax).Changes is { } last
             ? $"The last state that can be restored is revision {last.Revision} of {BackupName.Describe(last.Time)}."
             : "No state before it can be restored.";
 
-    /// <exception cref="RaftKvException">There is no such state, or it is in doubt whose is meant.</exception>
-    public RestorePlan Choose(RestoreOptions options)
+    /// <exception cref="RaftKvException">There is no such state, or the request is ambiguous.</exception>
+    public RestorePlan Choose(RestoreOptions options, DateTimeOffset now)
     {
-        List<BackupHistory> line = Line(options.History);
-        long newest = Histories.Where(history => history.Id >> 32 == line[0].Id >> 32).Max(static history => history.Changes[^1].Revision);
+        BackupHistory[] line = [.. _listing.Line(Meant(options.History))];
+        long newest = _listing.NewestRevision(line[0]);
         foreach (BackupHistory history in line)
         {
-            RestorePlan[] plans = [.. Candidates(history, options).Select(last =>
+            RestorePlan[] plans = [.. Candidates(history, options, now).Select(last =>
                 new RestorePlan(history, last, options.Revision == 0 ? last.Revision : options.Revision, newest))];
+            if (plans.Length > 0 && history != line[0] && options.Revision > _listing.SharedRevision(history))
+            {
+                throw Refusal($"Revision {options.Revision} exists only in the abandoned history {BackupName.Describe(history.Id)}, and may mean "
+                    + $"another write in its successor {BackupName.Describe(line[0].Id)}. To restore it, name the abandoned history.");
+            }
             if (plans.FirstOrDefault(static plan => plan.Fulls.Any()) is { } plan)
-                return plan;
+                return RequireOneBranch(plan);
             if (plans is [var broken, ..])
                 throw Refusal($"{Missing(broken)} {LastWithout(history, [], broken.Revision)}");
         }
         string asked = options.Time is { } time ? $"state of {BackupName.Describe(time)} or before" : $"revision {options.Revision}";
-        IEnumerable<string> ranges = line.AsEnumerable().Reverse().SelectMany(Ranges).TakeLast(10).Select(static range =>
+        IEnumerable<string> ranges = line.Reverse().SelectMany(Ranges).TakeLast(10).Select(static range =>
             $"{range.First.Revision} to {range.Last.Revision} (until {BackupName.Describe(range.Last.Time)})");
-        throw Refusal($"{_place} has no {asked}. The revisions that can be restored are: {string.Join(", ", ranges.DefaultIfEmpty("none"))}.");
+        throw Refusal($"{place} has no {asked}. The revisions that can be restored are: {string.Join(", ", ranges.DefaultIfEmpty("none"))}.");
     }
 
     /// <summary>The plan that another member began.</summary>
     /// <exception cref="RaftKvException">Its files are not here.</exception>
     public RestorePlan Resume(BackupName last, long revision, long newest) =>
-        Histories.FirstOrDefault(history => history.Id == last.History && history.Has(last)) is { } found
-        && new RestorePlan(found, last, revision, newest) is var plan && plan.Fulls.Any()
+        _listing.Of(last.History) is var found && found.Has(last) && new RestorePlan(found, last, revision, newest) is var plan && plan.Fulls.Any()
             ? plan
-            : throw Refusal($"The cluster has begun to restore {last}, but {_place} lacks that file or one before it.");
+            : throw Refusal($"The cluster has begun to restore {last}, but {place} lacks that file or one before it.");
 
-    private static IEnumerable<BackupName> Candidates(BackupHistory history, RestoreOptions options)
+    // Best first. Leases and records change without a revision, so several files may end at one, and the last of them counts.
+    private static IEnumerable<BackupName> Candidates(BackupHistory history, RestoreOptions options, DateTimeOffset now)
     {
-        if (options.Revision != 0)
-            return history.Changes.Where(file => file.From <= options.Revision && options.Revision <= file.Revision);
-        return history.Changes.Where(file => options.Time is not { } time || file.Time <= time).TakeLast(1);
+        if (options.Time is { } time)
+            return TimeChoice.Choose(history.MainLine(), time, now) is { } saved ? [saved] : [];
+        if (options.Revision == 0)
+            return [history.Head];
+        return history.MainLine().Reverse().Concat(history.Changes).Distinct()
+            .Where(file => file.From <= options.Revision && options.Revision <= file.Revision)
+            .OrderBy(file => file.Revision == options.Revision && IsMain(file) ? 0 : 1);
+
+        bool IsMain(BackupName file) => history.MainLine().Contains(file);
     }
 
     private string Missing(RestorePlan plan) => plan.History.Ancestry(plan.Last).Last() is var first && first.Parent == 0
-        ? $"{_place} lacks the full backup *-{first.Id:x12}.full, which {first} follows; it may never have been completed."
-        : $"{_place} lacks the file *-{first.From}-{first.Parent:x12}-*.changes, which {first} follows.";
+        ? $"{place} lacks the full backup *-{first.Id:x12}.full, which {first} follows; it may never have been completed."
+        : $"{place} lacks the file *-{first.From}-{first.Parent:x12}-*.changes, which {first} follows.";
 
-    // The cluster that is meant, then those that it was restored from.
-    private List<BackupHistory> Line(string? named)
+    private BackupHistory Meant(string? named)
     {
         if (Histories.Count == 0)
-            throw Refusal($"{_place} holds no backup. Name the place that has them; to begin without one, leave the restore out.");
+            throw Refusal($"{place} holds no backup. Name the place that has them; to begin without one, leave the restore out.");
         BackupHistory[] meant = string.IsNullOrEmpty(named)
-            ? [.. Histories.Where(history => !Histories.Any(other => Follows(other, history)))]
+            ? [.. Histories.Where(history => !_listing.IsReplaced(history))]
             : [.. Histories.Where(history => BackupName.Describe(history.Id) == named)];
         if (meant is [var one])
-            return [one, .. Histories.Where(history => Follows(one, history)).Reverse()];
+            return one;
         IEnumerable<string> all = Histories.Select(static history =>
-            $"{BackupName.Describe(history.Id)} (revision {history.Changes[^1].Revision} of {BackupName.Describe(history.Changes[^1].Time)})");
-        throw Refusal($"{_place} holds the backups of {(meant.Length == 0 ? $"no cluster {named}" : "several clusters")}. "
+            $"{BackupName.Describe(history.Id)} (revision {history.Head.Revision} of {BackupName.Describe(history.Head.Time)})");
+        throw Refusal($"{place} holds the backups of {(string.IsNullOrEmpty(named) ? "several clusters" : $"no cluster {named}")}. "
             + $"Name one of these as the history to restore: {string.Join(", ", all)}.");
     }
 
-    // Two that were written at the same time are two clusters, even if one was restored from the other.
-    private static bool Follows(BackupHistory later, BackupHistory earlier) =>
-        later.Id >> 32 == earlier.Id >> 32 && later.Changes[0].Time > earlier.Changes[^1].Time;
+    // A cluster that was put back from a copy starts a new history, but earlier builds wrote a side branch with lower revisions and later times.
+    private RestorePlan RequireOneBranch(RestorePlan plan)
+    {
+        BackupHistory history = plan.History;
+        BackupName[] main = [.. history.Ancestry(history.Head)];
+        IEnumerable<(BackupName Own, BackupName Rival)> overlaps =
+            from rival in history.Changes.Where(file => file.Time > history.Head.Time && file.From < plan.Revision).Except(main)
+            from own in main
+            where Math.Max(own.From, rival.From) < Math.Min(own.Revision, rival.Revision)
+            select (own, rival);
+        foreach ((BackupName own, BackupName rival) in overlaps.Take(ComparedFilesMax))
+        {
+            if (ChangeEntries.Conflict(place.Read(own), place.Read(rival), Math.Max(own.From, rival.From), Math.Min(own.Revision, rival.Revision)))
+            {
+                throw Refusal($"{own} and {rival} in {place} hold different writes for the same revisions, because a data directory was put back "
+                    + "from a copy or cloned. Move the unwanted file, and the files of changes that follow it, to another place.");
+            }
+        }
+        return plan;
+    }
 }

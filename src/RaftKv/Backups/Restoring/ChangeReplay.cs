@@ -1,4 +1,3 @@
-using System.Buffers;
 using RaftKv.Commands;
 using RaftKv.Machine;
 using RaftKv.Storage.Mvcc;
@@ -14,47 +13,35 @@ internal sealed class ChangeReplay(MvccStore store, long revision, bool keepsHis
     private const int BatchBytesMax = 8 << 20;
     private const int PageBlobs = 64;
 
-    // For a lease that began and ended between two files.
-    private const long UnknownLeaseMilliseconds = 5000;
-
-    // These tell of the members of the cluster that was saved.
-    private static readonly string[] MemberRecords = ["etcd/members", "raftkv/older-than-peers"];
+    // It describes the members of the cluster that was saved.
+    private const string MemberRecord = "etcd/members";
 
     // What the full backup has, the first file may have again.
     private readonly long _fullRevision = store.Revision;
-    private readonly HashSet<long> _unknownLeases = [];
     private MvccWriteTransaction _batch = store.BeginWrite();
-    private TransientValues[]? _transient;
     private long _batchBytes;
     private int _batchVersions;
 
     /// <exception cref="InvalidDataException">The file is cut or damaged.</exception>
     public void Apply(BackupName file, IEnumerable<ReadOnlyMemory<byte>> content)
     {
-        bool isWhole = file.Revision <= revision;
-        ArrayBufferWriter<byte> waiting = new();
+        PartialFile? partial = file.Revision <= revision ? null : new PartialFile(file, revision, Math.Max(file.From, _fullRevision));
         bool hasEnded = false;
-        foreach (ReadOnlyMemory<byte> piece in content)
+        foreach (BackupEntry entry in ChangeEntries.Read(content))
         {
-            waiting.Write(piece.Span);
-            ReadOnlyMemory<byte> rest = waiting.WrittenMemory;
-            while (BackupEntry.TryTake(ref rest, out BackupEntry entry))
-            {
-                hasEnded = entry.Kind == BackupEntryKind.End && entry.Revision == file.Revision;
-                if (entry.Kind == BackupEntryKind.Version)
-                    Take(entry, isWhole);
-                else if (isWhole || (entry.Kind == BackupEntryKind.Lease && _unknownLeases.Contains(entry.Lease)))
-                    TakeTable(entry);
-                if ((_batchBytes += entry.Key.Length + entry.Value.Length + 64) > BatchBytesMax)
-                    Commit();
-            }
-            if (rest.Length == waiting.WrittenCount)
-                continue;
-            waiting.ResetWrittenCount();
-            waiting.Write(rest.Span);
+            hasEnded = entry.Kind == BackupEntryKind.End && entry.Revision == file.Revision;
+            if (entry.Kind == BackupEntryKind.Version && entry.Revision > _fullRevision && entry.Revision <= revision)
+                Load(entry);
+            if (partial is null)
+                TakeTable(entry);
+            else
+                partial.Take(_batch, entry);
+            if ((_batchBytes += entry.Key.Length + entry.Value.Length + 64) > BatchBytesMax)
+                Commit();
         }
-        if (!hasEnded || waiting.WrittenCount > 0)
+        if (!hasEnded)
             throw new InvalidDataException("it lacks its last entry");
+        partial?.Complete(_batch);
     }
 
     /// <summary>Removes what only the old cluster had a use for, and makes the state durable.</summary>
@@ -65,9 +52,8 @@ internal sealed class ChangeReplay(MvccStore store, long revision, bool keepsHis
             _batch.SkipRevisions(revision - _batch.Revision);
         Clear(BlobNames.Sessions);
         Clear(BlobNames.Alarms);
-        foreach (string name in MemberRecords)
-            _batch.DeleteBlob(BlobNames.Record(KeyRange.Bytes(name)));
-        _batch.PutBlob(BackupState.Blob.Span, StoredRecords.Write(new BackupState { History = history }.Encode().Span, BackupLoader.RecordVersion));
+        _batch.DeleteBlob(BlobNames.Record(KeyRange.Bytes(MemberRecord)));
+        StoreTables.PutRecord(_batch, KeyRange.Bytes(BackupState.RecordName), new BackupState { History = history }.Encode().Span);
         Commit();
         _batch.Dispose();
         store.Checkpoint();
@@ -75,35 +61,15 @@ internal sealed class ChangeReplay(MvccStore store, long revision, bool keepsHis
 
     public void Dispose() => _batch.Dispose();
 
-    private void Take(in BackupEntry version, bool isWhole)
+    private void Load(in BackupEntry version)
     {
-        if (version.Revision > revision)
-        {
-            DropIfLost(version.Key);
-            return;
-        }
-        if (version.Revision <= _fullRevision)
-            return;
         if (version.Revision < _batch.Revision)
             throw new InvalidDataException($"its revision {version.Revision} comes after {_batch.Revision}");
         _batch.Load(version.ToVersion());
         _batchVersions++;
-        if (!isWhole && version.Lease != 0 && _batch.GetBlob(BlobNames.Lease(version.Lease)) is null && _unknownLeases.Add(version.Lease))
-            PutLease(version.Lease, UnknownLeaseMilliseconds);
     }
 
-    // A value that the store drops once it is replaced was saved as empty. For a cache no value is right, and an empty one is wrong.
-    private void DropIfLost(ReadOnlyMemory<byte> key)
-    {
-        _transient ??= TransientRecords.Read(_batch);
-        if (Array.Exists(_transient, rule => key.Span.StartsWith(rule.KeyPrefix.Span))
-            && _batch.Get(key.Span) is { Value.IsEmpty: true } found && found.ModRevision > _fullRevision)
-        {
-            _batch.BeginCommand();
-            _batch.DeleteRange(key);
-        }
-    }
-
+    // The entries of a journal look like records, and the table that follows them clears them away.
     private void TakeTable(in BackupEntry entry)
     {
         if (entry.Kind == BackupEntryKind.Leases)
@@ -111,13 +77,10 @@ internal sealed class ChangeReplay(MvccStore store, long revision, bool keepsHis
         else if (entry.Kind == BackupEntryKind.Records)
             Clear(BlobNames.Record([]));
         else if (entry.Kind == BackupEntryKind.Lease)
-            PutLease(entry.Lease, entry.TimeToLive);
+            StoreTables.PutLease(_batch, entry.Lease, entry.TimeToLive);
         else if (entry.Kind == BackupEntryKind.Record)
-            _batch.PutBlob(BlobNames.Record(entry.Key.Span), StoredRecords.Write(entry.Value.Span, BackupLoader.RecordVersion));
+            StoreTables.PutRecord(_batch, entry.Key.Span, entry.Value.Span);
     }
-
-    private void PutLease(long id, long timeToLive) =>
-        _batch.PutBlob(BlobNames.Lease(id), new LeaseRecord(timeToLive, BackupLoader.RecordVersion, timeToLive).Encode().Span);
 
     private void Clear(ReadOnlyMemory<byte> prefix)
     {

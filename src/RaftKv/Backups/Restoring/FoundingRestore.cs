@@ -102,7 +102,7 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
     {
         BackupPlace place = new(BackupPlace.TargetOf(restore.Folder, restore.Target), cancellationToken);
         BackupCatalog catalog = new(place);
-        RestorePlan plan = progress is null ? catalog.Choose(restore) : Resume(catalog, progress);
+        RestorePlan plan = progress is null ? catalog.Choose(restore, options.TimeProvider.GetUtcNow()) : Resume(catalog, progress);
         Tell($"restores revision {plan.Revision} of {BackupName.Describe(plan.Last.Time)} from {place}");
         StoreMemory memory = options.DivideMemory();
         using IStorageDirectory scratch = machine.Directory.OpenDirectory(ScratchFolder);

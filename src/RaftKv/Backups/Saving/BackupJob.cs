@@ -126,12 +126,21 @@ internal sealed class BackupJob
     }
 
     /// <summary>Writes a file, releases the view, and reads the file back. A file that differs from what was written is deleted.</summary>
-    public async Task SaveAsync(string name, IEnumerable<ReadOnlyMemory<byte>> content)
+    /// <param name="name">The file's name.</param>
+    /// <param name="content">Its content.</param>
+    /// <param name="findDefect">Examines the source before the view is released, and says what is wrong with it.</param>
+    public async Task SaveAsync(string name, IEnumerable<ReadOnlyMemory<byte>> content, Func<string?>? findDefect = null)
     {
         using (IEnumerator<ReadOnlyMemory<byte>> frames = BackupFrames.Write(name, Paced(content)).GetEnumerator())
         using (PieceStream stream = new(frames))
             await _threads.Wait(_target.WriteAsync(name, stream, _cancellation.Token), _cancellation.Token);
+        string? defect = findDefect?.Invoke();
         Release();
+        if (defect is not null)
+        {
+            await Delete(name);
+            throw new IOException($"{name} is not kept, because {defect}.");
+        }
         try
         {
             using Stream file = await OpenAsync(name).InPlace() ?? throw new IOException($"{name} was written to {_target}, but is not there.");

@@ -1,12 +1,13 @@
 using RaftKv.Calls;
 using RaftKv.Commands;
+using RaftKv.Machine;
 using RaftKv.Node;
 using RaftKv.Raft;
 using RaftKv.Records;
 
 namespace RaftKv.Backups;
 
-/// <summary>Has backups saved while this member leads, gives up those that hang, and tells on any member how they are.</summary>
+/// <summary>Schedules backups while this member leads, cancels those that hang, and reports their status on any member.</summary>
 internal sealed class BackupKeeper : IDisposable
 {
     private const int IntervalsUntilOverdue = 3;
@@ -17,15 +18,17 @@ internal sealed class BackupKeeper : IDisposable
     private static readonly TimeSpan StopPatience = TimeSpan.FromSeconds(2);
 
     private readonly IRaftNode _node;
+    private readonly KeyValueStateMachine _machine;
     private readonly StoreReader _reader;
     private readonly BackupSettings _settings;
     private readonly BackupThreads _threads;
     private readonly Func<BackupWriter> _beginTerm;
-    private readonly DateTimeOffset _openedAt;
     private readonly ITimer _passes;
     private readonly Lock _lock = new();
     private BackupWriter? _writer;
     private BackupJob? _round;
+    private BackupJob? _lastRound;
+    private (DateTimeOffset? LastGood, long SeenAt) _seen;
     private Task _givingUp = Task.CompletedTask;
     private bool _isWanted;
     private bool _isClosed;
@@ -34,7 +37,8 @@ internal sealed class BackupKeeper : IDisposable
 
     public BackupKeeper(IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreRecords records, BackupSettings settings)
     {
-        (_node, _reader, _settings, _openedAt) = (node, reader, settings, settings.Now);
+        (_node, _machine, _reader, _settings, _seen) = (node, machine, reader, settings, (null, settings.Timestamp));
+        machine.Journal = new TableJournal(BackupState.RecordName);
         _threads = new BackupThreads(machine, node.Time);
         _beginTerm = () => new BackupWriter(node, machine, reader, records, settings, _threads);
         TimeSpan pass = settings.Interval / 2 < PassMax ? settings.Interval / 2 : PassMax;
@@ -46,13 +50,13 @@ internal sealed class BackupKeeper : IDisposable
         get
         {
             BackupState state = ReadState();
-            TimeSpan age = _settings.Now - (state.LastGood ?? _openedAt);
+            TimeSpan age = Age(state);
             bool isOverdue = age > (IntervalsUntilOverdue * _settings.Interval) + _settings.Timeout;
             return new BackupStatus
             {
                 LastGood = state.LastGood,
                 Revision = state.GoodRevision,
-                Age = age > TimeSpan.Zero ? age : TimeSpan.Zero,
+                Age = age,
                 IsOverdue = isOverdue,
                 Failure = isOverdue && _node.Status is { Raft.Configuration.Identity: 0, StopReason: null } && _node.Leader is not null
                     ? "The cluster's format is too old for backups: upgrade all members, and activate the format."
@@ -80,7 +84,30 @@ internal sealed class BackupKeeper : IDisposable
         }
     }
 
-    public Task SaveLastAsync(TimeSpan patience) => Task.CompletedTask;
+    /// <summary>Saves what is unsaved if this member leads, and schedules nothing more. The task never fails.</summary>
+    /// <param name="timeout">How long to wait for that.</param>
+    public async Task SaveLastAsync(TimeSpan timeout)
+    {
+        RaftNodeStatus status = _node.Status;
+        lock (_lock)
+        {
+            if (!_isClosed && Leads(status) && _givingUp.IsCompleted && (_writer is null || _writer.Term == status.Raft.Term))
+            {
+                BackupWriter writer = _writer ??= _beginTerm();
+                (BackupJob job, Task? previous) = (_lastRound = writer.NewJob(), _round?.Running);
+                job.Start(() => RunLastAsync(writer, job, previous));
+            }
+            _isClosed = true;
+        }
+        try
+        {
+            await (_lastRound?.Running ?? Task.CompletedTask).WaitAsync(timeout, _node.Time).InPlace();
+        }
+        catch (TimeoutException)
+        {
+            BackupLog.LastUnsaved(_settings.Logger, status.NodeId, timeout);
+        }
+    }
 
     public void Dispose()
     {
@@ -92,9 +119,32 @@ internal sealed class BackupKeeper : IDisposable
             ended = GiveUp(_writer, null);
         }
         if (_threads.IsSimulated)
-            Cancel(_round, _writer);
+            Cancel(JobsOf(_writer));
         else
             Task.WaitAny([ended], StopPatience);
+    }
+
+    private static bool Leads(RaftNodeStatus status) =>
+        status is { StopReason: null, IsRebuilding: false, Raft.Role: Role.Leader, Raft.Configuration.Identity: not 0 }
+        && status.ActiveFormat.Machine >= MachineFormat.Second;
+
+    private static void Cancel(IEnumerable<BackupJob> jobs)
+    {
+        foreach (BackupJob job in jobs)
+            job.Cancel();
+    }
+
+    // A leader whose clock was ahead must not hide that its backups have stopped, so the time since this member saw the last one counts too.
+    private TimeSpan Age(BackupState state)
+    {
+        lock (_lock)
+        {
+            long now = _settings.Timestamp;
+            if (_seen.LastGood != state.LastGood)
+                _seen = (state.LastGood, now);
+            TimeSpan measured = _settings.Between(_seen.SeenAt, now);
+            return _settings.Now - state.LastGood is { } dated && dated > measured ? dated : measured;
+        }
     }
 
     private BackupState ReadState()
@@ -114,8 +164,7 @@ internal sealed class BackupKeeper : IDisposable
     private void Pass()
     {
         RaftNodeStatus status = _node.Status;
-        bool leads = status is { StopReason: null, IsRebuilding: false, Raft.Role: Role.Leader, Raft.Configuration.Identity: not 0 }
-            && status.ActiveFormat.Machine >= MachineFormat.Second;
+        bool leads = Leads(status);
         lock (_lock)
         {
             if (_isClosed)
@@ -137,47 +186,66 @@ internal sealed class BackupKeeper : IDisposable
             }
             else if (_round is not { Running.IsCompleted: false } && (_isWanted || IsDue(writer)))
             {
-                BackupJob job = new(_settings.Target, _reader, _threads);
+                BackupJob job = writer.NewJob();
                 (_round, _isWanted) = (job, false);
-                job.Start(() => RunAsync(writer, job));
+                job.Start(() => RunAsync(writer, job, isLast: false));
             }
         }
     }
 
     private bool IsDue(BackupWriter writer) =>
-        _round is not { } last || last.Elapsed >= _settings.Interval || (writer.Full is { Job.Running.IsCompleted: true } && _state.Failure is null);
+        _round is not { } last || last.Elapsed >= _settings.Interval || (writer.Full is { Running.IsCompleted: true } && _state.Failure is null);
 
     private bool HasStalled(BackupWriter writer) =>
-        (_round is { Running.IsCompleted: false } round && round.Stalled > _settings.Timeout)
-        || (writer.Full is { Job.Running.IsCompleted: false } full && full.Job.Stalled > _settings.Timeout);
+        Array.Exists(JobsOf(writer), job => job.Running is { IsCompleted: false } && job.Stalled > _settings.Timeout);
 
-    private static void Cancel(BackupJob? round, BackupWriter? writer)
-    {
-        round?.Cancel();
-        writer?.Full?.Job.Cancel();
-    }
+    private BackupJob[] JobsOf(BackupWriter? writer) => [.. ((BackupJob?[])[_round, _lastRound]).OfType<BackupJob>(), .. writer?.Jobs ?? []];
 
     // Completes when the writer's threads have ended. Cancelling runs code of the target, so it has a thread too.
     private Task GiveUp(BackupWriter? writer, string? failure)
     {
-        BackupJob? round = _round;
+        BackupJob[] jobs = JobsOf(writer);
         return writer is null ? _givingUp : _threads.Run(async () =>
         {
-            Cancel(round, writer);
+            Cancel(jobs);
             if (failure is not null)
                 await FailAsync(writer, failure).InPlace();
-            await _threads.Wait(round?.Running ?? Task.CompletedTask);
-            // The round may have started a job meanwhile.
-            Cancel(null, writer);
-            await _threads.Wait(Task.WhenAny(writer.Full?.Job.Running ?? Task.CompletedTask));
+            await WaitForAsync(jobs).InPlace();
+            // A round may have started a job meanwhile.
+            Cancel(writer.Jobs);
+            await WaitForAsync(writer.Jobs).InPlace();
         });
     }
 
-    private async Task RunAsync(BackupWriter writer, BackupJob job)
+    // How the jobs end does not matter here.
+    private async Task WaitForAsync(IEnumerable<BackupJob> jobs)
+    {
+        foreach (BackupJob job in jobs)
+        {
+            await _threads.Wait(Task.WhenAny(job.Running ?? Task.CompletedTask));
+            _ = job.Running?.Exception;
+        }
+    }
+
+    private async Task RunLastAsync(BackupWriter writer, BackupJob job, Task? previous)
+    {
+        await _threads.Wait(previous ?? Task.CompletedTask);
+        await RunAsync(writer, job, isLast: true).InPlace();
+        // Changes cannot be restored without a full backup before them, and a gap may have opened while the last one ran.
+        for (int tries = 0; tries < 2 && writer.Full is { } full && !job.IsCancelled && !IsSaved(); tries++)
+        {
+            await WaitForAsync([full]).InPlace();
+            await RunAsync(writer, job, isLast: true).InPlace();
+        }
+
+        bool IsSaved() => _state is { Full: not null, Last: { } last } && last.Revision >= _machine.Store.CompactedRevision;
+    }
+
+    private async Task RunAsync(BackupWriter writer, BackupJob job, bool isLast)
     {
         try
         {
-            _state = await writer.RoundAsync(job).InPlace();
+            _state = await writer.RoundAsync(job, isLast).InPlace();
         }
         catch (Exception e)
         {

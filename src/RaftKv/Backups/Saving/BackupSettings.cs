@@ -22,4 +22,9 @@ internal sealed class BackupSettings(KeyValueStoreOptions store, BackupOptions o
 
     /// <summary>The time of day, in whole milliseconds as names have it.</summary>
     public DateTimeOffset Now => DateTimeOffset.FromUnixTimeMilliseconds(store.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds());
+
+    /// <summary>A reading of the monotonic clock.</summary>
+    public long Timestamp => store.TimeProvider.GetTimestamp();
+
+    public TimeSpan Between(long start, long end) => end > start ? store.TimeProvider.GetElapsedTime(start, end) : TimeSpan.Zero;
 }

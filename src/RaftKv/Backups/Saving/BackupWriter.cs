@@ -1,4 +1,3 @@
-using System.Text;
 using RaftKv.Calls;
 using RaftKv.Node;
 using RaftKv.Raft;
@@ -7,63 +6,105 @@ using RaftKv.Records;
 namespace RaftKv.Backups;
 
 /// <summary>
-/// Saves backups for one term in which this member leads, a round at a time. Each round goes on from the file on record and puts its own on record,
-/// unless another leader has been there since: then its file is a branch that nothing follows.
+/// Saves backups for one term in which this member leads, a round at a time. Each round continues from the file on record and then records its
+/// own. If another leader has taken over meanwhile, that file is a side branch which nothing follows.
 /// </summary>
-internal sealed class BackupWriter(
-    IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreRecords records, BackupSettings settings, BackupThreads threads)
+internal sealed class BackupWriter
 {
-    // Each round looks for the last file and the full backup. Those between take a list of all, which is made less often the longer it is.
+    // The target is listed less often the more files it has, and as seldom as possible while nothing is written.
     private const int RoundsPerAuditMax = 60;
     private const int FilesPerRound = 100;
 
-    // Of so many files that a restore needs, each round looks at the end.
-    private const int EndsPerRound = 16;
+    private const int ChecksPerBusyRound = 16;
+    private const int ChecksPerIdleAudit = 4;
 
     // Full backups that fail, or follow gaps, take at most a fifth of the time.
     private const int RestPerFull = 4;
 
     private const int FailureLengthMax = 300;
 
-    private readonly Queue<BackupName> _unchecked = new();
+    // A term counts as at least this long, so that short-lived processes reach their next full backup too.
+    private static readonly TimeSpan FirstRoundMax = TimeSpan.FromSeconds(10);
+
+    private readonly IRaftNode _node;
+    private readonly KeyValueStateMachine _machine;
+    private readonly StoreReader _reader;
+    private readonly BackupSettings _settings;
+    private readonly BackupThreads _threads;
+    private readonly BackupRecord _record;
+    private readonly FileCheck _check;
     private volatile FullBackup? _full;
-    private int _roundsToAudit;
+
+    // A full backup that is verified but not yet on record.
+    private FullBackup? _verified;
+    private long? _recordedAt;
+    private int _roundsSinceAudit = RoundsPerAuditMax;
+    private int _roundsPerBusyAudit;
+    private bool _hasSaved;
     private (long Since, TimeSpan Time) _rest;
     private string? _fullFailure;
     private bool _isPruningDue;
 
-    public Term Term { get; } = node.Status.Raft.Term;
+    public BackupWriter(
+        IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreRecords records, BackupSettings settings, BackupThreads threads)
+    {
+        (_node, _machine, _reader, _settings, _threads) = (node, machine, reader, settings, threads);
+        _record = new BackupRecord(node, reader, records, settings, threads);
+        _check = new FileCheck(settings, NewJob, node.Time);
+    }
 
-    /// <summary>The full backup that is under way, or has ended and is not on record yet.</summary>
-    public FullBackup? Full => _full;
+    public Term Term => _record.Term;
 
-    private NodeId Self => node.Status.NodeId;
+    /// <summary>The full backup that is running, or that has ended since the last round.</summary>
+    public BackupJob? Full => _full?.Job;
+
+    /// <summary>The jobs that run beside the rounds.</summary>
+    public IEnumerable<BackupJob> Jobs => ((BackupJob?[])[Full, _check.Job]).OfType<BackupJob>();
+
+    private NodeId Self => _node.Status.NodeId;
+
+    public BackupJob NewJob() => new(_settings.Target, _reader, _threads);
 
     /// <summary>Saves what has changed, and begins a full backup if one is due.</summary>
+    /// <param name="job">Does the work.</param>
+    /// <param name="isLast">Whether the member is stopping. Only what a restore of the newest state needs is done then.</param>
     /// <returns>What is on record afterwards.</returns>
-    public async Task<BackupState> RoundAsync(BackupJob job)
+    public async Task<BackupState> RoundAsync(BackupJob job, bool isLast)
     {
-        DateTimeOffset began = settings.Now;
-        await threads.Wait(node.ReadBarrierAsync());
+        DateTimeOffset began = _settings.Now;
+        // The other members may be stopping too, and a leader that has committed in its term holds all that it has acknowledged.
+        if (!isLast || _recordedAt is null)
+            await _threads.Wait(_node.ReadBarrierAsync());
         try
         {
-            BackupState state = await CheckEndsAsync(job, await AuditAsync(job, TakeFull(await ClaimAsync().InPlace())).InPlace()).InPlace();
-            state = await SaveAsync(job, state, began).InPlace() with { Failure = _fullFailure, FailedAt = _fullFailure is null ? null : began };
-            state = await RecordAsync(state).InPlace();
+            BackupState before = await _record.ClaimAsync().InPlace();
+            long timestamp = _settings.Timestamp;
+            BackupState state = TakeCheck(TakeFull(Age(before, timestamp)));
+            bool isBusy = _hasSaved || state.Last?.Revision != _reader.Use(static store => store.Revision);
+            TargetAudit? audit = null;
+            if (await IsAuditDueAsync(job, state, isBusy, isLast).InPlace())
+                (state, audit) = await AuditAsync(job, state).InPlace();
+            state = await SaveAsync(job, state, audit, began, isLast).InPlace();
+            if (isLast && (state.Last, state.Full) == (before.Last, before.Full))
+                return before;
+            state = await _record.WriteAsync(state with { Failure = _fullFailure, FailedAt = _fullFailure is null ? null : began }).InPlace();
+            (_recordedAt, _verified) = (timestamp, null);
             if (_full is { Job.Running: null } due)
                 due.Start();
-            if (_isPruningDue && state.Full is { } newest)
-                await PruneAsync(job, newest).InPlace();
+            if (_isPruningDue && state.Full is not null && !isLast)
+                await PruneAsync(job, state).InPlace();
+            if ((isBusy || audit is not null) && !isLast)
+                _check.Start(isBusy ? ChecksPerBusyRound : ChecksPerIdleAudit);
             return state;
         }
         catch
         {
-            _roundsToAudit = 0;
+            _roundsSinceAudit = RoundsPerAuditMax;
             throw;
         }
         finally
         {
-            // A full backup counts only with its changes on record.
+            // A full backup is of use only if its changes are on record.
             if (_full is { Job.Running: null } unused)
             {
                 unused.Job.Release();
@@ -72,163 +113,171 @@ internal sealed class BackupWriter(
         }
     }
 
-    /// <summary>Tells all members that saving fails.</summary>
-    /// <exception cref="RaftKvException">They cannot be told.</exception>
+    /// <summary>Reports to all members that saving fails.</summary>
+    /// <exception cref="RaftKvException">The report cannot be committed.</exception>
     public Task<BackupState> FailAsync(string failure)
     {
-        BackupState state = reader.Read(BackupState.Read);
-        return RecordAsync(state with { Failure = Announce(failure, state.Failure), FailedAt = settings.Now });
+        BackupState state = _reader.Read(BackupState.Read);
+        return _record.WriteAsync(state with { Failure = Announce(failure, state.Failure), FailedAt = _settings.Now });
     }
 
     private string Announce(string failure, string? known)
     {
         failure = failure.Length > FailureLengthMax ? failure[..FailureLengthMax] : failure;
         if (known is null)
-            BackupLog.Failed(settings.Logger, Self, failure);
+            BackupLog.Failed(_settings.Logger, Self, failure);
         return failure;
     }
 
-    // A cluster that was restored or forced anew has another identity or name, and may differ from what the files of its record hold.
-    private async Task<BackupState> ClaimAsync()
+    // Each leader adds the time that it measures, because wall clocks jump and differ.
+    private BackupState Age(BackupState state, long timestamp)
     {
-        BackupState state = reader.Read(BackupState.Read);
-        uint own = Crc32C.Compute(Encoding.UTF8.GetBytes($"{settings.ClusterId} {node.Status.Raft.Configuration.Identity:x}"));
-        if (state.History != 0 && (uint)state.History == own)
-            return state;
-        ulong family = (state.History != 0 ? state.History : (ulong)node.DrawNumber()) >> 32;
-        return await RecordAsync(new BackupState { Version = state.Version, History = (family << 32) | own }).InPlace();
+        TimeSpan first = _settings.Interval < FirstRoundMax ? _settings.Interval : FirstRoundMax;
+        return state with { FullAge = state.FullAge + (_recordedAt is { } since ? _settings.Between(since, timestamp) : first) };
     }
 
     private BackupState TakeFull(BackupState state)
     {
-        if (_full is not { Job.Running.IsCompleted: true } ended)
-            return state;
-        _full = null;
-        _rest = (node.Time.GetTimestamp(), RestPerFull * ended.Job.Duration);
-        if (ended.Job.Running!.Exception?.GetBaseException() is { } failure)
+        if (_full is { Job.Running.IsCompleted: true } ended)
         {
-            _fullFailure = Announce(ended.Job.IsCancelled ? $"{ended.Name} made no progress for {settings.Timeout}." : failure.Message, _fullFailure);
-            _rest.Time += settings.Interval;
-            return state;
+            _full = null;
+            _rest = (_node.Time.GetTimestamp(), RestPerFull * ended.Job.Duration);
+            if (ended.Job.Running!.Exception?.GetBaseException() is { } failure)
+            {
+                _fullFailure = Announce(failure.Message, _fullFailure);
+                _rest.Time += _settings.Interval;
+                return state;
+            }
+            BackupLog.FullSaved(_settings.Logger, Self, ended.Name);
+            (_verified, _fullFailure, _isPruningDue, _roundsSinceAudit) = (ended, null, true, RoundsPerAuditMax);
+            _check.Clear();
         }
-        BackupLog.FullSaved(settings.Logger, Self, ended.Name.ToString());
-        (_fullFailure, _isPruningDue, _roundsToAudit) = (null, true, 0);
-        _unchecked.Clear();
-        return state.Full is null && state.Last is { } last
-            ? state with { Full = ended.Name, LastGood = last.Time, GoodRevision = last.Revision }
-            : state with { Full = ended.Name };
+        if (_verified is not { Name: var name } || name.History != state.History)
+            return state;
+        if (name.Generation != 0)
+            state = state with { Generation = name.Generation, FullAge = _verified.Job.Elapsed };
+        return state with { Full = name };
     }
 
-    // Changes are of use only behind all that came before them, in this member's target.
-    private async Task<BackupState> AuditAsync(BackupJob job, BackupState state)
+    private BackupState TakeCheck(BackupState state)
     {
-        if (_roundsToAudit-- > 0 && state is { Last: { } last, Full: { } full } && await job.HasAsync(last).InPlace() && await job.HasAsync(full).InPlace())
+        // A file from before the newest full backup no longer matters.
+        if (_check.TakeResult() is not var (file, defect) || state.Full is not { } full || file.Revision < full.Revision)
             return state;
-        // Until the full backup is whole there is nothing to find.
-        if (_full is not null && state.Full is null)
-            return state;
-        IReadOnlyList<string> names = await job.List();
-        _roundsToAudit = Math.Min(RoundsPerAuditMax, names.Count / FilesPerRound);
-        foreach (string name in names.Where(name => IsLeftOver(name, state.History)))
-            await job.Delete(name);
-        BackupHistory history = new(state.History, BackupHistory.Parse(names));
-        if (state.Last is { } known && history.Has(known) && history.FullsBefore(known).FirstOrDefault() is { } found)
-        {
-            if (_unchecked.Count == 0)
-            {
-                foreach (BackupName file in history.Between(found, known).Prepend(found))
-                    _unchecked.Enqueue(file);
-            }
-            return state with { Full = found };
-        }
-        if (state.Full is not null)
-            BackupLog.Gap(settings.Logger, Self, $"{settings.Target} lacks files that lead to {state.Last}; is it shared by all members?");
+        _check.Clear();
+        BackupLog.Gap(_settings.Logger, Self, $"{file} in {_settings.Target} cannot be restored: {defect}");
         return state with { Last = null, Full = null };
     }
 
-    // Each file was read back when it was written. To read all again and again would cost the target too much.
-    private async Task<BackupState> CheckEndsAsync(BackupJob job, BackupState state)
+    private async Task<bool> IsAuditDueAsync(BackupJob job, BackupState state, bool isBusy, bool isLast)
     {
-        for (int left = EndsPerRound; left > 0 && state.Full is not null && _unchecked.TryDequeue(out BackupName? file); left--)
-        {
-            using Stream? opened = await job.OpenAsync(file).InPlace();
-            bool? isCut = opened is null ? false : opened.CanSeek ? !BackupFrames.HasEnd(opened) : null;
-            job.Step();
-            if (isCut == false)
-                continue;
-            _unchecked.Clear();
-            if (isCut is null)
-                break;
-            BackupLog.Gap(settings.Logger, Self, $"{file} in {settings.Target} is cut off");
-            return state with { Last = null, Full = null };
-        }
-        return state;
+        // Until the full backup is complete there is nothing to find.
+        if (_full is not null && state.Full is null)
+            return false;
+        if (isLast || _roundsSinceAudit++ >= (isBusy ? _roundsPerBusyAudit : RoundsPerAuditMax) || state is not { Last: { } last, Full: { } full })
+            return true;
+        // A request to a bucket costs money, whereas a folder can be looked at in every round.
+        return (isBusy || _settings.Target is FolderTarget) && !(await job.HasAsync(last).InPlace() && await job.HasAsync(full).InPlace());
     }
 
-    private bool IsLeftOver(string name, ulong history) => name.EndsWith(FolderTarget.Partial, StringComparison.Ordinal)
-        && BackupName.Parse(name[..^FolderTarget.Partial.Length]) is { } file && file.History == history && file != _full?.Name;
+    private async Task<(BackupState State, TargetAudit Audit)> AuditAsync(BackupJob job, BackupState state)
+    {
+        IReadOnlyList<string> names = await job.List();
+        (_roundsSinceAudit, _roundsPerBusyAudit) = (0, Math.Min(RoundsPerAuditMax, names.Count / FilesPerRound));
+        TargetAudit audit = new(job, _reader, names, state);
+        if (await audit.HasDivergedAsync().InPlace())
+        {
+            BackupLog.Diverged(_settings.Logger, Self, _settings.Target.ToString(), audit.History.Head);
+            _check.Clear();
+            state = await _record.ForkAsync(state, audit.KnownRevision).InPlace();
+            audit = new TargetAudit(job, _reader, names, state);
+        }
+        foreach (string name in audit.LeftOvers(_full?.Name))
+            await job.Delete(name);
+        foreach (Succession claim in audit.Claims)
+            await job.SaveAsync(claim.ToString(), []).InPlace();
+        state = state with { Origin = 0, SharedRevision = 0 };
+        if (!audit.IsChainWhole)
+        {
+            if (state.Full is not null)
+                BackupLog.Gap(_settings.Logger, Self, $"{_settings.Target} lacks files that lead to {state.Last}; is it shared by all members?");
+            return (state with { Last = null, Full = null }, audit);
+        }
+        _check.Plan(audit.History.Between(state.Full!, state.Last!).Prepend(state.Full!));
+        return (state.Generation != 0 ? state : Adopt(state, audit.History), audit);
+    }
 
-    private async Task<BackupState> SaveAsync(BackupJob job, BackupState state, DateTimeOffset began)
+    // A leader of an earlier build keeps no schedule in the record, so the names of the files are all that there is.
+    private BackupState Adopt(BackupState state, BackupHistory history) => state with
+    {
+        Generation = history.Fulls.LastOrDefault(static full => full.Generation > 0)?.Generation ?? 1,
+        FullAge = TimeSpan.FromTicks(Math.Clamp((_settings.Now - state.Full!.Time).Ticks, 0, _settings.FullInterval.Ticks)),
+    };
+
+    private async Task<BackupState> SaveAsync(BackupJob job, BackupState state, TargetAudit? audit, DateTimeOffset began, bool isLast)
     {
         ChangeSource source = new(job);
         BackupName? last = state.Last is { } known && known.Revision >= source.CompactedRevision ? known : null;
-        bool isChanged = last?.Revision != source.Revision || state.Digests != source.Digests;
-        bool isFullDue = last is null || state.Full is null || (isChanged && (began - state.Full.Time).Duration() >= settings.FullInterval);
+        bool isChanged = last?.Revision != source.Revision || state.Digests != source.Digests || audit is { IsOvertaken: true };
+        bool isPlanned = state.Generation == 0 || state.FullAge >= _settings.FullInterval;
+        bool mayBegin = _full is null && (isLast || _node.Time.GetElapsedTime(_rest.Since) >= _rest.Time);
         FullBackup? full = null;
-        if (isFullDue && _full is null && node.Time.GetElapsedTime(_rest.Since) >= _rest.Time)
+        if (mayBegin && (last is null || state.Full is null || (isChanged && isPlanned && !isLast)))
         {
             if (last is null && state.Last is { } outrun)
-                BackupLog.Gap(settings.Logger, Self, $"revisions {outrun.Revision + 1} to {source.CompactedRevision} were compacted unsaved");
+                BackupLog.Gap(_settings.Logger, Self, $"revisions {outrun.Revision + 1} to {source.CompactedRevision} were compacted unsaved");
             job.Release();
-            _full = full = BeginFull(state);
+            _full = full = BeginFull(state, isPlanned ? BackupName.NextGeneration(state.Generation) : 0);
             source = new ChangeSource(job);
         }
         long from = last?.Revision ?? full?.Name.Revision ?? 0;
+        _hasSaved = from != 0 && (isChanged || full is not null);
         if (from == 0)
             return state;
         if (from < source.CompactedRevision)
             throw new IOException($"Revision {from + 1} was compacted while the full backup began.");
-        if (isChanged || full is not null)
+        if (_hasSaved)
         {
-            BackupName name = new(state.History, After(state.Last), from, source.Revision, full?.Name.Id ?? DrawId(), last?.Id ?? 0);
-            await job.SaveAsync(name, source.Read(from, full is null ? state.Digests : null)).InPlace();
-            state = state with { Last = name, Full = last is null ? null : state.Full, Digests = source.Digests };
+            // What a deposed leader has applied since may be ahead of its successor's files.
+            _record.RequireLeadership();
+            BackupName name = new(state.History, Stamp(state.Last), from, source.Revision, full?.Name.Id ?? DrawId(), last?.Id ?? 0);
+            long afterIndex = last is null ? full!.Index : state.Index;
+            await job.SaveAsync(name, source.Read(from, full is null ? state.Digests : null, _machine.Journal!, afterIndex)).InPlace();
+            state = state with { Last = name, Full = last is null ? null : state.Full, Digests = source.Digests, Index = source.Index };
+            // It has lost a tie against a side branch. The next file settles that.
+            if (audit is { IsOvertaken: true } && audit.History.With(name).Head != name)
+            {
+                _roundsSinceAudit = RoundsPerAuditMax;
+                return state;
+            }
         }
         return state.Full is null ? state : state with { LastGood = began, GoodRevision = source.Revision };
     }
 
-    private FullBackup BeginFull(BackupState state)
+    private FullBackup BeginFull(BackupState state, long generation)
     {
-        reader.Use(_ =>
+        _reader.Use(_ =>
         {
-            machine.Checkpoint();
+            _machine.Checkpoint();
             return true;
         });
-        return new FullBackup(
-            new BackupJob(settings.Target, reader, threads), reader, revision => new(state.History, After(state.Last), 0, revision, DrawId(), 0));
+        long id = BackupName.FullId(generation, _node.DrawNumber());
+        return new FullBackup(NewJob(), revision => new BackupName(state.History, Stamp(state.Last), 0, revision, id, 0));
     }
 
-    // Times rise from file to file, whatever the clocks of two leaders say.
-    private DateTimeOffset After(BackupName? last) =>
-        settings.Now is var now && last is not null && now <= last.Time ? last.Time.AddMilliseconds(1) : now;
+    // A small difference between two leaders' clocks is smoothed over. After a large one the true time must return at once.
+    private DateTimeOffset Stamp(BackupName? last) =>
+        _settings.Now is var now && now <= last?.Time && last.Time - now < BackupName.SkewMax ? last.Time.AddMilliseconds(1) : now;
 
-    private long DrawId() => (node.DrawNumber() & BackupName.IdMask) | 1;
+    private long DrawId() => (_node.DrawNumber() & BackupName.IdMask) | 1;
 
-    private async Task PruneAsync(BackupJob job, BackupName newest)
+    private async Task PruneAsync(BackupJob job, BackupState state)
     {
-        foreach (BackupName file in new BackupHistory(newest.History, BackupHistory.Parse(await job.List())).Outdated(newest, settings.Keep))
+        foreach (BackupName file in Retention.Outdated(new BackupListing(await job.List()).Of(state.History), state, _settings.Keep))
         {
-            await job.Delete(file.ToString());
+            await job.Delete(file);
             job.Step();
         }
         _isPruningDue = false;
-    }
-
-    private async Task<BackupState> RecordAsync(BackupState state)
-    {
-        RecordChange change = new() { Name = BackupState.RecordName, Value = state.Encode(), Version = state.Version };
-        return node.Status.Raft is { Role: Role.Leader } raft && raft.Term == Term && await threads.Wait(records.ChangeAsync([change])) is { } version
-            ? state with { Version = version }
-            : throw new RaftKvException("Another leader saves the backups.", WriteOutcome.NotApplied) { Error = RaftKvError.Busy };
     }
 }

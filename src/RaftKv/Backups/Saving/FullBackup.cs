@@ -1,4 +1,3 @@
-using RaftKv.Calls;
 using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Backups;
@@ -7,12 +6,11 @@ namespace RaftKv.Backups;
 internal sealed class FullBackup
 {
     private readonly StoreBackup _copy;
-    private readonly StoreReader _reader;
 
     /// <summary>Holds the checkpoint until the job is released.</summary>
-    public FullBackup(BackupJob job, StoreReader reader, Func<long, BackupName> name)
+    public FullBackup(BackupJob job, Func<long, BackupName> name)
     {
-        (Job, _reader, _copy) = (job, reader, job.Hold(static store => store.BeginBackup()));
+        (Job, _copy) = (job, job.Hold(static store => store.BeginBackup()));
         Name = name(_copy.Revision);
     }
 
@@ -20,14 +18,14 @@ internal sealed class FullBackup
 
     public BackupName Name { get; }
 
-    public void Start() => Job.Start(() =>
-    {
-        // Pages are copied without being checked. A restore would find a damaged page only after the good backups are gone.
-        CheckReport report = _reader.Use(store => store.Check(_ => Job.Step()));
-        return report.IsClean
-            ? Job.SaveAsync(Name, Pieces())
-            : throw new IOException($"This member's store is damaged, so it is not saved: {report.Defects[0]}.");
-    });
+    /// <summary>The last log entry in it.</summary>
+    public long Index => _copy.Position.Index;
+
+    // Pages are copied without being checked, and a restore would find a damaged one only after the good backups are gone. They are checked
+    // afterwards, so that damage which occurs during the copy is found too.
+    public void Start() => Job.Start(() => Job.SaveAsync(Name, Pieces(), () => Job.Read(() => _copy.FindDefects(Job.Step)) is [var defect, ..]
+        ? $"this member's store is damaged: {defect}"
+        : null));
 
     private IEnumerable<ReadOnlyMemory<byte>> Pieces()
     {

@@ -30,11 +30,17 @@ internal static class TransientRecords
 
     public static TransientValues[] Read(MvccReadTransaction view) => Of(view.ListBlobs(Blobs, default, int.MaxValue));
 
+    /// <summary>The rule in a record, copied; null for any other record.</summary>
+    public static TransientValues? Parse(ReadOnlySpan<byte> name, ReadOnlyMemory<byte> value) =>
+        name.StartsWith(BlobNames.RecordOf(Blobs)) ? Of(value.ToArray()) : null;
+
     private static TransientValues[] Of(IReadOnlyList<NamedBlob> blobs) => blobs.Count == 0 ? [] : [.. blobs.Select(Of).OfType<TransientValues>()];
 
-    private static TransientValues? Of(NamedBlob blob)
+    private static TransientValues? Of(NamedBlob blob) => Of(StoredRecords.Read("", blob.Value).Value);
+
+    private static TransientValues? Of(ReadOnlyMemory<byte> value)
     {
-        WireReader reader = new(StoredRecords.Read("", blob.Value).Value);
+        WireReader reader = new(value);
         TransientValues rule = new() { KeyPrefix = reader.Bytes(), ValuePrefix = reader.Bytes() };
         return reader.Complete && !rule.KeyPrefix.IsEmpty ? rule : null;
     }

@@ -1,0 +1,67 @@
+namespace RaftKv.Backups;
+
+/// <summary>The histories in a target, and which of them replaces which. No clock is involved.</summary>
+internal sealed class BackupListing
+{
+    private readonly Succession[] _successions;
+
+    public BackupListing(IReadOnlyList<string> names)
+    {
+        _successions = [.. names.Select(Succession.Parse).OfType<Succession>()];
+        Histories =
+        [
+            .. names.Select(BackupName.Parse).OfType<BackupName>().GroupBy(static file => file.History)
+                .Select(static files => new BackupHistory(files.Key, files)).Where(static history => history.Changes.Count > 0)
+                .OrderBy(history => Before(history.Id).Count).ThenBy(static history => history.Head.Time).ThenBy(static history => history.Id),
+        ];
+    }
+
+    /// <summary>The histories that have changes, each after those that it replaces.</summary>
+    public IReadOnlyList<BackupHistory> Histories { get; }
+
+    public BackupHistory Of(ulong id) => Histories.FirstOrDefault(history => history.Id == id) ?? new BackupHistory(id, []);
+
+    /// <summary>Whether another history has replaced it, and it has saved nothing since.</summary>
+    public bool IsReplaced(BackupHistory history) => history.Changes.Count > 0
+        && Array.Exists(_successions, claim => (claim.Predecessor, claim.Head) == (history.Id, history.Head.Id) && Of(claim.History).Changes.Count > 0);
+
+    /// <summary>A history and those that it replaces, newest first.</summary>
+    public IEnumerable<BackupHistory> Line(BackupHistory history) =>
+        Histories.Where(other => other != history && Before(history.Id).Contains(other.Id)).Reverse().Prepend(history);
+
+    /// <summary>The last revision of a history that none of its successors can have used for another write.</summary>
+    public long SharedRevision(BackupHistory history) =>
+        _successions.Where(claim => claim.Predecessor == history.Id).Min(static claim => (long?)claim.SharedRevision) ?? long.MaxValue;
+
+    /// <summary>The highest revision of any cluster that descends from the same one. A restore keeps one half of the id, a copy the other.</summary>
+    public long NewestRevision(BackupHistory history) =>
+        Closure(history.Id, id => Histories.Select(static other => other.Id).Where(other => other >> 32 == id >> 32 || (uint)other == (uint)id))
+            .Max(id => Of(id).Head.Revision);
+
+    /// <summary>The claims that a new history still has to store in order to replace the one that it comes from.</summary>
+    public IEnumerable<Succession> Claims(ulong successor, ulong origin, long sharedRevision)
+    {
+        HashSet<ulong> related = Closure(origin, id => _successions.Where(claim => claim.History == id || claim.Predecessor == id)
+            .SelectMany(static claim => (ulong[])[claim.History, claim.Predecessor]).Where(other => other != successor));
+        BackupHistory[] line = [.. Histories.Where(history => related.Contains(history.Id))];
+        // A restore from an earlier history replaces the later ones too, unless several of them may be in use.
+        bool isOneLine = line.Count(history => !IsReplaced(history)) <= 1;
+        return line.Where(history => (isOneLine || history.Id == origin) && !Before(successor).Contains(history.Id))
+            .Select(history => new Succession(successor, history.Id, history.Head.Id, sharedRevision));
+    }
+
+    private static HashSet<ulong> Closure(ulong start, Func<ulong, IEnumerable<ulong>> next)
+    {
+        HashSet<ulong> reached = [start];
+        for (Queue<ulong> open = new(reached); open.TryDequeue(out ulong id);)
+        {
+            foreach (ulong other in next(id).Where(reached.Add))
+                open.Enqueue(other);
+        }
+        return reached;
+    }
+
+    // The history itself is included.
+    private HashSet<ulong> Before(ulong history) =>
+        Closure(history, id => _successions.Where(claim => claim.History == id).Select(static claim => claim.Predecessor));
+}

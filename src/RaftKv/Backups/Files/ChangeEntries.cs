@@ -1,0 +1,51 @@
+using System.Buffers;
+using RaftKv.Commands;
+
+namespace RaftKv.Backups;
+
+/// <summary>Reads the content of files of changes.</summary>
+internal static class ChangeEntries
+{
+    /// <summary>The entries, each valid until the next is read.</summary>
+    /// <exception cref="InvalidDataException">The content is truncated or damaged.</exception>
+    public static IEnumerable<BackupEntry> Read(IEnumerable<ReadOnlyMemory<byte>> content)
+    {
+        ArrayBufferWriter<byte> waiting = new();
+        foreach (ReadOnlyMemory<byte> piece in content)
+        {
+            waiting.Write(piece.Span);
+            ReadOnlyMemory<byte> rest = waiting.WrittenMemory;
+            while (BackupEntry.TryTake(ref rest, out BackupEntry entry))
+                yield return entry;
+            if (rest.Length == waiting.WrittenCount)
+                continue;
+            waiting.ResetWrittenCount();
+            waiting.Write(rest.Span);
+        }
+        if (waiting.WrittenCount > 0)
+            throw new InvalidDataException("it lacks its last entry");
+    }
+
+    /// <summary>Whether two contents hold different writes for the revisions after one and up to another. A damaged file proves nothing.</summary>
+    public static bool Conflict(IEnumerable<ReadOnlyMemory<byte>> left, IEnumerable<ReadOnlyMemory<byte>> right, long after, long last)
+    {
+        IEnumerable<BackupEntry> Versions(IEnumerable<ReadOnlyMemory<byte>> content) => Read(content)
+            .TakeWhile(entry => entry.Kind == BackupEntryKind.Version && entry.Revision <= last).Where(entry => entry.Revision > after);
+
+        try
+        {
+            using IEnumerator<BackupEntry> others = Versions(right).GetEnumerator();
+            return Versions(left).Any(version => !others.MoveNext() || !AreSame(version, others.Current)) || others.MoveNext();
+        }
+        catch (Exception e) when (e is InvalidDataException or FileNotFoundException)
+        {
+            return false;
+        }
+    }
+
+    // The history may have dropped a value between the two readings.
+    private static bool AreSame(in BackupEntry left, in BackupEntry right) =>
+        (left.Revision, left.Order, left.Lease, left.ToVersion().Version) == (right.Revision, right.Order, right.Lease, right.ToVersion().Version)
+        && left.Key.Span.SequenceEqual(right.Key.Span)
+        && (left.Value.IsEmpty || right.Value.IsEmpty || left.Value.Span.SequenceEqual(right.Value.Span));
+}

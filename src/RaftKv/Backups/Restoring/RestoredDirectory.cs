@@ -1,0 +1,89 @@
+using RaftKv.Housekeeping;
+using RaftKv.Machine;
+using RaftKv.Node;
+using RaftKv.Raft;
+using RaftKv.Storage.Disk;
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv.Backups;
+
+/// <summary>Makes the directory of a member of a new cluster around a restored store.</summary>
+internal static class RestoredDirectory
+{
+    /// <summary>If it fails, a directory that was absent or empty is left so.</summary>
+    /// <param name="options">How the member will be opened.</param>
+    /// <param name="restore">Puts the store into the given directory, and returns it open.</param>
+    /// <returns>The revision with which the member begins.</returns>
+    public static long Make(KeyValueStoreOptions options, Func<IStorageDirectory, MvccStore> restore)
+    {
+        DirectoryInfo? root = options.Storage is null && !string.IsNullOrWhiteSpace(options.DataDirectory) ? new(options.DataDirectory) : null;
+        List<DirectoryInfo> absent = [];
+        for (DirectoryInfo? folder = root; folder is { Exists: false }; folder = folder.Parent)
+            absent.Add(folder);
+        (long revision, bool hasFailed) = (0, false);
+        try
+        {
+            ClusterRecovery.Found(options.ForNode(), directory =>
+            {
+                // The directory is known to hold nothing of value by now.
+                hasFailed = true;
+                using MvccStore store = restore(directory);
+                (revision, hasFailed) = (store.Revision, false);
+                return new LogPosition(new Term(store.Applied.Term), new LogIndex(store.Applied.Index));
+            });
+            return revision;
+        }
+        catch (Exception failure) when (hasFailed && root is not null)
+        {
+            Remove(root, absent, failure);
+            throw;
+        }
+    }
+
+    /// <summary>Raises the revision, notes what the member must know about its origin, and makes the store durable.</summary>
+    /// <param name="store">The restored store.</param>
+    /// <param name="options">How the member will be opened.</param>
+    /// <param name="skippedRevisions">0 keeps the revision and the history.</param>
+    public static MvccStore Complete(MvccStore store, KeyValueStoreOptions options, long skippedRevisions)
+    {
+        try
+        {
+            using (MvccWriteTransaction batch = store.BeginWrite())
+            {
+                if (skippedRevisions > 0)
+                {
+                    batch.SkipRevisions(skippedRevisions);
+                    batch.Compact(batch.Revision);
+                }
+                if (options.Members.Count <= 1 && (skippedRevisions > 0 || options.Peers is not null || options.PeerSource is not null))
+                    StoreTables.PutRecord(batch, KeyRange.Bytes(HistorySize.RestoredRecord), []);
+                batch.Commit(store.Applied);
+            }
+            store.Checkpoint();
+            return store;
+        }
+        catch
+        {
+            store.Dispose();
+            throw;
+        }
+    }
+
+    // Only what a restore makes is deleted, and last of all the mark that keeps a member from starting in a half-made directory.
+    private static void Remove(DirectoryInfo root, List<DirectoryInfo> absent, Exception failure)
+    {
+        try
+        {
+            foreach (string folder in ((string[])["store", "wal"]).Select(name => Path.Combine(root.FullName, name)).Where(Directory.Exists))
+                Directory.Delete(folder, recursive: true);
+            File.Delete(Path.Combine(root.FullName, "founding"));
+            File.Delete(Path.Combine(root.FullName, "LOCK"));
+            foreach (DirectoryInfo folder in absent.TakeWhile(static folder => !Directory.EnumerateFileSystemEntries(folder.FullName).Any()))
+                folder.Delete();
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw BackupCatalog.Refusal($"{failure.Message} Delete the incomplete directory {root.FullName}: {e.Message}", failure);
+        }
+    }
+}

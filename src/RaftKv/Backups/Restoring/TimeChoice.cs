@@ -1,0 +1,33 @@
+namespace RaftKv.Backups;
+
+/// <summary>Finds the last file that was saved by a given time. The order of files is certain, but their times come from clocks that may be wrong.</summary>
+internal static class TimeChoice
+{
+    // By how much the clock of the restoring machine may be behind the members' clocks.
+    private static readonly TimeSpan Slack = TimeSpan.FromMinutes(1);
+
+    /// <param name="files">Oldest first.</param>
+    /// <param name="time">The time that was asked for.</param>
+    /// <param name="now">The present. A file from the future was saved by a clock that was ahead, unless the time asked for is in the future too.</param>
+    /// <returns>Null if all were saved later.</returns>
+    /// <exception cref="RaftKvException">The times around it contradict the order of the files.</exception>
+    public static BackupName? Choose(BackupName[] files, DateTimeOffset time, DateTimeOffset now)
+    {
+        bool IsAhead(BackupName file) => file.Time > now + Slack && time <= now + Slack;
+
+        int at = Array.FindLastIndex(files, file => file.Time <= time);
+        if (at >= 0 && Array.Find(files[..at], file => file.Time - files[at].Time > BackupName.SkewMax && !IsAhead(file)) is { } earlier)
+            throw Doubt(time, earlier, files[at]);
+        if (at + 1 < files.Length && files[at + 1] is var next
+            && (IsAhead(next) || Array.Exists(files[(at + 1)..], file => next.Time - file.Time > BackupName.SkewMax)))
+        {
+            throw Doubt(time, files[Math.Max(0, at)], next);
+        }
+        return at < 0 ? null : files[at];
+    }
+
+    private static RaftKvException Doubt(DateTimeOffset time, BackupName first, BackupName second) => BackupCatalog.Refusal(
+        $"The state of {BackupName.Describe(time)} is ambiguous, because a member's clock was wrong: revision {first.Revision} is dated "
+        + $"{BackupName.Describe(first.Time)} and revision {second.Revision} is dated {BackupName.Describe(second.Time)}. "
+        + "Restore a revision instead of a time.");
+}

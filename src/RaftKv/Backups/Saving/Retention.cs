@@ -1,0 +1,49 @@
+namespace RaftKv.Backups;
+
+/// <summary>
+/// Decides which files are deleted. Only planned full backups count towards <see cref="BackupOptions.Keep"/>, so one that follows a gap does not
+/// shorten the restore window.
+/// </summary>
+internal static class Retention
+{
+    /// <summary>Bounds the size of the target. Beyond it the oldest unplanned full backups are deleted, which leaves gaps in the window.</summary>
+    public const int UnplannedMax = 20;
+
+    /// <summary>The files that are no longer needed, newest first so that an interrupted deletion leaves no orphans.</summary>
+    /// <param name="history">The cluster's files.</param>
+    /// <param name="state">Names the newest full backup that was verified.</param>
+    /// <param name="keep">How many planned full backups are kept.</param>
+    public static IEnumerable<BackupName> Outdated(BackupHistory history, BackupState state, int keep)
+    {
+        BackupName[] fulls = [.. history.Fulls.Where(history.Has)];
+        fulls = fulls[..(Array.IndexOf(fulls, state.Full) + 1)];
+        if (fulls.Length == 0)
+            return [];
+        int start = WindowStart(fulls, BackupName.NextGeneration(state.Generation), keep);
+        BackupName[] outdatedFulls =
+        [
+            .. history.Fulls.TakeWhile(full => full != fulls[start]),
+            .. fulls[start..].Where(static full => full.Generation == 0).SkipLast(UnplannedMax),
+        ];
+        IEnumerable<BackupName> unreachable = history.Restorable().Select(static reached => reached.Changes)
+            .Except(history.Without(outdatedFulls).Restorable().Select(static reached => reached.Changes));
+        HashSet<BackupName> outdated = [.. history.Changes.TakeWhile(file => file.Id != fulls[start].Id), .. unreachable];
+        return history.Changes.Where(outdated.Contains).Reverse().Concat(outdatedFulls.Reverse());
+    }
+
+    // Two leaders may both take the full backup of one generation, and the pending generation has none that was verified.
+    private static int WindowStart(BackupName[] fulls, long pending, int keep)
+    {
+        (int start, int planned) = (0, 0);
+        for (int at = fulls.Length - 1; at >= 0; at--)
+        {
+            long generation = fulls[at].Generation;
+            if (generation == 0 || generation == pending)
+                continue;
+            if ((planned == 0 || generation != fulls[start].Generation) && planned++ == keep)
+                return start;
+            start = at;
+        }
+        return planned == keep ? start : 0;
+    }
+}

@@ -1,0 +1,29 @@
+namespace RaftKv.Machine;
+
+/// <summary>What a <see cref="TableChange"/> says. The numbers are stored in backups.</summary>
+internal enum TableChangeKind : byte
+{
+    RecordPut = 1,
+    RecordDeleted = 2,
+    LeaseGranted = 3,
+    LeaseEnded = 4,
+
+    /// <summary>A key was put with an empty value, which the history cannot tell from a value that it has dropped.</summary>
+    EmptyPut = 5,
+}
+
+/// <summary>A change that the history of keys does not show.</summary>
+/// <param name="Kind">What happened.</param>
+/// <param name="Revision">The store's revision after the command that made the change.</param>
+internal readonly record struct TableChange(TableChangeKind Kind, long Revision)
+{
+    /// <summary>The name of the record, or the key.</summary>
+    public byte[] Name { get; init; } = [];
+
+    public byte[] Value { get; init; } = [];
+
+    public long Lease { get; init; }
+
+    /// <summary>Milliseconds.</summary>
+    public long TimeToLive { get; init; }
+}

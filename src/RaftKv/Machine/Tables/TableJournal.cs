@@ -1,0 +1,96 @@
+using RaftKv.Records;
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv.Machine;
+
+/// <summary>
+/// Remembers at which revisions leases and records have recently changed, so that a backup can restore them for every revision. It is kept in
+/// memory by each member that saves backups, and is not replicated. The oldest changes are forgotten when it is full.
+/// </summary>
+/// <param name="ignoredRecord">A record whose changes do not matter.</param>
+internal sealed class TableJournal(string ignoredRecord)
+{
+    private const long BytesMax = 2 << 20;
+    private const int OverheadBytes = 96;
+
+    private readonly Lock _lock = new();
+    private readonly Queue<(long Index, TableChange Change)> _changes = new();
+    private MvccStore? _store;
+    private long _bytes;
+
+    // Every change after this log entry is known, up to the command that is running.
+    private long _since;
+    private long _index;
+
+    /// <summary>A batch begins. If the store was replaced, or the last batch was dropped, the journal starts again.</summary>
+    public void BeginBatch(MvccStore store)
+    {
+        lock (_lock)
+        {
+            if (_store != store || _index > store.Applied.Index)
+            {
+                _changes.Clear();
+                (_store, _bytes, _since, _index) = (store, 0, store.Applied.Index, store.Applied.Index);
+            }
+        }
+    }
+
+    public void BeginCommand(long index) => _index = index;
+
+    /// <summary>The command changes tables in a way that is not noted.</summary>
+    public void Forget()
+    {
+        lock (_lock)
+            _since = _index;
+    }
+
+    public void NoteRecords(IReadOnlyList<RecordChange> changes, long revision)
+    {
+        foreach (RecordChange change in changes.Where(change => change.Name != ignoredRecord))
+        {
+            Add(new TableChange(change.IsDeletion ? TableChangeKind.RecordDeleted : TableChangeKind.RecordPut, revision)
+            {
+                Name = KeyRange.Bytes(change.Name), Value = change.Value.ToArray(),
+            });
+        }
+    }
+
+    public void NoteLease(in LeaseChange change, long revision) =>
+        Add(new TableChange(change.Record is null ? TableChangeKind.LeaseEnded : TableChangeKind.LeaseGranted, revision)
+        {
+            Lease = change.Id, TimeToLive = change.Record?.TimeToLive ?? 0,
+        });
+
+    /// <summary>Restores know the library's own keys, and objects write an empty one with every command, so these are left out.</summary>
+    public void NotePut(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long revision)
+    {
+        if (value.IsEmpty && !key.StartsWith("raftkv/"u8))
+            Add(new TableChange(TableChangeKind.EmptyPut, revision) { Name = key.ToArray() });
+    }
+
+    /// <summary>The changes after a log entry and before a revision, in order; null if some are not known.</summary>
+    public TableChange[]? Read(MvccStore store, long afterIndex, long beforeRevision)
+    {
+        lock (_lock)
+        {
+            return _store != store || _since > afterIndex
+                ? null
+                : [.. _changes.Where(noted => noted.Index > afterIndex && noted.Change.Revision < beforeRevision).Select(noted => noted.Change)];
+        }
+    }
+
+    private static long BytesOf(in TableChange change) => OverheadBytes + change.Name.Length + change.Value.Length;
+
+    private void Add(in TableChange change)
+    {
+        lock (_lock)
+        {
+            _changes.Enqueue((_index, change));
+            for (_bytes += BytesOf(change); _bytes > BytesMax;)
+            {
+                (long index, TableChange oldest) = _changes.Dequeue();
+                (_since, _bytes) = (Math.Max(_since, index), _bytes - BytesOf(oldest));
+            }
+        }
+    }
+}

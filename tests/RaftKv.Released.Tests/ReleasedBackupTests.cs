@@ -1,0 +1,60 @@
+using System.Globalization;
+using RaftKv.Node.Tests.Support;
+using RaftKv.Objects;
+
+namespace RaftKv.Released.Tests;
+
+/// <summary>A backup chain of an earlier release restores at every revision that was saved, also after this build has continued it.</summary>
+public sealed class ReleasedBackupTests
+{
+    [Theory]
+    [MemberData(nameof(ReleasedFiles.ReleasesWithObjects), MemberType = typeof(ReleasedFiles))]
+    public async Task Every_saved_revision_restores_with_its_keys_leases_and_objects(string release)
+    {
+        using ReleasedFiles files = new(release, "backups");
+
+        await RestoresEverySavedRevisionAsync(files);
+    }
+
+    [Theory]
+    [MemberData(nameof(ReleasedFiles.ReleasesWithObjects), MemberType = typeof(ReleasedFiles))]
+    public async Task The_chain_continues_after_the_upgrade(string release)
+    {
+        using ReleasedFiles files = new(release, "backups", "backed-up");
+        string expected;
+        await using (KeyValueStore store = await KeyValueStore.OpenAsync(Layout.BackedUp(files.PathOf(""))))
+        {
+            long revision = (await store.PutAsync("orders/3", "after the upgrade")).Revision;
+            expected = await Contents.DescribeWithLeasesAsync(store);
+            await Until.True(() => store.BackupStatus?.Revision == revision, "the write is saved");
+        }
+
+        Assert.Empty(BackupReport.Examine(new RestoreOptions { Folder = files.PathOf("backups") }).Defects);
+        await using (KeyValueStore newest = await RestoreAsync(files, revision: 0))
+            Assert.Equal(expected, await Contents.DescribeWithLeasesAsync(newest));
+        await RestoresEverySavedRevisionAsync(files);
+    }
+
+    private static async Task RestoresEverySavedRevisionAsync(ReleasedFiles files)
+    {
+        long[] revisions = [.. Directory.EnumerateFiles(files.PathOf(""), "backups.*.bank.txt")
+            .Select(path => long.Parse(Path.GetFileName(path).Split('.')[1], CultureInfo.InvariantCulture))];
+        Assert.NotEmpty(revisions);
+        foreach (long revision in revisions)
+        {
+            await using KeyValueStore store = await RestoreAsync(files, revision);
+            Assert.Equal(files.Seen($"backups.{revision}"), await Contents.DescribeWithLeasesAsync(store));
+            using ReplicatedObject<Bank> bank = store.OpenObject<Bank, BankJson>("bank");
+            Assert.Equal(files.Seen($"backups.{revision}.bank"), await bank.QueryAsync(Bank.Describe));
+            long reserve = await bank.QueryAsync(state => state.Accounts["reserve"]);
+            Assert.Equal(reserve - 1, await bank.ExecuteAsync(new Transfer("reserve", "ada", 1)));
+        }
+    }
+
+    private static Task<KeyValueStore> RestoreAsync(ReleasedFiles files, long revision)
+    {
+        KeyValueStoreOptions options = Layout.Alone(files.PathOf($"restored-{revision}"), "restored");
+        RestorePoint.Find(new RestoreOptions { Folder = files.PathOf("backups"), Revision = revision }).Restore(options);
+        return KeyValueStore.OpenAsync(options);
+    }
+}
