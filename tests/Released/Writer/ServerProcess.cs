@@ -71,9 +71,12 @@ internal sealed class ServerProcess : IAsyncDisposable
     }
 
     /// <summary>Runs a command of <c>raftkv</c>, which must succeed.</summary>
-    public static async Task RunAsync(params string[] arguments)
+    public static Task RunAsync(params string[] arguments) => RunProgramAsync(RaftKv, arguments);
+
+    /// <summary>The same with the tool of any release.</summary>
+    public static async Task RunProgramAsync(string program, params string[] arguments)
     {
-        await using ServerProcess tool = new(RaftKv, arguments, "");
+        await using ServerProcess tool = new(program, arguments, "");
         await tool._process.WaitForExitAsync().WaitAsync(Patience);
         if (tool._process.ExitCode != 0)
             throw new InvalidOperationException($"raftkv {string.Join(' ', arguments)} failed:\n{tool.Log}");

@@ -65,11 +65,10 @@ internal sealed class BackupCatalog(BackupPlace place)
             return TimeChoice.Choose(history.MainLine(), time, now) is { } saved ? [saved] : [];
         if (options.Revision == 0)
             return [history.Head];
-        return history.MainLine().Reverse().Concat(history.Changes).Distinct()
-            .Where(file => file.From <= options.Revision && options.Revision <= file.Revision)
-            .OrderBy(file => file.Revision == options.Revision && IsMain(file) ? 0 : 1);
+        BackupName[] main = [.. history.MainLine().Where(Holds).Reverse().OrderBy(file => file.Revision != options.Revision)];
+        return main.Union(history.Changes.Where(Holds));
 
-        bool IsMain(BackupName file) => history.MainLine().Contains(file);
+        bool Holds(BackupName file) => file.From <= options.Revision && options.Revision <= file.Revision;
     }
 
     private string Missing(RestorePlan plan) => plan.History.Ancestry(plan.Last).Last() is var first && first.Parent == 0

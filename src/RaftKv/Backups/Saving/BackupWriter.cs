@@ -23,6 +23,8 @@ internal sealed class BackupWriter
 
     private const int FailureLengthMax = 300;
 
+    private static readonly TimeSpan IdleAuditPauseMax = TimeSpan.FromMinutes(10);
+
     // A term counts as at least this long, so that short-lived processes reach their next full backup too.
     private static readonly TimeSpan FirstRoundMax = TimeSpan.FromSeconds(10);
 
@@ -174,7 +176,8 @@ internal sealed class BackupWriter
         // Until the full backup is complete there is nothing to find.
         if (_full is not null && state.Full is null)
             return false;
-        if (isLast || _roundsSinceAudit++ >= (isBusy ? _roundsPerBusyAudit : RoundsPerAuditMax) || state is not { Last: { } last, Full: { } full })
+        double rounds = isBusy ? _roundsPerBusyAudit : Math.Min(RoundsPerAuditMax, IdleAuditPauseMax / _settings.Interval);
+        if (isLast || ++_roundsSinceAudit >= rounds || state is not { Last: { } last, Full: { } full })
             return true;
         // A request to a bucket costs money, whereas a folder can be looked at in every round.
         return (isBusy || _settings.Target is FolderTarget) && !(await job.HasAsync(last).InPlace() && await job.HasAsync(full).InPlace());
