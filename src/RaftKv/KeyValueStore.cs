@@ -674,6 +674,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// queued for the disk is written, files are closed. Then the directory can be opened again.
     /// </summary>
     /// <remarks>
+    /// A leader with <see cref="KeyValueStoreOptions.Backup"/> first saves a last backup, for at most half of the stop timeout.
     /// Every request, whether or not it asks the leader, then fails with <see cref="RaftKvError.Stopped"/>. Watches end with
     /// <see cref="ObjectDisposedException"/>.
     /// </remarks>
@@ -685,8 +686,14 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
 
     private async Task SaveAndStopAsync(BackupKeeper backups)
     {
-        await backups.SaveLastAsync(_stopTimeout / 2).InPlace();
-        await _node.StopAsync(CloseMachineAsync).InPlace();
+        try
+        {
+            await backups.SaveLastAsync(_stopTimeout / 2).InPlace();
+        }
+        finally
+        {
+            await _node.StopAsync(CloseMachineAsync).InPlace();
+        }
     }
 
     // Only once the node has stopped: until then somebody may wait for an answer.

@@ -141,7 +141,8 @@ internal sealed class BackupRun
     private async Task WriteAsync(string word, SimulatedNode node, KeyValueStore store, SplittableRandom random)
     {
         StateTrust trust = _workload.Trust(node);
-        ReplicatedObject<Tally> Open() => _tallies.TryGetValue(node.Id, out ReplicatedObject<Tally>? open) ? open : _tallies[node.Id] = Tally.Open(store);
+        ReplicatedObject<Tally> Open() =>
+            _tallies.TryGetValue(node.Id, out ReplicatedObject<Tally>? open) ? open : _tallies[node.Id] = Tally.Open(store);
         try
         {
             await BackupActions.RunAsync(word, store, Open, random).InPlace();

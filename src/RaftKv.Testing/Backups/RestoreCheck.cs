@@ -117,7 +117,8 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
     private bool IsOfFile(RaftKvException refusal) => Target.IsDamaged
         ? refusal.Message.Contains(".changes", StringComparison.Ordinal) || refusal.Message.Contains(".full", StringComparison.Ordinal)
         : refusal.Message.Contains("lacks the full backup", StringComparison.Ordinal)
-            || Target.Written.Exists(file => file.Name is { IsFull: true } && !IsRecorded(file) && refusal.Message.Contains(file.Name, StringComparison.Ordinal));
+            || Target.Written.Exists(file => file.Name is { IsFull: true } && !IsRecorded(file)
+                && refusal.Message.Contains(file.Name, StringComparison.Ordinal));
 
     private void Compare(RestorePoint point)
     {
@@ -140,7 +141,8 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
         catch (RaftKvException refusal)
         {
             bool isUnknown = point is not null && !IsExact(FileOf(point)) && refusal.Message.Contains("records", StringComparison.Ordinal);
-            Require(isUnknown || ((point is not null || Target.IsDamaged) && IsOfFile(refusal)), $"Revision {options.Revision} is offered but refused: {refusal.Message}");
+            bool isUnusable = (point is not null || Target.IsDamaged) && IsOfFile(refusal);
+            Require(isUnknown || isUnusable, $"Revision {options.Revision} is offered but refused: {refusal.Message}");
         }
     }
 
@@ -148,7 +150,7 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
     {
         // A wrong clock can be noticed only between files whose times are right.
         SavedFile[] chain = [.. files.Where(IsRecorded)];
-        if (Target.IsDamaged || chain is not [{ IsClockRight: true }, ..] || !chain[^1].IsClockRight || !files[0].IsClockRight || !files[^1].IsClockRight)
+        if (Target.IsDamaged || chain.Length == 0 || !Array.TrueForAll([chain[0], chain[^1], files[0], files[^1]], file => file.IsClockRight))
             return;
         SavedFile? last = chain.LastOrDefault(file => file.Time <= options.Time);
         try

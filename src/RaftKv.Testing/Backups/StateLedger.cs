@@ -70,8 +70,13 @@ internal sealed class StateLedger(byte[]? origin) : ICommandResults
         using MvccReadTransaction view = machine.Store.BeginRead();
         long index = machine.Applied.Index.Value;
         // Leases that expire together get one revision each.
-        for (long revision = Math.Max(_states is [.., var last] ? last.Revision + 1 : view.Revision, view.CompactedRevision); revision < view.Revision;)
-            _states.Add(StoreState.Read(view, index, revision++));
+        for (long revision = _states is [.., var last] ? last.Revision + 1 : view.Revision; revision < view.Revision; revision++)
+        {
+            // A restore skips a billion revisions.
+            revision = Math.Max(revision, view.CompactedRevision);
+            if (revision < view.Revision)
+                _states.Add(StoreState.Read(view, index, revision));
+        }
         _states.Add(StoreState.Read(view, index));
         BackupState backups = BackupState.Read(view);
         if (backups is { Last: { } saved, Full: { } full } && backups.LastGood != _lastGood)

@@ -61,7 +61,8 @@ public static class StoreCalls
         (StoreStepKind.Delete, DeleteResult deleted) => deleted.Deleted.ToString(CultureInfo.InvariantCulture),
         (StoreStepKind.Get, RangeResult found) => StoreAnswer.Value(found.Items.Count == 0 ? null : found.Items[0].ValueText),
         (StoreStepKind.Range, RangeResult found) =>
-            StoreAnswer.Pairs(found.Items.Where(pair => !LeaseLock.Owns(pair.KeyText)).Select(pair => KeyValuePair.Create(pair.KeyText, pair.ValueText))),
+            StoreAnswer.Pairs(found.Items.Where(pair => !LeaseLock.Owns(pair.KeyText))
+                .Select(pair => KeyValuePair.Create(pair.KeyText, pair.ValueText))),
         _ => throw new InvalidOperationException($"'{step}' was answered with a {result.GetType().Name}."),
     };
 }

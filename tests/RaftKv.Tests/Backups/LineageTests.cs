@@ -1,4 +1,7 @@
-using RaftKv.Node.Tests.Support;
+using System.Text;
+using RaftKv.Backups;
+using RaftKv.Commands;
+using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Tests.Backups;
 
@@ -29,7 +32,7 @@ public sealed class LineageTests
         if (hasSameName)
             await production.DisposeAsync();
 
-        string refusal = Assert.Throws<RaftKvException>(() => RestorePoint.Find(site.Newest)).Message;
+        string refusal = Refusal(site.Newest);
         Assert.All(BackupReport.Examine(site.Newest).Ranges, range => Assert.Contains(range.History, refusal, StringComparison.Ordinal));
         Assert.Equal("production", (await (await site.RestoreAsync(site.Newest with { History = history })).GetAsync("who"))!.ValueText);
     }
@@ -56,7 +59,39 @@ public sealed class LineageTests
         Assert.Equal(live, await Site.ContentAsync(await site.RestoreAsync(site.Newest)));
         Assert.Equal("common", (await (await site.RestoreAsync(site.Newest with { Revision = 2 })).GetAsync("key"))!.ValueText);
         if (liveWrites != 1)
-            Assert.Contains("history", Assert.Throws<RaftKvException>(() => RestorePoint.Find(site.Newest with { Revision = 3 })).Message, StringComparison.Ordinal);
+            Assert.Contains("abandoned history", Refusal(site.Newest with { Revision = 3 }), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Two_branches_that_an_earlier_build_wrote_into_one_history_are_refused_by_name()
+    {
+        MemoryTarget target = new();
+        Add(target, new(1, DateTimeOffset.UnixEpoch, 0, 1, 1, 0), "");
+        Add(target, new(1, DateTimeOffset.UnixEpoch, 1, 2, 1, 0), "common");
+        BackupName abandoned = Add(target, new(1, DateTimeOffset.UnixEpoch.AddSeconds(1), 2, 5, 3, 1), "abandoned");
+        BackupName live = Add(target, new(1, DateTimeOffset.UnixEpoch.AddSeconds(2), 2, 3, 5, 1), "live");
+
+        string refusal = Refusal(new RestoreOptions { Target = target });
+
+        Assert.All([abandoned, live], file => Assert.Contains(file, refusal, StringComparison.Ordinal));
+        Assert.Equal(2, RestorePoint.Find(new RestoreOptions { Target = target, Revision = 2 }).Revision);
+    }
+
+    private static string Refusal(RestoreOptions options) => Assert.Throws<RaftKvException>(() => RestorePoint.Find(options)).Message;
+
+    private static BackupName Add(MemoryTarget target, BackupName name, string value)
+    {
+        BackupEntryWriter entries = new();
+        for (long revision = name.From + 1; revision <= name.Revision; revision++)
+        {
+            entries.Version(new StoredVersion
+            {
+                Key = "key"u8, Value = Encoding.UTF8.GetBytes(value), Revision = revision, Order = 0, CreateRevision = 1, Version = revision,
+            });
+        }
+        entries.End(name.Revision);
+        target.Files[name] = [.. BackupFrames.Write(name, [entries.Written]).SelectMany(piece => piece.ToArray())];
+        return name;
     }
 
     private static async Task<string[]> WriteAndSaveAsync(Site site, string directory, string value, int writes)

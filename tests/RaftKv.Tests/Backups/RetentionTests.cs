@@ -67,6 +67,54 @@ public sealed class RetentionTests
         Assert.Equal(2, RestorePoint.Find(site.Newest with { Revision = 2 }).Revision);
     }
 
+    [Theory]
+    [InlineData("1 0 0 2 0 3", "1 0 0")]
+    [InlineData("1 2 2 0 3", "1")]
+    [InlineData("1 2 3 4 0", "1")]
+    [InlineData("0 3 0 0 0", "")]
+    public void Two_planned_generations_are_kept_with_all_that_follows_them(string generations, string deleted)
+    {
+        IEnumerable<BackupName> outdated = Outdated(generations.Split(' ').Select(long.Parse), recordedGeneration: 3);
+
+        Assert.Equal(deleted, string.Join(' ', outdated.Where(file => file.IsFull).Reverse().Select(full => full.Generation)));
+    }
+
+    [Fact]
+    public void Beyond_the_limit_the_oldest_unplanned_backups_are_deleted_with_their_changes()
+    {
+        IEnumerable<BackupName> outdated = Outdated([1, .. Enumerable.Repeat(0L, Retention.UnplannedMax + 2)], recordedGeneration: 1);
+
+        Assert.Equal([2, 2, 3, 3], outdated.Select(file => file.Revision).Order());
+    }
+
+    [Fact]
+    public async Task Backups_that_stop_after_a_clock_was_ahead_become_overdue()
+    {
+        await using Site site = new();
+        WallClock clock = new() { Error = TimeSpan.FromDays(60) };
+        MemoryTarget target = new();
+        BackupOptions backup = site.Backup with { Folder = null, Target = target, Timeout = TimeSpan.FromSeconds(1) };
+        KeyValueStore store = await site.OpenAsync(
+            new KeyValueStoreOptions { DataDirectory = site.NewDirectory(), Backup = backup, TimeProvider = clock });
+        await SaveAsync(store);
+        target.BeforeWrite = static _ => throw new IOException("No space left on device");
+        await Site.PutAsync(store, "key");
+        await Until.True(() => store.BackupStatus!.Failure is not null, "saving fails");
+
+        clock.Error = TimeSpan.Zero;
+
+        await Until.True(() => store.BackupStatus!.IsOverdue, "the backups are overdue");
+    }
+
+    // Each full backup follows a gap.
+    private static IEnumerable<BackupName> Outdated(IEnumerable<long> generations, long recordedGeneration)
+    {
+        BackupName[] fulls =
+            [.. generations.Select((generation, at) => new BackupName(1, default, 0, at + 1, BackupName.FullId(generation, at << 2), 0))];
+        BackupHistory history = new(1, fulls.Concat(fulls.Select(full => full with { From = full.Revision })));
+        return Retention.Outdated(history, new BackupState { Full = fulls[^1], Generation = recordedGeneration }, keep: 2);
+    }
+
     private static async Task SaveAsync(KeyValueStore store)
     {
         long revision = await Site.PutAsync(store, "key");

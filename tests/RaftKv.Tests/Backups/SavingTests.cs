@@ -94,8 +94,9 @@ public sealed class SavingTests
     public void A_job_rests_as_long_as_it_works_however_coarse_the_timer_is(double timerMilliseconds)
     {
         ManualTime time = new();
+        TimeSpan timer = TimeSpan.FromMilliseconds(timerMilliseconds);
         long start = time.GetTimestamp();
-        BackupPace pace = new(time, rest => time.Advance(TimeSpan.FromMilliseconds(Math.Ceiling(rest.TotalMilliseconds / timerMilliseconds) * timerMilliseconds)));
+        BackupPace pace = new(time, rest => time.Advance(Math.Ceiling(rest / timer) * timer));
 
         for (int step = 0; step < 1000; step++)
         {

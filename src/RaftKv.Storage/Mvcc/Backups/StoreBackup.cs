@@ -62,7 +62,7 @@ public sealed class StoreBackup : IDisposable
     }
 
     /// <summary>
-    /// Verifies the pages of this checkpoint in the file. <see cref="MvccStore.Check"/> cannot do that, because it skips pages that were replaced since.
+    /// Verifies the pages of this checkpoint in the file. <see cref="MvccStore.Check"/> skips those that were replaced since.
     /// </summary>
     /// <param name="progress">Called now and then; null for none.</param>
     /// <returns>A sentence for each defect that was found.</returns>

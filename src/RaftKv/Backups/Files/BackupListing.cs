@@ -23,7 +23,8 @@ internal sealed class BackupListing
 
     /// <summary>Whether another history has replaced it, and it has saved nothing since.</summary>
     public bool IsReplaced(BackupHistory history) => history.Changes.Count > 0
-        && Array.Exists(_successions, claim => (claim.Predecessor, claim.Head) == (history.Id, history.Head.Id) && Of(claim.History).Changes.Count > 0);
+        && Array.Exists(_successions, claim => (claim.Predecessor, claim.Head) == (history.Id, history.Head.Id)
+            && Of(claim.History).Changes.Count > 0);
 
     /// <summary>A history and those that it replaces, newest first.</summary>
     public IEnumerable<BackupHistory> Line(BackupHistory history) =>

@@ -5,7 +5,7 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Backups;
 
-/// <summary>The record in which the leader notes its backups, so that every member can report their status and the next leader can continue.</summary>
+/// <summary>The record in which the leader notes its backups, so that every member can report them and the next leader can continue.</summary>
 internal sealed record BackupState
 {
     public const string RecordName = "raftkv/backup";

@@ -70,7 +70,7 @@ internal sealed class PartialFile(BackupName file, long revision, long known)
         foreach (byte[] key in _suspects.Keys.Select(Convert.FromHexString).Where(IsLost))
         {
             if (key.AsSpan().StartsWith(KeyRange.Bytes(ObjectKeys.Root)))
-                throw Unknown($"the value of '{Encoding.UTF8.GetString(key)}' was dropped before it was saved, by a member without the setting Backup");
+                throw Unknown($"'{Encoding.UTF8.GetString(key)}' was written by a member without the setting Backup, and its value is lost");
             // For a cache no value is right, and an empty one is wrong.
             batch.DeleteRange(key);
         }

@@ -1,6 +1,6 @@
 namespace RaftKv.Backups;
 
-/// <summary>Finds the last file that was saved by a given time. The order of files is certain, but their times come from clocks that may be wrong.</summary>
+/// <summary>Finds the last file that was saved by a given time. The order of files is certain, but their times may be wrong.</summary>
 internal static class TimeChoice
 {
     // By how much the clock of the restoring machine may be behind the members' clocks.
@@ -8,7 +8,7 @@ internal static class TimeChoice
 
     /// <param name="files">Oldest first.</param>
     /// <param name="time">The time that was asked for.</param>
-    /// <param name="now">The present. A file from the future was saved by a clock that was ahead, unless the time asked for is in the future too.</param>
+    /// <param name="now">The present. A file from the future was saved by a clock that was ahead, unless the time is later too.</param>
     /// <returns>Null if all were saved later.</returns>
     /// <exception cref="RaftKvException">The times around it contradict the order of the files.</exception>
     public static BackupName? Choose(BackupName[] files, DateTimeOffset time, DateTimeOffset now)

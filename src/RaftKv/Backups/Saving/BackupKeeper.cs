@@ -84,7 +84,7 @@ internal sealed class BackupKeeper : IDisposable
         }
     }
 
-    /// <summary>Saves what is unsaved if this member leads, and schedules nothing more. The task never fails.</summary>
+    /// <summary>Saves what is unsaved if this member leads, and schedules nothing more.</summary>
     /// <param name="timeout">How long to wait for that.</param>
     public async Task SaveLastAsync(TimeSpan timeout)
     {

@@ -7,7 +7,7 @@ using RaftKv.Records;
 
 namespace RaftKv.Backups;
 
-/// <summary>Reads and writes the <see cref="BackupState"/> for one term of leadership, and decides which history the cluster's files belong to.</summary>
+/// <summary>Reads and writes the <see cref="BackupState"/> for one term, and decides which history the cluster's files belong to.</summary>
 internal sealed class BackupRecord(IRaftNode node, StoreReader reader, StoreRecords records, BackupSettings settings, BackupThreads threads)
 {
     // Unlike the state it is saved in the backups, so a restored cluster can tell whether it has kept its name.
