@@ -72,7 +72,7 @@ internal sealed class LoadOptions(ParseResult parsed)
             Count("--runs", "How often a comparison is repeated (3; steady at 500 a second: 5)"),
             Count("--warm-up", "Seconds of load on a server before it is measured (2); one that is not native needs about 15"),
             Counts("--rates", "Requests a second of the steady load (200,500,1000,2000; with TLS: 500)"),
-            Counts("--clients", "Callers, each with one request under way"),
+            Counts("--clients", "Callers, each with one request in flight"),
             Count("--size", "Bytes of a value or a proposal (256)"),
             Count("--keys", "How many keys are stored"),
             Count("--minutes", "Length of endurance (10, at least 2) and of limits (20)"),

@@ -1,10 +1,12 @@
 using System.Buffers.Binary;
+using System.ComponentModel;
 using System.Text;
 using RaftKv.EtcdFiles.Bolt;
 
 namespace RaftKv.EtcdFiles;
 
 /// <summary>What the names of etcd's buckets are, and how the entries in them are written.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class EtcdDatabase
 {
     /// <summary>The versions of keys, by revision.</summary>

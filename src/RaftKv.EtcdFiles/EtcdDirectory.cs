@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Globalization;
 using RaftKv.EtcdFiles.Bolt;
 using RaftKv.EtcdFiles.Log;
@@ -9,6 +10,7 @@ namespace RaftKv.EtcdFiles;
 /// The data directory of an etcd member that does not run: its database, and what its log holds beyond that. Nothing in it is changed, and as long
 /// as it is open no etcd can start on it.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class EtcdDirectory : IDisposable
 {
     /// <summary>The folder of etcd's files within a data directory.</summary>

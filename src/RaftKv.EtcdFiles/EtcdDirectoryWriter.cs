@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using RaftKv.EtcdFiles.Log;
 using RaftKv.EtcdFiles.Members;
 using RaftKv.EtcdFiles.Messages;
@@ -6,6 +7,7 @@ using RaftKv.EtcdFiles.Snapshots;
 namespace RaftKv.EtcdFiles;
 
 /// <summary>Writes the data directory of an etcd member that has never run: a database, and a log that begins with who the members are.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class EtcdDirectoryWriter
 {
     // Conf changes of etcd: a voter, and a member without a vote.

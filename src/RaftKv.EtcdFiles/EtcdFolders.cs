@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Globalization;
 using RaftKv.EtcdFiles.Members;
 using RaftKv.EtcdFiles.Snapshots;
@@ -5,6 +6,7 @@ using RaftKv.EtcdFiles.Snapshots;
 namespace RaftKv.EtcdFiles;
 
 /// <summary>Data directories for all members of a cluster at once.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class EtcdFolders
 {
     /// <summary>Writes them.</summary>

@@ -6,6 +6,7 @@ using RaftKv.EtcdFiles.Bolt;
 namespace RaftKv.EtcdFiles;
 
 /// <summary>The versions of etcd whose files are known here.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class EtcdVersions
 {
     /// <summary>A version whose files are read. Programs have it compiled in, so it cannot follow: see <see cref="NewestKnown"/>.</summary>

@@ -1,8 +1,10 @@
+using System.ComponentModel;
 using RaftKv.EtcdFiles.Messages;
 
 namespace RaftKv.EtcdFiles.Bolt;
 
 /// <summary>Goes through the versions of keys in a database of etcd, in the order of revisions.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class KeyCursor
 {
     private readonly BoltFile _database;

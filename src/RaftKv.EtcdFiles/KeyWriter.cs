@@ -1,8 +1,10 @@
+using System.ComponentModel;
 using RaftKv.EtcdFiles.Sorting;
 
 namespace RaftKv.EtcdFiles.Bolt;
 
 /// <summary>Writes versions of keys as a database of etcd has them.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class KeyWriter
 {
     // Tags of the fields and the numbers in them.

@@ -11,7 +11,7 @@ public sealed class KeyValueStoreTests
 {
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
-    // The ten lines of README.md that embed a node, with patience for machines that are busy.
+    // The calls that docs/concepts.md introduces, with patience for machines that are busy.
     [Fact]
     public async Task A_few_lines_embed_a_store_in_a_directory()
     {

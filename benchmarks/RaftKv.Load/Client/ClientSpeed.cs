@@ -44,7 +44,7 @@ internal sealed class ClientSpeed : IMeasurement
                     Sample sample = await ClosedLoop.RunAsync(callers, options.Seconds, request, isWarm: run > 0 || callers != loads[0]);
                     readings.Add(what, sample.PerSecond, "/s", Target.RatioAtLeast(times));
                     readings.Add($"{what}: allocated each", sample.BytesEach, "B", Target.RatioAtMost(0.5));
-                    readings.Add($"{what}: the client's processor time each", sample.Cores * 1e6 / sample.PerSecond, "µs");
+                    readings.Add($"{what}: the client's CPU time each", sample.Cores * 1e6 / sample.PerSecond, "µs");
                 }
             }
         }

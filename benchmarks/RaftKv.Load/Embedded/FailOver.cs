@@ -31,11 +31,11 @@ internal sealed class FailOver : IMeasurement
         return
         [
             Figure.Below(
-                $"fail-over after kill -9 of the leader: median of {Rounds}",
+                $"failover after kill -9 of the leader: median of {Rounds}",
                 millis[Rounds / 2],
                 1.2 * electionTimeout.TotalMilliseconds,
                 "ms"),
-            new Figure($"fail-over after kill -9 of the leader: worst of {Rounds}", Figure.Text(millis[^1], "ms")),
+            new Figure($"failover after kill -9 of the leader: worst of {Rounds}", Figure.Text(millis[^1], "ms")),
         ];
     }
 

@@ -34,7 +34,7 @@ internal sealed class LeaseTimes : IMeasurement
             [
                 new Figure($"leases granted, {Clients:N0} clients", Figure.Text(granted, "/s")),
                 Figure.AtLeast($"leases kept alive, {Clients:N0} clients", kept.PerSecond, KeepAlivesMin, "/s"),
-                Figure.Below($"{Leases:N0} leases held: processor time of members and holders", cores, CoresMax, "cores"),
+                Figure.Below($"{Leases:N0} leases held: CPU time of members and holders", cores, CoresMax, "cores"),
             ];
     }
 

@@ -2,13 +2,14 @@ namespace RaftKv.Load.Reporting;
 
 /// <summary>
 /// The pages that show figures. They choose what they show: a row of a table takes the figure whose words are its first cell, and under each
-/// further head the peer of that name. Targets are never written.
+/// further head the peer of that name. A cell with a dash stays as it is. Targets are never written.
 /// </summary>
 internal sealed class Manual
 {
     private const string Benchmarks = "docs/benchmarks.md";
     private const string Plot = "docs/images/latency.svg";
     private const string MethodMark = "<!-- method -->";
+    private const string NotCompared = "–";
 
     private static readonly string[] Pages = ["README.md", Benchmarks];
 
@@ -35,7 +36,7 @@ internal sealed class Manual
                     if (lines[at].StartsWith("|-", StringComparison.Ordinal))
                         heads = Cells(lines[at - 1]);
                     else if (lines[at].StartsWith('|') && figures.FirstOrDefault(figure => figure.What == Cells(lines[at])[0]) is { } figure)
-                        lines[at] = Row(figure, heads) ?? lines[at];
+                        lines[at] = Row(figure, heads, Cells(lines[at])) ?? lines[at];
                 }
             });
         }
@@ -49,10 +50,15 @@ internal sealed class Manual
     public void WritePlot(string svg) => File.WriteAllText(Path.Combine(_root, Plot), svg);
 
     // Null if a peer was not measured: a row never mixes runs.
-    private static string? Row(Figure figure, string[] heads)
+    private static string? Row(Figure figure, string[] heads, string[] cells)
     {
-        PeerFigure[] peers = [.. heads[2..].SelectMany(head => figure.Peers.Where(peer => peer.Name == head))];
-        return peers.Length == heads.Length - 2 ? $"| {string.Join(" | ", [figure.What, figure.Measured, .. peers.Select(figure.TextOf)])} |" : null;
+        string?[] peers =
+        [
+            .. heads.Zip(cells, (head, cell) => cell == NotCompared
+                ? cell
+                : figure.Peers.Where(peer => peer.Name == head).Select(figure.TextOf).FirstOrDefault()).Skip(2),
+        ];
+        return peers.Contains(null) ? null : $"| {string.Join(" | ", [figure.What, figure.Measured, .. peers])} |";
     }
 
     private static string[] Cells(string row) => row.Split('|', StringSplitOptions.TrimEntries)[1..^1];

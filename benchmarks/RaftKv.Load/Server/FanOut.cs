@@ -31,7 +31,7 @@ internal sealed class FanOut : ServerComparison
                     await watch.WaitForAsync(change * WatchesEach);
                 readings.Add(What, Stopwatch.GetElapsedTime(start).TotalMilliseconds, "ms", Target.RatioAtMost(0.5));
             }
-            readings.Add($"{What}: processor time", usage.Micros() / 1e3 / Changes, "ms");
+            readings.Add($"{What}: CPU time", usage.Micros() / 1e3 / Changes, "ms");
         }
         finally
         {

@@ -15,14 +15,14 @@ internal sealed class Footprint : ServerComparison
         {
             cluster.Leader.Kill();
             Directory.Delete(cluster.DataDirectory(0), recursive: true);
-            readings.Add("first answer on an empty directory", await StartAsync(cluster), "ms", Target.AtMost(200));
+            readings.Add("first response on an empty directory", await StartAsync(cluster), "ms", Target.AtMost(200));
         }
         KeySet keys = new(options.Keys ?? 1_000_000, options.Size);
         using (ApiConnection connection = cluster.Connect())
             await keys.FillAsync(connection);
         readings.Add($"memory with {keys.Count:N0} keys", cluster.Leader.ResidentBytes >> 20, "MiB", Target.RatioAtMost(1 / 3d));
         cluster.Leader.Kill();
-        readings.Add($"first answer after `kill -9` with {keys.Count:N0} keys", await StartAsync(cluster), "ms", Target.AtMost(1000));
+        readings.Add($"first response after `kill -9` with {keys.Count:N0} keys", await StartAsync(cluster), "ms", Target.AtMost(1000));
     }
 
     private static async Task<double> StartAsync(ServerCluster cluster)

@@ -40,9 +40,9 @@ internal partial class H2Load : ServerComparison
                 {
                     ClusterUsage usage = new(cluster);
                     double done = await DriveAsync(calls, underWay, options.Seconds);
-                    string what = $"h2load, one key: {calls.Name}, {underWay:N0} under way";
+                    string what = $"h2load, one key: {calls.Name}, {underWay:N0} in flight";
                     readings.Add(what, done / options.Seconds, "/s", calls.Target);
-                    readings.Add($"{what}: processor time each", usage.Micros() / done, "µs", calls.Target is null ? null : Target.RatioAtMost(0.5));
+                    readings.Add($"{what}: CPU time each", usage.Micros() / done, "µs", calls.Target is null ? null : Target.RatioAtMost(0.5));
                 }
             }
         }

@@ -25,7 +25,7 @@ internal sealed class LockService : ServerComparison
             for (int run = 0; run < options.Runs; run++)
             {
                 Sample sample = await ClosedLoop.RunAsync(clients, options.Seconds, client => TakeAsync($"own{client}", client), isWarm: run > 0);
-                readings.Add($"locks taken and released, {clients:N0} under way", sample.PerSecond, "/s");
+                readings.Add($"locks taken and released, {clients:N0} in flight", sample.PerSecond, "/s");
             }
         }
         double handOver = await LockTimes.HandOverAsync(loads.Max(), (client, hold) => TakeAsync("one", client, hold).AsTask());

@@ -19,7 +19,7 @@ internal sealed class LonePut : ServerComparison
         {
             ClusterUsage usage = new(cluster);
             Sample sample = await PutAsync(options.Seconds);
-            readings.Add($"{What}: processor time each", usage.Micros() / sample.Count, "µs");
+            readings.Add($"{What}: CPU time each", usage.Micros() / sample.Count, "µs");
             readings.Add(What, sample.PerSecond, "/s", Target.RatioAtLeast(1.5));
             readings.Add($"{What}: p50", sample.Millis(0.5), "ms");
             readings.Add($"{What}: p99", sample.Millis(0.99), "ms");

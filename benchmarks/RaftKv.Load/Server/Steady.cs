@@ -40,7 +40,7 @@ internal partial class Steady : ServerComparison
             {
                 ClusterUsage usage = new(cluster);
                 Sample sample = await workload.RunAsync(rate, options.SecondsOr(UsualSeconds));
-                readings.Add($"{what}: processor time each", usage.Micros() / sample.Count, "µs", half);
+                readings.Add($"{what}: CPU time each", usage.Micros() / sample.Count, "µs", half);
                 readings.Add($"{what}: p50", sample.Millis(0.5), "ms");
                 readings.Add($"{what}: p99", sample.Millis(0.99), "ms", half is null ? null : half with { IsForEachRun = true });
                 readings.Add($"{what}: longest", sample.Millis(1), "ms");

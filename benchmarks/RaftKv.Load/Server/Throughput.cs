@@ -38,13 +38,13 @@ internal class Throughput : ServerComparison
             await ClosedLoop.RunAsync(loads.Max(), options.WarmUpSeconds, Call, isWarm: true);
             foreach (int callers in loads)
             {
-                string what = $"{kind}, {callers:N0} under way{(Setup.IsSecured ? ", TLS and users" : "")}";
+                string what = $"{kind}, {callers:N0} in flight{(Setup.IsSecured ? ", TLS and users" : "")}";
                 for (int run = 0; run < options.Runs; run++)
                 {
                     (ClusterUsage usage, requests) = (new ClusterUsage(cluster), 0);
                     Sample sample = await ClosedLoop.RunAsync(callers, options.Seconds, Call, isWarm: true);
                     readings.Add(what, sample.PerSecond, "/s");
-                    readings.Add($"{what}: processor time each", usage.Micros() / requests, "µs");
+                    readings.Add($"{what}: CPU time each", usage.Micros() / requests, "µs");
                     readings.Add($"{what}: the client's time each", sample.Cores * 1e6 / sample.PerSecond, "µs");
                     readings.Add($"{what}: p99", sample.Millis(0.99), "ms");
                 }

@@ -24,7 +24,7 @@ internal sealed class WatchCosts : ServerComparison
         await BesidePutsAsync(cluster, connection, 2_000);
         for (int run = 0; run < options.Runs; run++)
         {
-            await CompareAsync(readings, 2_000, "watches of ranges: processor time of 3,000 puts", n => BesidePutsAsync(cluster, connection, n));
+            await CompareAsync(readings, 2_000, "watches of ranges: CPU time of 3,000 puts", n => BesidePutsAsync(cluster, connection, n));
             await CompareAsync(readings, 20, "watches of quiet keys resume 50,000 changes behind", n => ResumeAsync(connection, n));
         }
     }

@@ -64,7 +64,7 @@ internal sealed class OverwritingBenchmark(string root, int keys, int puts, List
         double storeBytes = (directory.BytesWritten - before) / (double)puts;
         double bytes = logBytes + storeBytes;
         string parts = $"log {Figure.Text(logBytes)}, store {Figure.Text(storeBytes)}; {_checkpoints} checkpoints, "
-            + $"{Figure.Text(processor.TotalMicroseconds / puts)} us of processor time each, file {Figure.Text(store.FileBytes / 1e6)} MB";
+            + $"{Figure.Text(processor.TotalMicroseconds / puts)} us of CPU time each, file {Figure.Text(store.FileBytes / 1e6)} MB";
         report.Add(new Figure($"bytes written for a put over one of {keys:N0} keys, 64 MiB of cache ({parts})", bytes, "bytes")
         {
             Target = $"<= {Figure.Text(bytesMax)}",

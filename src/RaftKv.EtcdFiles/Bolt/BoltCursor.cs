@@ -1,8 +1,10 @@
 using System.Buffers.Binary;
+using System.ComponentModel;
 
 namespace RaftKv.EtcdFiles.Bolt;
 
 /// <summary>Goes through the entries of a bucket in the order of their keys.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class BoltCursor
 {
     // A tree of 2^63 pages with two children each is no deeper.

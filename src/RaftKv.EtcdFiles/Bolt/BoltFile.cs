@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.ComponentModel;
 using System.Text;
 using Microsoft.Win32.SafeHandles;
 
@@ -7,6 +8,7 @@ namespace RaftKv.EtcdFiles.Bolt;
 /// <summary>A database of etcd (bbolt), opened to be read. As long as it is open no etcd can start on it.</summary>
 /// <remarks>Pages are read as they are needed, so memory does not grow with the file. What a damaged page says is checked before it is
 /// followed.</remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class BoltFile : IDisposable
 {
     private const int PageBytesMin = 1024;

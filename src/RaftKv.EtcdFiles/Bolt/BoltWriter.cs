@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.ComponentModel;
 using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using System.Text;
@@ -12,6 +13,7 @@ namespace RaftKv.EtcdFiles.Bolt;
 /// The beginning names pages that come at the end. So the content is gone through twice: <see cref="Measure"/> finds out where everything will be,
 /// then <see cref="Write"/> writes it, and both are given the same entries.
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class BoltWriter : IEntryTarget, IDisposable
 {
     /// <summary>The size of a page.</summary>

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Globalization;
 using System.Text.RegularExpressions;
 using RaftKv.EtcdFiles.Messages;
@@ -6,6 +7,7 @@ namespace RaftKv.EtcdFiles.Log;
 
 /// <summary>The write-ahead log of an etcd member, read whole.</summary>
 /// <remarks>A member that is sent a snapshot goes on behind it in the same file. The log is then what follows that snapshot.</remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class EtcdLog
 {
     private readonly string _folder;

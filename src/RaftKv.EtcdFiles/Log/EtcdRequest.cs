@@ -1,8 +1,10 @@
+using System.ComponentModel;
 using RaftKv.EtcdFiles.Messages;
 
 namespace RaftKv.EtcdFiles.Log;
 
 /// <summary>Tells the requests of the log apart. Up to 3.5 there are two forms of them, and the older one carries its fields always.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class EtcdRequest
 {
     internal const int VersionField = 1300;

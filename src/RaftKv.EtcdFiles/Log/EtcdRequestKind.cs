@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace RaftKv.EtcdFiles.Log;
 
 /// <summary>What an entry's data asks for, as far as it takes to know who has to read it.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum EtcdRequestKind
 {
     /// <summary>Nothing that changes anything: a leader's first entry, a question.</summary>

@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace RaftKv.EtcdFiles.Members;
 
 /// <summary>A member of an etcd cluster.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record EtcdMemberInfo
 {
     /// <summary>Its number.</summary>

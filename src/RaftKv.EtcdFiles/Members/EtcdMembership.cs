@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Globalization;
 using System.Text.Json;
 using RaftKv.EtcdFiles.Log;
@@ -6,6 +7,7 @@ using RaftKv.EtcdFiles.Messages;
 namespace RaftKv.EtcdFiles.Members;
 
 /// <summary>Who belongs to an etcd cluster, as the entries of its log change it.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class EtcdMembership
 {
     private const string MembersPath = "/0/members/";

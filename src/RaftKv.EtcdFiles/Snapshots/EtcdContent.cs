@@ -1,8 +1,10 @@
+using System.ComponentModel;
 using RaftKv.EtcdFiles.Bolt;
 
 namespace RaftKv.EtcdFiles.Snapshots;
 
 /// <summary>What a database of etcd is to hold. It is gone through twice, and is the same both times.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public abstract class EtcdContent
 {
     /// <summary>What it notes about itself, such as how far its history is compacted.</summary>

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.ComponentModel;
 using System.Globalization;
 using System.Text;
 using RaftKv.EtcdFiles.Bolt;
@@ -7,6 +8,7 @@ using RaftKv.EtcdFiles.Members;
 namespace RaftKv.EtcdFiles.Snapshots;
 
 /// <summary>Writes databases and snapshots of etcd.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class EtcdSnapshotWriter
 {
     private readonly EtcdContent _content;

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using RaftKv.EtcdFiles.Bolt;
 
 namespace RaftKv.EtcdFiles.Sorting;
@@ -6,6 +7,7 @@ namespace RaftKv.EtcdFiles.Sorting;
 /// Takes versions in any order, by a <see cref="KeyWriter"/>, and gives them back in that of their revisions, each once. They are sorted part by
 /// part. Parts stay in memory while all who sort together use no more than a quarter of it; a temporary file has the others.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class VersionSorter : IEntryTarget, IDisposable
 {
     private const int PartBytes = 16 << 20;

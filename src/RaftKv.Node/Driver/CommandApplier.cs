@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using RaftKv.Node.Persistence;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
@@ -15,6 +16,7 @@ namespace RaftKv.Node.Driver;
 /// when the machine is no <see cref="IAttestedMachine"/>.
 /// </param>
 /// <remarks>Not thread-safe: one owner calls it.</remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class CommandApplier(
     IStateMachine machine,
     NodeId self,

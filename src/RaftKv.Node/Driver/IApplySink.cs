@@ -1,9 +1,11 @@
+using System.ComponentModel;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
 
 /// <summary>Takes work for the machine. The calls do not wait; each answer comes back as an input.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public interface IApplySink
 {
     /// <summary>

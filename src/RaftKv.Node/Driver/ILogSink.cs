@@ -1,9 +1,11 @@
+using System.ComponentModel;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Driver;
 
 /// <summary>Takes the driver's work for the log. None of the calls waits; each answer comes back as an input.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public interface ILogSink
 {
     /// <summary>

@@ -1,9 +1,11 @@
+using System.ComponentModel;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Driver;
 
 /// <summary>Hears what happens inside a driver. Nothing depends on it.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public interface INodeObserver
 {
     /// <summary>The core tells of a transition.</summary>

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
 using RaftKv.Raft.Messages;
@@ -12,6 +13,7 @@ namespace RaftKv.Node.Driver;
 /// Not thread-safe: one owner calls it. The order that safety needs is kept by what is handed over, not by who runs it: messages
 /// that promise something travel inside the <see cref="Ready"/> given to <see cref="ILogSink.Persist"/> and leave after its write.
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class NodeDriver
 {
     // More than any election timeout has.

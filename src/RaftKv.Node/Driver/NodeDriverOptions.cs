@@ -1,9 +1,11 @@
+using System.ComponentModel;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Driver;
 
 /// <summary>What a driver needs to know of its node.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class NodeDriverOptions
 {
     /// <summary>This member.</summary>

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
@@ -8,6 +9,7 @@ namespace RaftKv.Node.Driver;
 /// <param name="group">The group.</param>
 /// <param name="position">The entry that names the slice.</param>
 /// <param name="digest">A digest of the slice as of there.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public abstract class AttestationNotice(GroupId group, LogPosition position, ReadOnlyMemory<byte> digest)
 {
     /// <summary>The group.</summary>

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using RaftKv.Raft;
 
 namespace RaftKv.Node.Persistence;
@@ -9,6 +10,7 @@ namespace RaftKv.Node.Persistence;
 /// A position of this log that is known, at the last of them or right behind: every log that has it has the very entries that are
 /// missing here (Raft 5.3, Log Matching).
 /// </param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct LogHole(LogIndex First, LogIndex Last, LogPosition Anchor)
 {
     /// <summary>The range in words.</summary>

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
@@ -8,4 +9,5 @@ namespace RaftKv.Node.Driver;
 /// <param name="Index">The entry that carries the configuration.</param>
 /// <param name="IsCommitted">Whether the teller knows that it is committed.</param>
 /// <param name="Configuration">The configuration.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record MemberNotice(GroupId Group, LogIndex Index, bool IsCommitted, Configuration Configuration);

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using RaftKv.Node.Persistence;
 using RaftKv.Raft;
 
@@ -7,6 +8,7 @@ namespace RaftKv.Node.Driver;
 /// <param name="group">The group.</param>
 /// <param name="hole">What was asked for.</param>
 /// <param name="entries">The first of the entries; none when the asked member does not have them.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class RepairAnswer(GroupId group, LogHole hole, ReadOnlyMemory<Entry> entries) : RepairNotice(group)
 {
     /// <summary>What was asked for.</summary>

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using RaftKv.Node.Persistence;
 using RaftKv.Raft;
 
@@ -6,6 +7,7 @@ namespace RaftKv.Node.Driver;
 /// <summary>A member with a damaged log asks for entries.</summary>
 /// <param name="group">The group.</param>
 /// <param name="hole">What it lacks.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class RepairAsk(GroupId group, LogHole hole) : RepairNotice(group)
 {
     /// <summary>What it lacks.</summary>

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
@@ -7,4 +8,5 @@ namespace RaftKv.Node.Driver;
 /// admitted anew.
 /// </summary>
 /// <param name="group">The group.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class RepairWait(GroupId group) : RepairNotice(group);

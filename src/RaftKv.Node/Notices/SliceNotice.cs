@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
@@ -7,6 +8,7 @@ namespace RaftKv.Node.Driver;
 /// <param name="position">The entry that names the slice.</param>
 /// <param name="incarnation">The member's disk identity.</param>
 /// <param name="digest">Its digest.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class SliceNotice(GroupId group, LogPosition position, long incarnation, ReadOnlyMemory<byte> digest)
     : AttestationNotice(group, position, digest)
 {

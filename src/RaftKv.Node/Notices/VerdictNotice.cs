@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
@@ -6,5 +7,6 @@ namespace RaftKv.Node.Driver;
 /// <param name="group">The group.</param>
 /// <param name="position">The entry that names the slice.</param>
 /// <param name="digest">The majority's digest; not empty.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class VerdictNotice(GroupId group, LogPosition position, ReadOnlyMemory<byte> digest)
     : AttestationNotice(group, position, digest);

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using RaftKv.Node.Driver;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
@@ -6,6 +7,7 @@ using RaftKv.Storage.Wal;
 namespace RaftKv.Node.Persistence;
 
 /// <summary>Gets a group's damaged log back, or gives it up. Called from one thread at a time, the one that writes.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class EntryRepair
 {
     // What one answer to a member with a damaged log holds.

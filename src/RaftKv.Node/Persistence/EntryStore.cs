@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 using RaftKv.Storage.Wal;
@@ -11,6 +12,7 @@ namespace RaftKv.Node.Persistence;
 /// <see cref="Write"/>, <see cref="Stage"/>, <see cref="Release"/>, <see cref="Repair"/> and <see cref="Replacement"/> are used from one thread
 /// at a time; <see cref="Read"/> may run beside them.
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class EntryStore
 {
     private const long ReadBytesMax = 4 * 1024 * 1024;

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using RaftKv.Raft;
 using RaftKv.Storage;
 using RaftKv.Storage.Wal;
@@ -5,6 +6,7 @@ using RaftKv.Storage.Wal;
 namespace RaftKv.Node.Persistence;
 
 /// <summary>What damage took from one group's log, as far as it matters still.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class GroupDamage
 {
     private const int PlacesNamedMax = 4;

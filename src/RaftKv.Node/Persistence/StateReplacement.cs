@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 using RaftKv.Storage.Wal;
@@ -8,6 +9,7 @@ namespace RaftKv.Node.Persistence;
 /// Another member's state in the place of the machine's and of the log, because this member lags or its state is not to be trusted. Called from
 /// one thread at a time, the one that writes.
 /// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class StateReplacement
 {
     private readonly GroupLog _group;

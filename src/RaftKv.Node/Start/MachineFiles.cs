@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using RaftKv.Raft;
 using RaftKv.Storage;
 using RaftKv.Storage.Disk;
@@ -9,6 +10,7 @@ namespace RaftKv.Node.Persistence;
 /// Such files are set aside, and the state is got anew: from another member, or from the log where that holds every entry. The log notes first
 /// that the state is not to be trusted; so whatever is opened after a crash is replaced as well.
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class MachineFiles
 {
     /// <summary>What is added to the names of files that were set aside. One set stays; the next one takes its place.</summary>

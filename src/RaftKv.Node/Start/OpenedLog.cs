@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using RaftKv.Storage;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Wal;
@@ -7,6 +8,7 @@ namespace RaftKv.Node.Persistence;
 /// <summary>Opens the log of a member that others can help when the log is damaged.</summary>
 /// <param name="Log">The log.</param>
 /// <param name="Unreadable">What made the log before it unreadable, whose files were set aside now; null when none were.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record OpenedLog(WriteAheadLog Log, StorageCorruptException? Unreadable)
 {
     private const string Suffix = ".wal";

@@ -8,10 +8,9 @@ using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests.Coordination;
 
-/// <summary>Source: docs/using/coordination.md. Each of its examples runs to its end and prints what the page says.</summary>
+/// <summary>Each example on these pages of the manual runs to its end and prints what the page says.</summary>
 public sealed partial class GuideTests
 {
-    private const string Page = "docs/using/coordination.md";
     private const string Directory = "\"data\"";
 
     // What the SDK adds to each program, and a console that can be read; a type of the program itself hides the platform's.
@@ -35,19 +34,22 @@ public sealed partial class GuideTests
         }
         """;
 
+    private static readonly string[] Pages = ["docs/concepts.md", "docs/using/coordination.md", "docs/using/storage.md"];
+
     private static readonly PortableExecutableReference[] Platform =
     [
         .. ((string)AppContext.GetData("TRUSTED_PLATFORM_ASSEMBLIES")!).Split(Path.PathSeparator)
             .Select(path => MetadataReference.CreateFromFile(path)),
     ];
 
-    public static TheoryData<string> Titles => [.. Read().Examples.Select(example => example.Title)];
+    public static TheoryData<string, string> Titles =>
+        [.. Pages.SelectMany(path => Read(path).Examples.Select(example => (path, example.Title)))];
 
     [Theory]
     [MemberData(nameof(Titles))]
-    public async Task Every_example_of_the_page_prints_what_the_page_says(string title)
+    public async Task Every_example_of_the_page_prints_what_the_page_says(string path, string title)
     {
-        (string beginning, IReadOnlyList<Example> examples) = Read();
+        (string beginning, IReadOnlyList<Example> examples) = Read(path);
         Example example = examples.Single(example => example.Title == title);
         using TemporaryFolder folder = new();
         Assert.Contains(Directory, beginning, StringComparison.Ordinal);
@@ -57,9 +59,9 @@ public sealed partial class GuideTests
         try
         {
             Assembly assembly = context.LoadFromStream(Compile(program));
-            object? run = assembly.EntryPoint!.DeclaringType!.GetMethod("<Main>$", BindingFlags.Static | BindingFlags.NonPublic)!
-                .Invoke(null, [Array.Empty<string>()]);
-            await ((Task)run!).WaitAsync(Node.Tests.Support.Until.Patience);
+            MethodInfo main = assembly.EntryPoint!.DeclaringType!.GetMethod("<Main>$", BindingFlags.Static | BindingFlags.NonPublic)!;
+            // An example without await has a synchronous Main, which returns nothing.
+            await Task.Run(() => (Task?)main.Invoke(null, [Array.Empty<string>()]) ?? Task.CompletedTask).WaitAsync(Node.Tests.Support.Until.Patience);
 
             Assert.Equal(example.Printed, (List<string>)assembly.GetType("Console")!.GetProperty("Lines")!.GetValue(null)!);
         }
@@ -86,16 +88,17 @@ public sealed partial class GuideTests
         return assembly;
     }
 
-    private static (string Beginning, IReadOnlyList<Example> Examples) Read()
+    private static (string Beginning, IReadOnlyList<Example> Examples) Read(string path)
     {
         DirectoryInfo? folder = new(AppContext.BaseDirectory);
         while (folder is not null && !File.Exists(Path.Combine(folder.FullName, "RaftKv.sln")))
             folder = folder.Parent;
-        string page = File.ReadAllText(Path.Combine(folder?.FullName ?? throw new IOException("The repository was not found."), Page));
+        string page = File.ReadAllText(Path.Combine(folder?.FullName ?? throw new IOException("The repository was not found."), path));
         List<Example> examples = [.. ShownExample().Matches(page).Select((shown, number) => new Example(
             $"{number + 1}: {Heading().Matches(page[..shown.Index]).Last().Groups[1].Value}",
             shown.Groups[1].Value,
             shown.Groups[2].Value.Split('\n', StringSplitOptions.RemoveEmptyEntries)))];
+        Assert.NotEmpty(examples);
         Assert.Equal(AnyExample().Count(page), examples.Count);
         return (Beginning().Match(page).Groups[1].Value, examples);
     }

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
@@ -7,6 +8,7 @@ namespace RaftKv.Node.Driver;
 /// <param name="from">Where the slice begins.</param>
 /// <param name="digest">The digest, and where the next slice begins; null when the state cannot be read there.</param>
 /// <param name="damage">Why it cannot be read, in words; null when it can.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class AttestedInput(LogPosition position, ReadOnlyMemory<byte> from, SliceDigest? digest, string? damage = null) : NodeInput
 {
     /// <summary>The entry.</summary>

@@ -1,3 +1,5 @@
+using System.ComponentModel;
+
 namespace RaftKv.Node.Driver;
 
 /// <summary>
@@ -9,6 +11,7 @@ namespace RaftKv.Node.Driver;
 /// other is left to the collector, which costs memory and never a command. What is lent is not counted: whoever never gives it back
 /// costs an allocation and nothing else.
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class EnvelopePool
 {
     // Sizes are rounded up to these steps; longer commands cost more to copy than to allocate.

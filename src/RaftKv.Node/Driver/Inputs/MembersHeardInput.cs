@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
@@ -5,6 +6,7 @@ namespace RaftKv.Node.Driver;
 /// <summary>A node tells who belongs to the group.</summary>
 /// <param name="from">The node.</param>
 /// <param name="notice">What it tells.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class MembersHeardInput(NodeId from, MemberNotice notice) : NodeInput
 {
     /// <summary>The node.</summary>

@@ -1,7 +1,10 @@
+using System.ComponentModel;
+
 namespace RaftKv.Node.Driver;
 
 /// <summary>A wish to change who belongs to the group, and who waits for it. Only the leader takes it.</summary>
 /// <param name="change">What is to be.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public abstract class MembershipInput(MembershipChange change) : RequestInput
 {
     /// <summary>What is to be.</summary>

@@ -1,9 +1,11 @@
+using System.ComponentModel;
 using RaftKv.Node.Persistence;
 using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
 
 /// <summary>A command to be replicated, and who waits for its result.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public abstract class ProposalInput : RequestInput
 {
     /// <summary>Copies a command, so that the caller may reuse its bytes.</summary>

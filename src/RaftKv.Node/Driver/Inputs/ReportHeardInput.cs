@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
@@ -5,6 +6,7 @@ namespace RaftKv.Node.Driver;
 /// <summary>Another member's driver tells how it is, or how the cluster is. It came as a datagram, for no group but for the driver of one.</summary>
 /// <param name="from">The member.</param>
 /// <param name="report">What it sent.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class ReportHeardInput(NodeId from, ReadOnlyMemory<byte> report) : NodeInput
 {
     // No group has such a number, so builds that know of no reports drop them.

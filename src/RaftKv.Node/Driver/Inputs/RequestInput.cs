@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace RaftKv.Node.Driver;
 
 /// <summary>A request of the application with someone who waits for its end. The driver ends each exactly once.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public abstract class RequestInput : NodeInput
 {
     private protected RequestInput()

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
@@ -6,6 +7,7 @@ namespace RaftKv.Node.Driver;
 
 /// <summary>Something about a state that is fetched from another member.</summary>
 /// <param name="fetch">The number given to <see cref="IApplySink.Receive"/>.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public abstract class StateInput(long fetch) : NodeInput
 {
     /// <summary>The number given to <see cref="IApplySink.Receive"/>.</summary>
@@ -15,6 +17,7 @@ public abstract class StateInput(long fetch) : NodeInput
 /// <summary>More of the state has arrived.</summary>
 /// <param name="fetch">The number given to <see cref="IApplySink.Receive"/>.</param>
 /// <param name="bytes">Bytes so far.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class StateProgressedInput(long fetch, long bytes) : StateInput(fetch)
 {
     /// <summary>Bytes so far.</summary>
@@ -24,6 +27,7 @@ public sealed class StateProgressedInput(long fetch, long bytes) : StateInput(fe
 /// <summary>The state has arrived whole, is durable and was examined.</summary>
 /// <param name="fetch">The number given to <see cref="IApplySink.Receive"/>.</param>
 /// <param name="description">What it is.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class StateFetchedInput(long fetch, SnapshotDescription description) : StateInput(fetch)
 {
     /// <summary>What it is.</summary>
@@ -33,6 +37,7 @@ public sealed class StateFetchedInput(long fetch, SnapshotDescription descriptio
 /// <summary>The state was not fetched.</summary>
 /// <param name="fetch">The number given to <see cref="IApplySink.Receive"/>.</param>
 /// <param name="reason">Why, in words.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class StateFailedInput(long fetch, string reason) : StateInput(fetch)
 {
     /// <summary>Why, in words.</summary>
@@ -40,10 +45,12 @@ public sealed class StateFailedInput(long fetch, string reason) : StateInput(fet
 }
 
 /// <summary>The answer to <see cref="ILogSink.BeginInstall"/>.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class InstallBegunInput : NodeInput;
 
 /// <summary>The answer to <see cref="IApplySink.Install"/>.</summary>
 /// <param name="durable">The last command the machine now holds durably.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class MachineInstalledInput(LogPosition durable) : NodeInput
 {
     /// <summary>The last command the machine now holds durably.</summary>
@@ -51,6 +58,7 @@ public sealed class MachineInstalledInput(LogPosition durable) : NodeInput
 }
 
 /// <summary>The answer to <see cref="ILogSink.EndInstall"/>.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class InstallEndedInput : NodeInput;
 
 /// <summary>
@@ -58,6 +66,7 @@ public sealed class InstallEndedInput : NodeInput;
 /// <see cref="StateClosedInput"/> and a while longer.
 /// </summary>
 /// <param name="position">The last command that the state includes.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public abstract class StateOpenedInput(LogPosition position) : NodeInput
 {
     /// <summary>The last command that the state includes.</summary>
@@ -72,6 +81,7 @@ public abstract class StateOpenedInput(LogPosition position) : NodeInput
 
 /// <summary>A state that was opened for another member is closed.</summary>
 /// <param name="position">The last command that the state includes.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class StateClosedInput(LogPosition position) : NodeInput
 {
     /// <summary>The last command that the state includes.</summary>

@@ -1,9 +1,11 @@
+using System.ComponentModel;
 using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
 
 /// <summary>A wish to hand leadership over, and who waits for it.</summary>
 /// <param name="target">The member that is to lead; null for the one that holds most of the log.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public abstract class TransferInput(NodeId? target) : RequestInput
 {
     /// <summary>The member that is to lead; null for the one that holds most of the log.</summary>

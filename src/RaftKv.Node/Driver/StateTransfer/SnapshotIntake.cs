@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using RaftKv.Node.Transport;
 
 namespace RaftKv.Node.Driver;
@@ -6,6 +7,7 @@ namespace RaftKv.Node.Driver;
 /// <param name="receiver">Takes the state; the caller keeps it.</param>
 /// <param name="fetch">The number that the answers carry.</param>
 /// <param name="answer">Takes the answers.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class SnapshotIntake(IMachineReceiver receiver, long fetch, Action<NodeInput> answer) : ISnapshotSink
 {
     private SnapshotDescription? _description;
