@@ -10,20 +10,20 @@ using RaftKv.WebConsole.Members;
 
 namespace RaftKv.WebConsole;
 
-/// <summary>Puts a console into ASP.NET Core applications.</summary>
+/// <summary>Adds the RaftKv web console to an ASP.NET Core application.</summary>
 public static class WebConsoleExtensions
 {
-    /// <summary>
-    /// Maps a console for the application's store: members, keys, leases, locks, and what operators do. It loads nothing from elsewhere.
-    /// </summary>
+    /// <summary>Maps a web console that shows the store's members, keys, leases and locks. The console loads no external resources.</summary>
     /// <param name="endpoints">The application.</param>
-    /// <param name="pattern">The path at which it lies, <c>/raftkv</c> for example.</param>
-    /// <param name="configure">Sets <see cref="WebConsoleOptions"/>; default null: the console changes nothing.</param>
+    /// <param name="pattern">The path of the console, such as <c>/raftkv</c>.</param>
+    /// <param name="configure">Configures <see cref="WebConsoleOptions"/>. Default null, for a read-only console.</param>
     /// <returns>
-    /// All of the console, for <c>RequireAuthorization</c> and its like. Without it everybody who reaches it can read all keys that are not
-    /// confidential, and outside Development the log warns of that.
+    /// A builder for all endpoints of the console. Unless you call <c>RequireAuthorization</c> on it, anyone who reaches the console can read all
+    /// keys that are not confidential, and a warning is logged outside Development.
     /// </returns>
-    /// <exception cref="InvalidOperationException">The application has no such store, or a policy but no authorisation.</exception>
+    /// <exception cref="InvalidOperationException">
+    /// The store is not registered, or a write policy is set but authorization is not registered.
+    /// </exception>
     public static IEndpointConventionBuilder MapRaftKvConsole(
         this IEndpointRouteBuilder endpoints, [StringSyntax("Route")] string pattern, Action<WebConsoleOptions>? configure = null)
     {

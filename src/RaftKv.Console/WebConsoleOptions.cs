@@ -1,29 +1,29 @@
 namespace RaftKv.WebConsole;
 
-/// <summary>What a console may do.</summary>
+/// <summary>Options for the web console.</summary>
 public sealed class WebConsoleOptions
 {
     /// <summary>
-    /// Whether whoever reaches the console may change keys, members and leadership, compact the history and take backups. For applications that
-    /// let nobody but their operators reach it; else <see cref="WritePolicy"/>.
+    /// Whether everyone who can open the console may change keys, members and leadership, compact the history and download backups. Use it only if
+    /// access is already restricted to operators. Otherwise use <see cref="WritePolicy"/>.
     /// </summary>
-    /// <value>Default false: the console shows, and changes nothing.</value>
+    /// <value>Default false, for a read-only console.</value>
     public bool AllowsWrites { get; set; }
 
-    /// <summary>The application's authorisation policy whose users may do what <see cref="AllowsWrites"/> names.</summary>
-    /// <value>Default null: <see cref="AllowsWrites"/> decides alone. With a policy it does not count.</value>
+    /// <summary>The authorization policy that a user must satisfy to make changes and download backups.</summary>
+    /// <value>Default null. If it is set, <see cref="AllowsWrites"/> is ignored.</value>
     public string? WritePolicy { get; set; }
 
     /// <summary>
-    /// Whether whoever reaches the console sees the keys of a <see cref="ConfidentialPrefix"/>, such as sessions and the keys of data protection.
+    /// Whether everyone who can open the console may see keys under a <see cref="ConfidentialPrefix"/>, such as sessions and data protection keys.
     /// </summary>
     /// <value>
-    /// Default false: only users of <see cref="WritePolicy"/> see them, or with <see cref="AllowsWrites"/> those whom <c>RequireAuthorization</c>
-    /// lets in. Others neither change them nor take a backup that has them.
+    /// Default false. The keys are then visible only to users who satisfy <see cref="WritePolicy"/>, or, with <see cref="AllowsWrites"/>, to users
+    /// admitted by <c>RequireAuthorization</c>. Other users cannot change these keys or download a backup that contains them.
     /// </value>
     public bool ShowsConfidentialKeys { get; set; }
 
-    /// <summary>The key of the store, in an application that belongs to several clusters.</summary>
-    /// <value>Default null: the store without a key.</value>
+    /// <summary>The service key of the store to show, if the application belongs to several clusters.</summary>
+    /// <value>Default null, for the store that is registered without a key.</value>
     public string? StoreKey { get; set; }
 }

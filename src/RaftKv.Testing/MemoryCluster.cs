@@ -5,8 +5,8 @@ using RaftKv.Testing.Network;
 namespace RaftKv.Testing;
 
 /// <summary>
-/// A cluster of stores in this process, without files and sockets, for testing an application against members that stop and networks that split.
-/// It runs in real time. Its calls come one after the other; the stores take calls from any thread.
+/// An in-process cluster without files or sockets, for testing an application against stopped members and network partitions. It runs in real time.
+/// This class is not thread-safe, but its stores are.
 /// </summary>
 public sealed class MemoryCluster : IAsyncDisposable
 {
@@ -27,15 +27,15 @@ public sealed class MemoryCluster : IAsyncDisposable
         _leaseTime = leaseTime;
     }
 
-    /// <summary>The members' stores, each as it was started last. One that was stopped refuses all requests.</summary>
+    /// <summary>The current store of each member. A stopped store rejects all requests.</summary>
     public IReadOnlyList<KeyValueStore> Members => _stores;
 
-    /// <summary>Starts a cluster, and returns when every member takes requests.</summary>
-    /// <param name="members">How many members vote; 1 to 9.</param>
+    /// <summary>Starts a cluster, and returns when every member accepts requests.</summary>
+    /// <param name="members">The number of voters, from 1 to 9.</param>
     /// <param name="leaseTime">
-    /// The clock by which leases and locks end (<see cref="KeyValueStoreOptions.LeaseTimeProvider"/>); default null: the real one.
+    /// The clock for the expiry of leases and locks (<see cref="KeyValueStoreOptions.LeaseTimeProvider"/>). Default null, for the system clock.
     /// </param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="cancellationToken">Cancels the start.</param>
     public static async Task<MemoryCluster> StartAsync(int members = 3, TimeProvider? leaseTime = null, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(members, 1);
@@ -57,9 +57,9 @@ public sealed class MemoryCluster : IAsyncDisposable
         }
     }
 
-    /// <summary>Waits for a member that leads, and that a majority still follows.</summary>
-    /// <param name="cancellationToken">Ends the wait.</param>
-    /// <exception cref="TimeoutException">There was none for a minute, as when most members are stopped.</exception>
+    /// <summary>Waits until there is a leader that has a quorum, and returns it.</summary>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <exception cref="TimeoutException">There was no leader for one minute, for example because most members are stopped.</exception>
     public async Task<KeyValueStore> WaitForLeaderAsync(CancellationToken cancellationToken = default)
     {
         KeyValueStore? leader = null;
@@ -74,22 +74,22 @@ public sealed class MemoryCluster : IAsyncDisposable
         return leader!;
     }
 
-    /// <summary>Stops a member. What it has stored stays for <see cref="RestartAsync"/>.</summary>
+    /// <summary>Stops a member gracefully. Its data is kept for <see cref="RestartAsync"/>.</summary>
     /// <param name="member">One of <see cref="Members"/>.</param>
-    /// <remarks>A leader hands over first. To have it vanish without a word, <see cref="Partition"/> it before.</remarks>
+    /// <remarks>A leader transfers leadership first. To simulate a crash, call <see cref="Partition"/> before this method.</remarks>
     public ValueTask StopAsync(KeyValueStore member) => _stores[IndexOf(member)].DisposeAsync();
 
-    /// <summary>Starts a member again with what it has stored, after stopping it if it runs.</summary>
+    /// <summary>Restarts a member with its existing data. A running member is stopped first.</summary>
     /// <param name="member">One of <see cref="Members"/>.</param>
-    /// <param name="cancellationToken">Gives up.</param>
-    /// <returns>Its new store, which takes the old one's place among <see cref="Members"/>.</returns>
+    /// <param name="cancellationToken">Cancels the start.</param>
+    /// <returns>The member's new store, which replaces the old one in <see cref="Members"/>.</returns>
     public async Task<KeyValueStore> RestartAsync(KeyValueStore member, CancellationToken cancellationToken = default)
     {
         await StopAsync(member).ConfigureAwait(false);
         return await OpenAsync(IndexOf(member), cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Cuts some members off from all others, both ways, until <see cref="Heal"/>. They still reach each other.</summary>
+    /// <summary>Disconnects some members from all others, in both directions, until <see cref="Heal"/>. They can still reach each other.</summary>
     /// <param name="side">Some of <see cref="Members"/>.</param>
     public void Partition(params IEnumerable<KeyValueStore> side)
     {

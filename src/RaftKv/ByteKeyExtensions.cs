@@ -4,8 +4,8 @@ using RaftKv.Transactions;
 
 namespace RaftKv;
 
-/// <summary>Keys as bytes wherever a call takes them as text: arrays, memory and literals such as <c>"orders/1"u8</c>.</summary>
-/// <remarks>What a call is given is copied before it returns.</remarks>
+/// <summary>Overloads that accept keys as bytes: arrays, memory, and UTF-8 literals such as <c>"orders/1"u8</c>.</summary>
+/// <remarks>The arguments are copied before the call returns.</remarks>
 [SuppressMessage("Naming", "CA1708", Justification = "Blocks of extensions have no names that could differ.")]
 public static class ByteKeyExtensions
 {
@@ -60,11 +60,11 @@ public static class ByteKeyExtensions
         public static Operation Delete(ReadOnlySpan<byte> key, DeleteOptions? options = null) =>
             Operation.Delete(KeyRange.Single(key.ToArray()), options);
 
-        /// <summary>Reads one key; sees what earlier operations of the same transaction wrote.</summary>
+        /// <summary>Reads one key, including the writes of earlier operations in the same transaction.</summary>
         [OverloadResolutionPriority(1)]
         public static Operation Get(ReadOnlyMemory<byte> key) => Operation.Range(KeyRange.Single(key));
 
-        /// <summary>Reads one key; sees what earlier operations of the same transaction wrote.</summary>
+        /// <summary>Reads one key, including the writes of earlier operations in the same transaction.</summary>
         public static Operation Get(ReadOnlySpan<byte> key) => Operation.Range(KeyRange.Single(key.ToArray()));
     }
 
@@ -91,11 +91,11 @@ public static class ByteKeyExtensions
         /// <summary>Begins a condition on the revision of the last put; 0 means absent.</summary>
         public static CompareNumber ModRevision(ReadOnlySpan<byte> key) => Compare.ModRevision(KeyRange.Single(key.ToArray()));
 
-        /// <summary>Begins a condition on the lease that the key hangs on; 0 means none.</summary>
+        /// <summary>Begins a condition on the ID of the key's lease; 0 means none.</summary>
         [OverloadResolutionPriority(1)]
         public static CompareNumber Lease(ReadOnlyMemory<byte> key) => Compare.Lease(KeyRange.Single(key));
 
-        /// <summary>Begins a condition on the lease that the key hangs on; 0 means none.</summary>
+        /// <summary>Begins a condition on the ID of the key's lease; 0 means none.</summary>
         public static CompareNumber Lease(ReadOnlySpan<byte> key) => Compare.Lease(KeyRange.Single(key.ToArray()));
 
         /// <summary>Begins a condition on the value.</summary>
@@ -118,7 +118,7 @@ public static class ByteKeyExtensions
         /// <summary>Every key at or after the given one.</summary>
         public static KeyRange From(ReadOnlySpan<byte> start) => KeyRange.From(start.ToArray());
 
-        /// <summary>Every key from <paramref name="start"/> on and before <paramref name="end"/>.</summary>
+        /// <summary>All keys from <paramref name="start"/> (inclusive) to <paramref name="end"/> (exclusive).</summary>
         public static KeyRange Between(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end) => KeyRange.Between(start.ToArray(), end.ToArray());
     }
 }

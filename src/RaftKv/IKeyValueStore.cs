@@ -5,14 +5,14 @@ using RaftKv.Watch;
 namespace RaftKv;
 
 /// <summary>
-/// A linearizable key-value store, wherever it runs: <see cref="KeyValueStore"/> is a member of the cluster inside this process. What is
-/// written against the interface works with any other way to reach a cluster. Every call may come from any thread.
+/// A linearizable key-value store. <see cref="KeyValueStore"/> implements it as a cluster member inside this process, and the client package
+/// implements it over the network. All methods are thread-safe.
 /// </summary>
 /// <remarks>
-/// What the calls throw: <see cref="InvalidRequestException"/> for a request that can never succeed, <see cref="RaftKvException"/> when it
-/// failed, with the answer to whether a write happened, <see cref="CompactedException"/> and <see cref="FutureRevisionException"/> for
-/// revisions that are not there. Cancelling a write ends the wait; the write may still happen. Keys and values as text:
-/// <see cref="KeyValueStoreExtensions"/>.
+/// An invalid request throws <see cref="InvalidRequestException"/>. A request that fails throws <see cref="RaftKvException"/>, whose
+/// <see cref="RaftKvException.Outcome"/> reports whether a write was applied. A revision that is not available causes
+/// <see cref="CompactedException"/> or <see cref="FutureRevisionException"/>. Canceling a write only cancels the wait, so the write may still be
+/// applied. <see cref="KeyValueStoreExtensions"/> has overloads for strings.
 /// </remarks>
 public interface IKeyValueStore
 {
@@ -20,36 +20,36 @@ public interface IKeyValueStore
     ValueTask<PutResult> PutAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options = null, CancellationToken cancellationToken = default);
 
-    /// <summary>Reads one key; null when it is not there.</summary>
+    /// <summary>Reads one key. Returns null if the key does not exist.</summary>
     ValueTask<KeyValue?> GetAsync(ReadOnlyMemory<byte> key, ReadOptions? options = null, CancellationToken cancellationToken = default);
 
-    /// <summary>Reads a range at once, up to the limit. For ranges that may be large see <see cref="EnumerateAsync"/>.</summary>
+    /// <summary>Reads a range in one response, up to the limit in the options. For large ranges, use <see cref="EnumerateAsync"/>.</summary>
     ValueTask<RangeResult> RangeAsync(KeyRange range, RangeOptions? options = null, CancellationToken cancellationToken = default);
 
-    /// <summary>Reads a range page by page. All pages show one revision, the one that was newest at the first.</summary>
+    /// <summary>Reads a range page by page. All pages are read at the same revision as the first.</summary>
     /// <exception cref="CompactedException">That revision was compacted while pages were being read.</exception>
     IAsyncEnumerable<KeyValue> EnumerateAsync(KeyRange range, RangeOptions? options = null, CancellationToken cancellationToken = default);
 
     /// <summary>Counts the keys of a range.</summary>
     ValueTask<long> CountAsync(KeyRange range, ReadOptions? options = null, CancellationToken cancellationToken = default);
 
-    /// <summary>Deletes every key of a range, at one revision.</summary>
-    /// <remarks>Later writes wait for it, under 1 µs for each key: delete a very large range in parts to let them in between.</remarks>
+    /// <summary>Deletes all keys in a range, at one revision.</summary>
+    /// <remarks>
+    /// Later writes wait for the delete, which takes less than 1 µs per key. To avoid a long pause, delete a very large range in parts.
+    /// </remarks>
     ValueTask<DeleteResult> DeleteAsync(KeyRange range, DeleteOptions? options = null, CancellationToken cancellationToken = default);
 
-    /// <summary>Runs a transaction: conditions and the operations of one branch, atomically.</summary>
+    /// <summary>Atomically evaluates a transaction's conditions and runs one of its two branches.</summary>
     ValueTask<TransactionResult> TransactAsync(Transaction transaction, CancellationToken cancellationToken = default);
 
-    /// <summary>
-    /// Delivers every change of a range from a revision on, in order, each exactly once, for as long as the caller enumerates.
-    /// </summary>
-    /// <exception cref="CompactedException">The history does not reach back to the next revision.</exception>
+    /// <summary>Yields every change to a range, in order and exactly once, until the caller stops enumerating.</summary>
+    /// <exception cref="CompactedException">The next revision to deliver has been compacted.</exception>
     IAsyncEnumerable<WatchBatch> WatchAsync(KeyRange range, WatchOptions? options = null, CancellationToken cancellationToken = default);
 
-    /// <summary>Leases, with which keys end.</summary>
+    /// <summary>Manages leases, which give keys a time to live.</summary>
     ILeases Leases { get; }
 
-    /// <summary>Gives up the history before a revision, on all members. The revision itself stays readable.</summary>
-    /// <exception cref="CompactedException">That much was compacted before.</exception>
+    /// <summary>Discards the history before a revision, on all members. The revision itself stays readable.</summary>
+    /// <exception cref="CompactedException">The history is already compacted up to this revision.</exception>
     ValueTask CompactAsync(long revision, CancellationToken cancellationToken = default);
 }

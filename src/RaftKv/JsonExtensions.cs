@@ -6,16 +6,18 @@ using RaftKv.Transactions;
 
 namespace RaftKv;
 
-/// <summary>Values as JSON, by contexts that System.Text.Json generates at compile time: without reflection, and fit for trimming.</summary>
+/// <summary>
+/// Reads and writes JSON values with the source-generated contexts of System.Text.Json. It uses no reflection, and supports trimming.
+/// </summary>
 public static class JsonExtensions
 {
     /// <summary>Stores a value as JSON.</summary>
     /// <param name="store">The store.</param>
     /// <param name="key">The key, in UTF-8.</param>
     /// <param name="value">The value.</param>
-    /// <param name="type">How it is written: a property of your <see cref="System.Text.Json.Serialization.JsonSerializerContext"/>.</param>
-    /// <param name="options">What the put keeps and returns.</param>
-    /// <param name="cancellationToken">Ends the wait; the write may still happen.</param>
+    /// <param name="type">The JSON type information, from your <see cref="System.Text.Json.Serialization.JsonSerializerContext"/>.</param>
+    /// <param name="options">Options for the put.</param>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
     public static ValueTask<PutResult> PutAsync<T>(
         this IKeyValueStore store, string key, T value, JsonTypeInfo<T> type, PutOptions? options = null,
         CancellationToken cancellationToken = default)
@@ -24,10 +26,10 @@ public static class JsonExtensions
         return store.PutAsync(KeyRange.Bytes(key), JsonSerializer.SerializeToUtf8Bytes(value, type), options, cancellationToken);
     }
 
-    /// <summary>Reads the value as JSON.</summary>
+    /// <summary>Deserializes the value from JSON.</summary>
     /// <param name="pair">The pair.</param>
-    /// <param name="type">How it was written.</param>
-    /// <exception cref="JsonException">It is no such JSON; the message names the key.</exception>
+    /// <param name="type">The JSON type information of the value.</param>
+    /// <exception cref="JsonException">The value cannot be deserialized. The message includes the key.</exception>
     public static T? ValueAs<T>(this KeyValue pair, JsonTypeInfo<T> type)
     {
         ArgumentNullException.ThrowIfNull(pair);
@@ -54,8 +56,8 @@ public static class JsonExtensions
         /// <summary>Stores a value as JSON under a key in UTF-8.</summary>
         /// <param name="key">The key.</param>
         /// <param name="value">The value.</param>
-        /// <param name="type">How it is written.</param>
-        /// <param name="options">What the put keeps and returns.</param>
+        /// <param name="type">The JSON type information of the value.</param>
+        /// <param name="options">Options for the put.</param>
         public static Operation Put<T>(string key, T value, JsonTypeInfo<T> type, PutOptions? options = null) =>
             Operation.Put(KeyRange.Bytes(key), JsonSerializer.SerializeToUtf8Bytes(value, type), options);
     }

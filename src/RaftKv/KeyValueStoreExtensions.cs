@@ -1,6 +1,6 @@
 namespace RaftKv;
 
-/// <summary>The calls of a store with keys and values as text, which is stored in UTF-8.</summary>
+/// <summary>Overloads that accept keys and values as strings, which are stored in UTF-8.</summary>
 public static class KeyValueStoreExtensions
 {
     /// <summary>Stores a value under a key, both in UTF-8.</summary>
@@ -12,7 +12,7 @@ public static class KeyValueStoreExtensions
         return store.PutAsync(KeyRange.Bytes(key), KeyRange.Bytes(value), options, cancellationToken);
     }
 
-    /// <summary>Reads one key, in UTF-8; null when it is not there.</summary>
+    /// <summary>Reads one key, in UTF-8. Returns null if the key does not exist.</summary>
     /// <inheritdoc cref="IKeyValueStore.GetAsync"/>
     public static ValueTask<KeyValue?> GetAsync(
         this IKeyValueStore store, string key, ReadOptions? options = null, CancellationToken cancellationToken = default)

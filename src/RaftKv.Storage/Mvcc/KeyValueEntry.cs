@@ -2,7 +2,7 @@ using RaftKv.Storage.Pages;
 
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>One version of one key, as <see cref="KeyValue"/> has it, for those who put it into an object of their own.</summary>
+/// <summary>One version of one key. It has the data of a <see cref="KeyValue"/> as a struct, to avoid an allocation.</summary>
 public readonly struct KeyValueEntry
 {
     /// <summary>The key.</summary>
@@ -11,16 +11,16 @@ public readonly struct KeyValueEntry
     /// <summary>The value; in the same array as the key.</summary>
     public ReadOnlyMemory<byte> Value { get; private init; }
 
-    /// <summary>Revision of the put that made the key in its present life.</summary>
+    /// <summary>The revision at which the key was created.</summary>
     public long CreateRevision { get; private init; }
 
     /// <summary>Revision of this version.</summary>
     public long ModRevision { get; private init; }
 
-    /// <summary>Puts since the key was made, from 1.</summary>
+    /// <summary>The number of puts since the key was created, starting at 1.</summary>
     public long Version { get; private init; }
 
-    /// <summary>Identity of the lease the key is attached to; 0 for none.</summary>
+    /// <summary>The ID of the lease that the key is attached to, or 0 for none.</summary>
     public long Lease { get; private init; }
 
     internal static KeyValueEntry Copy(PageFile file, ReadOnlySpan<byte> key, in VersionRecord record)

@@ -4,12 +4,11 @@ using RaftKv.Storage.Trees;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>
-/// Walks the newest versions of a view in the order of their keys, both ways, and copies no value: for who looks at much and keeps little. Spans are
-/// valid until the cursor moves, or anything else of its view is used.
+/// Iterates over the current keys of a read transaction, forward or backward, without copying values. The returned spans are valid until the cursor
+/// moves or the transaction is used for something else.
 /// </summary>
 /// <remarks>
-/// It may stand where it is for as long as its view is open, and keeps one page in memory meanwhile. A move that fails leaves it nowhere:
-/// then it has to seek again.
+/// The cursor keeps its position, and pins one page in memory, for as long as its transaction is open. After a failed move, seek again.
 /// </remarks>
 public sealed class MvccCursor
 {
@@ -26,7 +25,7 @@ public sealed class MvccCursor
     /// <summary>The key, copied into the cursor.</summary>
     public ReadOnlySpan<byte> Key => _cursor.Key;
 
-    /// <summary>The value, where it lies in its page; a large one is read into the cursor.</summary>
+    /// <summary>The value. A small value points directly into its page, and a large one is read into the cursor.</summary>
     public ReadOnlySpan<byte> Value
     {
         get
@@ -36,16 +35,16 @@ public sealed class MvccCursor
         }
     }
 
-    /// <summary>Revision of the put that made the key in its present life.</summary>
+    /// <summary>The revision at which the key was created.</summary>
     public long CreateRevision => Record.CreateRevision;
 
     /// <summary>Revision of the newest put.</summary>
     public long ModRevision => Record.ModRevision;
 
-    /// <summary>Puts since the key was made, from 1.</summary>
+    /// <summary>The number of puts since the key was created, starting at 1.</summary>
     public long Version => Record.Version;
 
-    /// <summary>Identity of the lease the key is attached to; 0 for none.</summary>
+    /// <summary>The ID of the lease that the key is attached to, or 0 for none.</summary>
     public long Lease => Record.Lease;
 
     private VersionRecord Record
@@ -57,10 +56,10 @@ public sealed class MvccCursor
         }
     }
 
-    /// <summary>Moves to the first key not below the given one.</summary>
+    /// <summary>Moves to the first key that is greater than or equal to the given key.</summary>
     public bool SeekAtLeast(ReadOnlySpan<byte> key) => _cursor.SeekAtLeast(key);
 
-    /// <summary>Moves to the last key not above the given one.</summary>
+    /// <summary>Moves to the last key that is less than or equal to the given key.</summary>
     public bool SeekAtMost(ReadOnlySpan<byte> key) => _cursor.SeekAtMost(key);
 
     /// <summary>Moves to the first key.</summary>
@@ -69,10 +68,10 @@ public sealed class MvccCursor
     /// <summary>Moves to the last key.</summary>
     public bool SeekLast() => _cursor.SeekLast();
 
-    /// <summary>Moves to the next key; false past the last.</summary>
+    /// <summary>Moves to the next key. Returns false after the last key.</summary>
     public bool MoveNext() => _cursor.MoveNext();
 
-    /// <summary>Moves to the key before; false before the first.</summary>
+    /// <summary>Moves to the previous key. Returns false before the first key.</summary>
     public bool MovePrevious() => _cursor.MovePrevious();
 
     private ReadOnlySpan<byte> Stored(out bool isRun)

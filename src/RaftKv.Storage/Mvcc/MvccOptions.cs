@@ -1,72 +1,63 @@
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>
-/// How a store uses memory and disk. The page size is fixed when the file is made; everything else may change at each opening.
+/// Memory and disk options of a store. The page size is fixed when the file is created. You can change the other options at each open.
 /// </summary>
 public sealed class MvccOptions
 {
-    /// <summary>Bytes per page of a store that is made new: a power of two from 1024 to 32768; default 4096.</summary>
-    /// <remarks>Larger pages allow longer keys and scan faster; small changes of random keys then copy and write more.</remarks>
+    /// <summary>The page size of a new store, in bytes: a power of two from 1024 to 32768; default 4096.</summary>
+    /// <remarks>Larger pages hold longer keys inline and scan faster, but small random writes copy and write more bytes.</remarks>
     public int PageSizeBytes { get; init; } = 4096;
 
     /// <summary>
-    /// Native memory for pages in bytes, with what is known of them; default 256 MiB, at least 1 MiB and never taken as less than 320
-    /// pages, whatever the size of the store or of a batch.
+    /// The size of the page cache, in bytes of native memory. Default 256 MiB; at least 1 MiB. The cache always holds at least 320 pages.
     /// </summary>
     /// <remarks>
-    /// It is never exceeded: an operation that finds all of it in the hand of others waits for them, and fails with
-    /// <see cref="StorageBusyException"/> when that takes more than half a minute. Some 3 MiB of buffers in which pages are gathered for
-    /// writing come on top. An open view keeps 16 bytes in it for each page written since the view began. Too small: pages are read over and
-    /// over, and large batches are written twice.
+    /// The cache never exceeds this size. If all of it is in use, an operation waits, and fails with <see cref="StorageBusyException"/> after 30 s.
+    /// Write buffers take about 3 MiB more. An open read transaction uses 16 bytes of the cache for each page written since it began. If the cache is
+    /// too small, pages are read repeatedly, and large batches are written twice.
     /// </remarks>
     public long CacheBytes { get; init; } = 256L << 20;
 
-    /// <summary>How much a crash may leave to replay before a checkpoint is due, in bytes; default 64 MiB.</summary>
+    /// <summary>The amount of work to replay after a crash at which a checkpoint becomes due, in bytes; default 64 MiB.</summary>
     /// <remarks>
-    /// Keys and values count as written, and every page of the last checkpoint that was replaced since, or read for a put, for a quarter of its
-    /// bytes, because a replay has to read it: new keys in order count little more than themselves, small values put over at random several times
-    /// as much. With the default a replay takes some tenths of a second. The writer goes on while a checkpoint is being written; once one and a
-    /// half times as much has come since it began, the writer is slowed down to this much a second. Too small: the same pages are written over and
-    /// over. Too large: more of the log is replayed after a crash.
+    /// The amount is the size of the written keys and values, plus a quarter of the size of each page that a replay would have to read. Random
+    /// overwrites of small values therefore count several times their size. With the default, a replay takes a few tenths of a second. Writes
+    /// continue during a checkpoint. If they add 1.5 times this amount, they are throttled to this amount per second. A smaller value rewrites the
+    /// same pages more often, and a larger value slows down recovery.
     /// </remarks>
     public long CheckpointBytes { get; init; } = 64L << 20;
 
     /// <summary>
-    /// Bytes of leaves, the pages with the newest versions, up to which every put goes to its leaf at once; null, the default, for five eighths
-    /// of <see cref="CacheBytes"/>, which is as much as may wait in memory for a checkpoint.
+    /// The total size of the leaf pages up to which each put updates its leaf directly. Default null, for five eighths of <see cref="CacheBytes"/>,
+    /// which is the limit for dirty pages.
     /// </summary>
     /// <remarks>
-    /// Where they are more, a leaf is hardly ever in memory for a second put before it has to be written. So in format 4 of the file versions
-    /// that replace others wait apart from their leaves, of a quarter of the keys at most, until several share one copy: a put writes less than
-    /// half. A range that is not in memory reads more pages then. Too small: that price where memory would do. Too large: a page is written for
-    /// each put.
+    /// In a larger store of format 4, overwrites are buffered outside their leaves, for up to a quarter of the keys, and merged in batches. This more
+    /// than halves the bytes written per put, but an uncached range read needs more pages. If the value is too small, reads pay that cost needlessly.
+    /// If it is too large, each put writes a whole page.
     /// </remarks>
     public long? SettledBytesMax { get; init; }
 
     /// <summary>
-    /// Space of the file in bytes that only deletions, compaction, shrinking and checkpoints may use, so that a full disk can be cleared;
-    /// default 4 MiB, 0 for none. A small store keeps less: some pages more than twice what it has.
+    /// File space in bytes that is reserved for deletions, compaction, shrinking and checkpoints, so that you can recover from a full disk. Default 4
+    /// MiB; 0 for none. A small store reserves only a little more than twice its size.
     /// </summary>
     /// <remarks>
-    /// <para>
-    /// With a reserve the file is made longer ahead of its use, by a sixteenth at a time: a change that could not be checkpointed for want
-    /// of room is refused when it is made. Without one a checkpoint finds the disk full when it is, and can be tried again.
-    /// </para>
-    /// <para>
-    /// It has to hold the pages that are copied for what is deleted between two checkpoints and for a slice of <see cref="MvccStore.Tidy"/>;
-    /// the default is ample for slices of the default size. Too small: a deletion on a full disk is refused like a put, until less is deleted
-    /// between two checkpoints. Too large: space that others could use lies idle.
-    /// </para>
+    /// With a reserve, the file grows in advance, by a sixteenth at a time, and a change is rejected immediately if there would be no space to
+    /// checkpoint it. Without a reserve, the checkpoint fails instead, and can be retried. The reserve must hold the pages copied by the deletions
+    /// between two checkpoints, and by one step of <see cref="MvccStore.Tidy"/>. If it is too small, deletions fail on a full disk unless you delete
+    /// less between checkpoints.
     /// </remarks>
     public long ReserveBytes { get; init; } = ReserveBytesDefault;
 
     /// <summary>
-    /// Whether threads of the store's own write pages between checkpoints, so that a batch does not wait for a busy device, and make the file shorter
-    /// once hardly anything is written; default false, so that nothing happens but what the caller does.
+    /// Whether background threads write pages between checkpoints, and shrink the file when the store is idle. This keeps batches from waiting for a
+    /// busy disk. Default false, so the store does no background work.
     /// </summary>
     /// <remarks>
-    /// Under load the file keeps as many pages free as are replaced between two checkpoints, up to as much as it holds. After a second with few
-    /// writes the store gives them back, with checkpoints of its own. It looks for that from the first <see cref="MvccStore.Tidy"/> on.
+    /// Under load, the file has as many free pages as are replaced between two checkpoints, which can double its size. After one second with few
+    /// writes, the store releases them, using its own checkpoints. This starts after the first call to <see cref="MvccStore.Tidy"/>.
     /// </remarks>
     public bool WritesAhead { get; init; }
 

@@ -4,8 +4,8 @@ using RaftKv.Storage.Trees;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>
-/// A consistent view of the store as it was when the transaction began. Any number may be open beside the writer; none waits for it.
-/// One thread at a time per transaction. An open one keeps pages that were replaced meanwhile from being used again.
+/// A consistent snapshot of the store. Any number of read transactions can be open, and they never wait for the writer. Use each from one thread at a
+/// time. While a transaction is open, the pages that it can reach are not reused.
 /// </summary>
 public sealed class MvccReadTransaction : IDisposable
 {
@@ -36,17 +36,17 @@ public sealed class MvccReadTransaction : IDisposable
     /// <summary>The newest revision in this view.</summary>
     public long Revision => _versions.Revision;
 
-    /// <summary>Reads before this revision are refused; 0 when nothing was compacted.</summary>
+    /// <summary>The oldest revision that can be read, or 0 if the store was never compacted.</summary>
     public long CompactedRevision => _versions.CompactedRevision;
 
     /// <summary>The newest version of a key, or null.</summary>
-    /// <exception cref="StorageCorruptException">A page on the way is damaged.</exception>
+    /// <exception cref="StorageCorruptException">A page is damaged.</exception>
     public KeyValue? Get(ReadOnlySpan<byte> key) => Versions.Get(key);
 
     /// <summary>Copies the newest value of a key without allocating.</summary>
     /// <param name="key">The key.</param>
-    /// <param name="destination">Receives the value, as much of it as fits only when all of it does.</param>
-    /// <param name="length">Length of the value; larger than the destination when nothing was copied.</param>
+    /// <param name="destination">Receives the value. Nothing is copied if the value does not fit.</param>
+    /// <param name="length">The length of the value, even if it does not fit.</param>
     /// <returns>Whether the key exists.</returns>
     public bool TryGetValue(ReadOnlySpan<byte> key, Span<byte> destination, out int length)
     {
@@ -68,10 +68,10 @@ public sealed class MvccReadTransaction : IDisposable
         }
     }
 
-    /// <summary>Reads a range, also at an older revision.</summary>
+    /// <summary>Reads a range, optionally at a past revision.</summary>
     public RangeResult Range(RangeQuery query) => Versions.Range(query);
 
-    /// <summary>A cursor over the newest versions; it stands nowhere until it is told to seek.</summary>
+    /// <summary>Creates a cursor over the current keys. Call one of its seek methods first.</summary>
     public MvccCursor Cursor() => new(Versions);
 
     /// <summary>Reads changes of whole revisions in order.</summary>
@@ -91,7 +91,7 @@ public sealed class MvccReadTransaction : IDisposable
 
     /// <summary>Visits the changes in order, without their values.</summary>
     /// <param name="fromRevision">The first revision; not before the compacted one.</param>
-    /// <param name="visit">Takes the changes. It must not use this view.</param>
+    /// <param name="visit">Receives the changes. It must not use this transaction.</param>
     public void VisitChanges(long fromRevision, ChangeVisitor visit)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(fromRevision, CompactedRevision);
@@ -107,9 +107,9 @@ public sealed class MvccReadTransaction : IDisposable
         }
     }
 
-    /// <summary>Tells about how many bytes of the file some revisions keep in use, which compacting the last of them would free.</summary>
+    /// <summary>Estimates how many bytes of the file a sequence of revisions uses, which is the space that compacting them would free.</summary>
     /// <param name="fromRevision">The first revision; after the compacted one.</param>
-    /// <param name="bytesMax">The last revision is the one that reaches this many bytes, or the newest.</param>
+    /// <param name="bytesMax">Stops after the revision that reaches this size, or after the newest revision.</param>
     /// <param name="nextRevision">The revision after the last one.</param>
     public long MeasureHistory(long fromRevision, long bytesMax, out long nextRevision)
     {
@@ -131,24 +131,24 @@ public sealed class MvccReadTransaction : IDisposable
     /// <summary>A named blob stored with the batches, or null.</summary>
     public byte[]? GetBlob(ReadOnlySpan<byte> name) => BlobIndex.Get(Versions, name);
 
-    /// <summary>The named blobs whose names begin with a prefix, in the order of their names.</summary>
-    /// <param name="prefix">What the names begin with; empty for all.</param>
-    /// <param name="after">The name after which the list begins, for the next page; empty for the beginning.</param>
-    /// <param name="blobsMax">Most blobs to return.</param>
+    /// <summary>Lists the named blobs with a name prefix, in name order.</summary>
+    /// <param name="prefix">The name prefix, or empty for all blobs.</param>
+    /// <param name="after">The last name of the previous page, or empty for the first page.</param>
+    /// <param name="blobsMax">The maximum number of blobs to return.</param>
     public IReadOnlyList<NamedBlob> ListBlobs(ReadOnlySpan<byte> prefix, ReadOnlySpan<byte> after, int blobsMax) =>
         BlobIndex.List(Versions, prefix, after, blobsMax);
 
     /// <summary>
-    /// Reads every version of the view in the order of revisions: what keys had at the compacted revision, then all changes since. Loaded into
-    /// another store by <see cref="MvccWriteTransaction.Load"/>, they make an equal one.
+    /// Reads all versions in revision order: first the keys as of the compacted revision, then all later changes. Passing them to
+    /// <see cref="MvccWriteTransaction.Load"/> creates an identical store.
     /// </summary>
-    /// <param name="visit">Takes the versions.</param>
-    /// <exception cref="StorageCorruptException">A page on the way is damaged.</exception>
+    /// <param name="visit">Receives the versions.</param>
+    /// <exception cref="StorageCorruptException">A page is damaged.</exception>
     public void ReadVersions(VersionVisitor visit) => ReadVersions(visit, ReadSortBytesMax);
 
     /// <inheritdoc cref="ReadVersions(VersionVisitor)"/>
-    /// <param name="visit">Takes the versions.</param>
-    /// <param name="sortBytesMax">Memory for sorting the compacted versions. With less, the keys are gone through more often.</param>
+    /// <param name="visit">Receives the versions.</param>
+    /// <param name="sortBytesMax">Memory for sorting the compacted versions. Less memory means more passes over the keys.</param>
     public void ReadVersions(VersionVisitor visit, long sortBytesMax) => ReadVersions(
         visit, (versions, visitor) => new VersionWalk(versions, sortBytesMax).Walk(versions.CompactedRevision, versions.Revision, visitor));
 
@@ -156,8 +156,8 @@ public sealed class MvccReadTransaction : IDisposable
     /// <param name="revision">The revision of the first change; after the compacted one.</param>
     /// <param name="order">Its order within that revision, or one after the last there.</param>
     /// <param name="bytesMax">The part ends with the change that reaches this many bytes of keys and values.</param>
-    /// <param name="visit">Takes the versions; none when no change is left.</param>
-    /// <exception cref="StorageCorruptException">A page on the way is damaged.</exception>
+    /// <param name="visit">Receives the versions; none when no change is left.</param>
+    /// <exception cref="StorageCorruptException">A page is damaged.</exception>
     public void ReadVersionsFrom(long revision, int order, long bytesMax, VersionVisitor visit)
     {
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(revision, CompactedRevision);
@@ -175,34 +175,34 @@ public sealed class MvccReadTransaction : IDisposable
     }
 
     /// <summary>
-    /// Reads the versions that <see cref="ReadVersions(VersionVisitor)"/> reads, in the order in which they lie. That takes a fraction of the time
-    /// and no memory, for who sorts them anyway; one may come twice.
+    /// Reads the same versions as <see cref="ReadVersions(VersionVisitor)"/>, in storage order. This is much faster and needs no memory for sorting.
+    /// A version may be returned twice.
     /// </summary>
-    /// <param name="visit">Takes the versions.</param>
-    /// <exception cref="StorageCorruptException">A page on the way is damaged.</exception>
+    /// <param name="visit">Receives the versions.</param>
+    /// <exception cref="StorageCorruptException">A page is damaged.</exception>
     public void ReadVersionsUnsorted(VersionVisitor visit) => ReadVersions(
         visit, static (versions, visitor) => new UnsortedVersions(versions).Walk(visitor));
 
     /// <summary>
-    /// CRC-32C over the history up to a revision as etcd's HashKV computes it: equal on stores with equal history, whatever their
-    /// layout and however far each has got in removing what is compacted.
+    /// Computes a CRC-32C of the history up to a revision, as etcd's HashKV does. Stores with the same history have the same hash, regardless of
+    /// their page layout and their progress in removing compacted versions.
     /// </summary>
     /// <param name="revision">The revision; 0 or less: the newest.</param>
     /// <param name="hash">The hash.</param>
     public RevisionStatus TryHash(long revision, out uint hash) => TryHash(revision, [], out hash);
 
-    /// <summary>The same for a store that drops old values (<see cref="MvccWriteTransaction.DropOldValues"/>).</summary>
+    /// <summary>Computes the hash of the history, for a store that drops old values (<see cref="MvccWriteTransaction.DropOldValues"/>).</summary>
     /// <param name="revision">The revision; 0 or less: the newest.</param>
-    /// <param name="transient">These values are left out, for whether they are there depends on later revisions.</param>
+    /// <param name="transient">The values to exclude, because their presence depends on later revisions.</param>
     /// <param name="hash">The hash.</param>
     public RevisionStatus TryHash(long revision, IReadOnlyList<TransientValues> transient, out uint hash) =>
         TryHash(revision, transient, long.MaxValue, out hash);
 
-    /// <summary>The same within a bound on memory.</summary>
+    /// <summary>Computes the hash of the history, within a memory limit.</summary>
     /// <param name="revision">The revision; 0 or less: the newest.</param>
-    /// <param name="transient">These values are left out.</param>
+    /// <param name="transient">The values to exclude.</param>
     /// <param name="memoryBytesMax">
-    /// The most memory for sorting; no more than 384 MiB are used. A version takes 48 bytes, and those that do not fit take further passes.
+    /// The memory limit for sorting; at most 384 MiB is used. Each version takes 48 bytes. If they do not all fit, more passes are needed.
     /// </param>
     /// <param name="hash">The hash.</param>
     public RevisionStatus TryHash(long revision, IReadOnlyList<TransientValues> transient, long memoryBytesMax, out uint hash)
@@ -222,13 +222,13 @@ public sealed class MvccReadTransaction : IDisposable
     }
 
     /// <summary>
-    /// SHA-256 over a slice of the view: the newest version of each key, then the history above the compacted revision. Equal on stores
-    /// with equal history, whatever their layout and however far each has got in removing what is compacted.
+    /// Computes a SHA-256 of one slice of the store. The slices cover the current keys, and then the history after the compacted revision. Stores
+    /// with the same history have the same hashes, regardless of their page layout and their progress in removing compacted versions.
     /// </summary>
-    /// <param name="from">Where the slice begins: empty, or what a slice of any view of any store named as the next.</param>
-    /// <param name="bytesMax">About how many bytes of keys and values; one entry at least.</param>
+    /// <param name="from">The start of the slice: empty, or the <paramref name="next"/> of an earlier call on any store.</param>
+    /// <param name="bytesMax">The approximate size of the slice's keys and values. A slice has at least one entry.</param>
     /// <param name="next">Where the next slice begins; empty when this was the last one.</param>
-    /// <exception cref="StorageCorruptException">A page on the way is damaged.</exception>
+    /// <exception cref="StorageCorruptException">A page is damaged.</exception>
     public byte[] HashSlice(ReadOnlySpan<byte> from, long bytesMax, out byte[] next)
     {
         VersionReader versions = Versions;
@@ -244,7 +244,7 @@ public sealed class MvccReadTransaction : IDisposable
         }
     }
 
-    /// <summary>Ends the view.</summary>
+    /// <summary>Ends the transaction.</summary>
     public void Dispose()
     {
         if (_ended)

@@ -5,8 +5,8 @@ using RaftKv.Storage.Trees;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>
-/// A multi-version key-value store with etcd's data model in one file. Batches are visible when committed and durable when checkpointed:
-/// whoever needs more keeps a log and replays what is newer than <see cref="Durable"/>.
+/// A multi-version key-value store with etcd's data model, in one file. A batch is visible when it is committed, and durable after the next
+/// checkpoint. To make each batch durable, keep a log, and replay the entries after <see cref="Durable"/> at startup.
 /// </summary>
 public sealed class MvccStore : IDisposable
 {
@@ -43,21 +43,21 @@ public sealed class MvccStore : IDisposable
     /// <summary>The newest revision; 1 in a fresh store.</summary>
     public long Revision => _store.Current.Marks[MvccMark.Revision] + 1;
 
-    /// <summary>Reads before this revision are refused; 0 when nothing was compacted.</summary>
+    /// <summary>The oldest revision that can be read, or 0 if the store was never compacted.</summary>
     public long CompactedRevision => _store.Current.Marks[MvccMark.CompactedRevision];
 
     /// <summary>Format version of the file as of the newest batch: 2 for a new store, until it is raised.</summary>
     public int Format => MetaPage.VersionOf(_store.Current.Marks);
 
-    /// <summary>The place in the log that the newest batch includes.</summary>
+    /// <summary>The log position of the last committed batch.</summary>
     public StorePosition Applied => PositionOf(_store.Current.Marks);
 
-    /// <summary>The place in the log that the last checkpoint includes; what is newer is lost in a crash and must be replayed.</summary>
+    /// <summary>The log position of the last checkpoint. Later batches are lost in a crash, and must be replayed.</summary>
     public StorePosition Durable => PositionOf(_store.Durable.Marks);
 
     /// <summary>
-    /// Whether a crash would leave enough to replay, or enough memory holds unwritten pages, or <see cref="Tidy"/> has freed what only a
-    /// checkpoint can give back, that <see cref="Checkpoint"/> should be called.
+    /// Whether you should call <see cref="Checkpoint"/>. It becomes true when a replay would take too long, when dirty pages use too much memory, or
+    /// when <see cref="Tidy"/> has freed space that only a checkpoint can release.
     /// </summary>
     public bool CheckpointDue => _store.SinceDurable.InBytes(_store.PageSizeBytes) >= _options.CheckpointBytes
         || _store.Cache.Dirty.Bytes > _options.DirtyBytesMax || _housekeeper.AwaitsCheckpoint;
@@ -69,7 +69,7 @@ public sealed class MvccStore : IDisposable
     /// <summary>Bytes of the file up to its last used page.</summary>
     public long FileBytes => _store.File.OffsetOf(_store.FreeList.PageCount);
 
-    /// <summary>Bytes of the file that hold something; the rest is free for new pages.</summary>
+    /// <summary>The bytes of the file that hold data. The rest is free for new pages.</summary>
     public long UsedBytes => FileBytes - (_store.FreeList.FreeCount + _store.FreeList.WaitingCount) * _store.PageSizeBytes;
 
     /// <summary>Native memory that pages take now, in bytes; <see cref="MvccOptions.CacheBytes"/> is the budget.</summary>
@@ -87,8 +87,8 @@ public sealed class MvccStore : IDisposable
 
     internal TreeStore Trees => _store;
 
-    /// <summary>Opens the store in a directory (file <c>store.db</c>), making an empty one when there is none.</summary>
-    /// <exception cref="StorageCorruptException">The file is no store, or its last checkpoint is damaged; nothing was changed.</exception>
+    /// <summary>Opens the store in a directory (file <c>store.db</c>), and creates an empty store if there is none.</summary>
+    /// <exception cref="StorageCorruptException">The file is not a store, or its last checkpoint is damaged. Nothing was changed.</exception>
     public static MvccStore Open(IStorageDirectory directory, MvccOptions options)
     {
         ArgumentNullException.ThrowIfNull(directory);
@@ -100,8 +100,8 @@ public sealed class MvccStore : IDisposable
     }
 
     /// <summary>
-    /// Begins a batch, waiting for the one before to end; and for up to 20 ms when a checkpoint under way has been left so far behind that
-    /// a crash would make a long replay.
+    /// Begins a write transaction (a batch), after the previous one has ended. If a running checkpoint has fallen far behind, the call also waits for
+    /// up to 20 ms.
     /// </summary>
     /// <exception cref="StorageFailedException">An earlier checkpoint failed; reopen the store.</exception>
     public MvccWriteTransaction BeginWrite()
@@ -110,14 +110,14 @@ public sealed class MvccStore : IDisposable
         return BeginSlice();
     }
 
-    /// <summary>Begins a consistent view of the newest batch.</summary>
+    /// <summary>Begins a read transaction, which is a snapshot of the last committed batch.</summary>
     public MvccReadTransaction BeginRead() => new(_store);
 
-    /// <summary>Copies the newest version of a key out of the newest batch: a read that allocates the copy's bytes and nothing else.</summary>
+    /// <summary>Reads the current version of a key, without a transaction. It allocates only the copy of the key and value.</summary>
     /// <param name="key">The key.</param>
     /// <param name="found">The version, if the key exists.</param>
     /// <returns>Whether the key exists.</returns>
-    /// <exception cref="StorageCorruptException">A page on the way is damaged.</exception>
+    /// <exception cref="StorageCorruptException">A page is damaged.</exception>
     public bool TryGet(ReadOnlySpan<byte> key, out KeyValueEntry found)
     {
         PageReader reader = _store.BeginLook(out TreeState state);
@@ -137,26 +137,25 @@ public sealed class MvccStore : IDisposable
     }
 
     /// <summary>
-    /// Makes every batch committed so far durable, together with its place in the log. May run on any thread beside readers and the
-    /// writer, whom it stops only between two batches for a moment; not while the same thread holds an unfinished batch.
+    /// Makes all committed batches durable, together with their log position. It can run on any thread, concurrently with readers and the writer, and
+    /// pauses the writer only briefly between two batches. Do not call it on a thread that has an open write transaction.
     /// </summary>
-    /// <exception cref="StorageFullException">The device is full; the last checkpoint stands and this may be tried again.</exception>
+    /// <exception cref="StorageFullException">The disk is full. The previous checkpoint is intact, and you can retry.</exception>
     /// <exception cref="StorageFailedException">A flush failed; the store must be reopened.</exception>
     public void Checkpoint() => _store.Checkpoint();
 
     /// <summary>
-    /// Makes the file longer ahead of puts that were promised to somebody and are yet to be made: by half of what the store has, at most 32 MiB,
-    /// beside <see cref="MvccOptions.ReserveBytes"/>. To be called between batches by whoever cannot refuse a put when its turn comes.
+    /// Extends the file in advance for puts that are already accepted but not yet applied. It adds half of the store's size, up to 32 MiB, on top of
+    /// <see cref="MvccOptions.ReserveBytes"/>. Call it between batches if you cannot reject a put when you apply it.
     /// </summary>
     /// <returns>
-    /// False when the device has no room for that: the time to promise no more puts. What is there serves the ones under way; deletions, compaction
-    /// and checkpoints go on and make room.
+    /// False if the disk has no space for the headroom. Stop accepting puts in that case. The existing space serves the puts in flight, and
+    /// deletions, compaction and checkpoints keep working.
     /// </returns>
     public bool KeepHeadroom() => _store.KeepHeadroom();
 
     /// <summary>
-    /// Lets <see cref="Tidy"/> try once more to make the file shorter after it gave that up, as it does when a reader is in the way. To be called now
-    /// and then while the disk is full.
+    /// Lets <see cref="Tidy"/> try again to shrink the file, after a reader prevented it. Call it periodically while the disk is full.
     /// </summary>
     public void ShrinkAgain() => _housekeeper.TryAgain();
 
@@ -164,15 +163,12 @@ public sealed class MvccStore : IDisposable
     public bool TidyDue => _housekeeper.IsDue;
 
     /// <summary>
-    /// Does a slice of the work that can be put off, as batches of its own: has versions that waited go to their leaves, removes compacted ones
-    /// and, when none are left, gives space back. To be called between batches and while nothing else is to be done, as long as
-    /// <see cref="TidyDue"/>; the writer waits for it.
+    /// Does one step of deferred maintenance, in its own batches: merges buffered versions into their leaves, removes compacted versions, and then
+    /// releases space. Call it between batches while <see cref="TidyDue"/> is true. It blocks the writer while it runs.
     /// </summary>
-    /// <param name="stepsMax">Most versions to settle and to remove, or pages to move; default 64, well under a millisecond.</param>
-    /// <returns>
-    /// Whether more is left that can be done now. When not, <see cref="CheckpointDue"/> tells whether a checkpoint would free more.
-    /// </returns>
-    /// <exception cref="StorageFullException">The device has no room for versions to go to their leaves; they wait on.</exception>
+    /// <param name="stepsMax">The maximum number of versions or pages to process. The default of 64 takes well under a millisecond.</param>
+    /// <returns>Whether more work can be done now. If not, <see cref="CheckpointDue"/> reports whether a checkpoint would free more space.</returns>
+    /// <exception cref="StorageFullException">The disk has no space to merge the buffered versions. They stay buffered.</exception>
     public bool Tidy(int stepsMax = 64)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(stepsMax);
@@ -187,14 +183,14 @@ public sealed class MvccStore : IDisposable
         return TidyDue;
     }
 
-    /// <summary>Begins a backup of the last checkpoint, beside reads, writes and later checkpoints.</summary>
+    /// <summary>Begins a backup of the last checkpoint. Reads, writes and later checkpoints continue meanwhile.</summary>
     public StoreBackup BeginBackup() => new(_store);
 
-    /// <summary>Examines the whole file beside normal work: checksums, key order, and that every page is used once or free.</summary>
-    /// <param name="progress">Called now and then, and at the end; null for none.</param>
+    /// <summary>Verifies the whole file while the store is in use: checksums, key order, and that each page is either used once or free.</summary>
+    /// <param name="progress">Called periodically and at the end. May be null.</param>
     public CheckReport Check(Action<StoreProgress>? progress = null) => new StoreCheck(_store, progress).Run();
 
-    /// <summary>Closes without a checkpoint: what is newer than <see cref="Durable"/> comes back from the log.</summary>
+    /// <summary>Closes the store without a checkpoint. Batches after <see cref="Durable"/> are lost, unless you replay them from a log.</summary>
     public void Dispose()
     {
         Resting.Dispose();

@@ -4,12 +4,12 @@ using RaftKv.Storage.Trees;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>
-/// One batch of commands, published as a whole. There is one at a time. Each command that changes something gets its own revision;
-/// <see cref="BeginCommand"/> separates them. Reads see what the batch has done so far.
+/// A batch of commands that is committed atomically. Only one can be open at a time. <see cref="BeginCommand"/> starts a command, and each command
+/// that changes something gets its own revision. Reads include the batch's own changes.
 /// </summary>
 /// <remarks>
-/// An exception from a change leaves the batch half done: dispose it, which drops all of it. Puts wait, to be applied in the order of
-/// their keys, until the batch reads or changes something else or is committed; so what a put cannot do, that call says.
+/// If a change throws, dispose the transaction to roll it back. Puts are buffered until the batch reads, makes another kind of change or commits, so
+/// a put's error may be thrown by that later call.
 /// </remarks>
 public sealed class MvccWriteTransaction : IDisposable
 {
@@ -51,7 +51,7 @@ public sealed class MvccWriteTransaction : IDisposable
     /// <summary>The compacted revision, this batch included; 0 when nothing was compacted.</summary>
     public long CompactedRevision => _versions.CompactedRevision;
 
-    /// <summary>Changes made by the present command so far.</summary>
+    /// <summary>The number of changes that the current command has made.</summary>
     public int CommandChanges => _order;
 
     /// <summary>Begins the next command: its first change takes the next revision.</summary>
@@ -64,10 +64,10 @@ public sealed class MvccWriteTransaction : IDisposable
     /// <summary>Puts a value.</summary>
     /// <param name="key">The key: 1 to <see cref="MvccStore.KeyBytesMax"/> bytes.</param>
     /// <param name="value">The value, up to <see cref="MvccStore.ValueBytesMax"/> bytes.</param>
-    /// <param name="lease">Lease to attach the key to, whatever it hung on before; 0 for none.</param>
+    /// <param name="lease">The ID of the lease to attach the key to, replacing its current lease; 0 for none.</param>
     /// <returns>The revision of the command.</returns>
     /// <exception cref="ArgumentException">A limit is exceeded; nothing was changed.</exception>
-    /// <exception cref="StorageFullException">No room, for this put or for one before; drop the batch.</exception>
+    /// <exception cref="StorageFullException">There is no space for this put or an earlier one. Dispose the batch.</exception>
     public long Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long lease = 0)
     {
         ThrowIfEnded();
@@ -80,12 +80,12 @@ public sealed class MvccWriteTransaction : IDisposable
     }
 
     /// <summary>
-    /// Puts a version, or a deletion, as another store of this data model had it: at its own revision and order. Versions come in that order, and
-    /// not between the changes of a command. What was before the first version of a key is taken from the version; the deletion of a key that is
-    /// not there only raises the revision.
+    /// Imports a version or a deletion from another store, with its original revision and order. Load versions in that order, and not in the middle
+    /// of a command. A key's first loaded version keeps its create revision and version number. Loading the deletion of a missing key only raises the
+    /// revision.
     /// </summary>
-    /// <exception cref="ArgumentException">It is not behind what the store has, or a limit is exceeded; nothing was changed.</exception>
-    /// <exception cref="StorageFullException">No room, for this version or for one before; drop the batch.</exception>
+    /// <exception cref="ArgumentException">The version is not newer than the store's content, or exceeds a limit. Nothing was changed.</exception>
+    /// <exception cref="StorageFullException">There is no space for this version or an earlier one. Dispose the batch.</exception>
     public void Load(in StoredVersion version)
     {
         ThrowIfEnded();
@@ -114,7 +114,7 @@ public sealed class MvccWriteTransaction : IDisposable
     /// <summary>Deletes every key of a range, written as in <see cref="RangeQuery"/>; one change per key, in key order.</summary>
     /// <param name="key">The key, or the beginning.</param>
     /// <param name="rangeEnd">The end; empty for the one key.</param>
-    /// <returns>How many keys were there.</returns>
+    /// <returns>The number of deleted keys.</returns>
     public long DeleteRange(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> rangeEnd = default)
     {
         long deleted = 0;
@@ -129,12 +129,12 @@ public sealed class MvccWriteTransaction : IDisposable
     }
 
     /// <summary>
-    /// Deletes some of the first keys of a range, for who has something to look after between the parts of a large deletion. To be called until it
-    /// finds none; all of it is one change of the command.
+    /// Deletes the first keys of a range, so that you can do other work between the parts of a large deletion. Call it until it returns 0. All parts
+    /// belong to the current command.
     /// </summary>
     /// <param name="key">The key, or the beginning.</param>
     /// <param name="rangeEnd">The end; empty for the one key.</param>
-    /// <param name="keysMax">Most keys to delete; it may be fewer although there are more.</param>
+    /// <param name="keysMax">The maximum number of keys to delete. The call may delete fewer, even if more remain.</param>
     /// <returns>How many keys were deleted; 0 when none is left.</returns>
     public int DeleteFirst(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> rangeEnd, int keysMax)
     {
@@ -190,10 +190,10 @@ public sealed class MvccWriteTransaction : IDisposable
         return BlobIndex.Get(_versions, name);
     }
 
-    /// <summary>The named blobs whose names begin with a prefix, in the order of their names, this batch included.</summary>
-    /// <param name="prefix">What the names begin with; empty for all.</param>
-    /// <param name="after">The name after which the list begins, for the next page; empty for the beginning.</param>
-    /// <param name="blobsMax">Most blobs to return.</param>
+    /// <summary>Lists the named blobs with a name prefix, in name order, including this batch's changes.</summary>
+    /// <param name="prefix">The name prefix, or empty for all blobs.</param>
+    /// <param name="after">The last name of the previous page, or empty for the first page.</param>
+    /// <param name="blobsMax">The maximum number of blobs to return.</param>
     public IReadOnlyList<NamedBlob> ListBlobs(ReadOnlySpan<byte> prefix, ReadOnlySpan<byte> after, int blobsMax)
     {
         ThrowIfEnded();
@@ -218,10 +218,10 @@ public sealed class MvccWriteTransaction : IDisposable
     }
 
     /// <summary>
-    /// Names the values that are dropped from here to the end of the batch. When one of them is replaced or deleted, the history keeps its version
+    /// Specifies values to omit from the history, for the rest of this batch. When such a value is replaced or deleted, the history keeps its version
     /// with an empty value.
     /// </summary>
-    /// <param name="values">Those values, in place of what was named before; not to be changed afterwards.</param>
+    /// <param name="values">The values to omit, replacing any earlier list. Do not modify the list afterward.</param>
     public void DropOldValues(IReadOnlyList<TransientValues> values)
     {
         ThrowIfEnded();
@@ -231,11 +231,11 @@ public sealed class MvccWriteTransaction : IDisposable
     }
 
     /// <summary>
-    /// Makes everything older than a revision unreadable, at once; <see cref="MvccStore.Tidy"/> removes it. Changes no revision.
+    /// Makes all revisions before the given one unreadable. <see cref="MvccStore.Tidy"/> reclaims their space. The revision does not change.
     /// </summary>
     /// <returns>
-    /// <see cref="RevisionStatus.Compacted"/> when it is not above the compacted one, <see cref="RevisionStatus.Future"/> when it is
-    /// above the newest; nothing was changed then.
+    /// <see cref="RevisionStatus.Compacted"/> if the revision is already compacted, or <see cref="RevisionStatus.Future"/> if it does not exist yet.
+    /// In both cases nothing was changed.
     /// </returns>
     public RevisionStatus Compact(long revision)
     {
@@ -249,10 +249,10 @@ public sealed class MvccWriteTransaction : IDisposable
     }
 
     /// <summary>
-    /// Raises the newest revision without a change, between two commands: the revisions skipped are never used. For a store that takes
-    /// the place of one that had gone further, so that nobody sees a revision twice with different meanings.
+    /// Increases the revision without making a change. Call it between commands. Use it when this store replaces one that had reached a higher
+    /// revision, so that no revision number is reused.
     /// </summary>
-    /// <param name="count">How many to skip; at least 1.</param>
+    /// <param name="count">The number of revisions to skip; at least 1.</param>
     public void SkipRevisions(long count)
     {
         ThrowIfEnded();
@@ -262,13 +262,13 @@ public sealed class MvccWriteTransaction : IDisposable
     }
 
     /// <summary>
-    /// Has the store use a later format of its file from this batch on, durable with the next checkpoint; a format that is reached already is no
-    /// change. Releases that do not know the format refuse the file, and nothing leads back.
+    /// Upgrades the file format, starting with this batch. The upgrade is durable with the next checkpoint, and cannot be undone. Releases that do
+    /// not know the format reject the file. If the store already has the format, the call does nothing.
     /// </summary>
     /// <remarks>
-    /// A new store is of format 2, which every release reads. In format <see cref="MvccStore.FormatMax"/> a put over an existing key writes a third
-    /// or less, and what was written before changes over with use and compaction. Where stores are sent to other machines as they are
-    /// (<see cref="MvccStore.BeginBackup"/>), raise the format once all of them can read it.
+    /// A new store has format 2, which every release can read. In format <see cref="MvccStore.FormatMax"/>, an overwrite writes a third of the bytes
+    /// or less. Existing data is converted gradually, by writes and compaction. If you send stores to other machines
+    /// (<see cref="MvccStore.BeginBackup"/>), raise the format only after all of them can read it.
     /// </remarks>
     /// <param name="format">The format version: 2 to <see cref="MvccStore.FormatMax"/>.</param>
     /// <exception cref="ArgumentOutOfRangeException">This release does not know the format; nothing was changed.</exception>
@@ -287,10 +287,10 @@ public sealed class MvccWriteTransaction : IDisposable
         marks[MvccMark.SweepSeen] = marks[MvccMark.SweepSeenOrder] = 0;
     }
 
-    /// <summary>Publishes the batch to every reader that begins from now on; durable with the next checkpoint.</summary>
-    /// <param name="applied">Place in the log that the batch includes.</param>
-    /// <exception cref="StorageFullException">No room for the puts that waited; nothing was published, drop the batch.</exception>
-    /// <exception cref="StorageCorruptException">A page that a put needs is damaged; nothing was published, drop the batch.</exception>
+    /// <summary>Makes the batch visible to new readers. The batch becomes durable with the next checkpoint.</summary>
+    /// <param name="applied">The log position that the batch includes. Without a log, pass <see cref="MvccStore.Applied"/>.</param>
+    /// <exception cref="StorageFullException">There is no space for the buffered puts. Nothing was committed; dispose the batch.</exception>
+    /// <exception cref="StorageCorruptException">A page that a put needs is damaged. Nothing was committed; dispose the batch.</exception>
     public void Commit(StorePosition applied)
     {
         ThrowIfEnded();
@@ -301,7 +301,7 @@ public sealed class MvccWriteTransaction : IDisposable
         _ended = true;
     }
 
-    /// <summary>Drops the batch unless it was committed.</summary>
+    /// <summary>Rolls back the batch, unless it was committed.</summary>
     public void Dispose()
     {
         if (_ended)

@@ -4,7 +4,7 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Coordination;
 
-/// <summary>Barriers among all who reach the same cluster: whoever comes waits until so many are there, and then all go on.</summary>
+/// <summary>Distributed barriers. Participants wait until a given number of them has arrived, and then all continue.</summary>
 public sealed class Barriers
 {
     private readonly IKeyValueStore _store;
@@ -13,13 +13,13 @@ public sealed class Barriers
 
     internal Barriers(IKeyValueStore store, TimeProvider time, Func<string, WaitingLine> line) => (_store, _time, _line) = (store, time, line);
 
-    /// <summary>Comes to the barrier, and waits for the others. It can be used again and again.</summary>
+    /// <summary>Arrives at a barrier and waits for the other participants. The barrier can be reused afterward.</summary>
     /// <param name="name">The barrier's name.</param>
-    /// <param name="participants">How many go on together; all who use the name give the same number.</param>
-    /// <param name="options">How long to wait, and how soon somebody who died counts no more.</param>
-    /// <param name="cancellationToken">Gives up; then this one counts no more.</param>
+    /// <param name="participants">The number of participants to wait for. All callers must pass the same number.</param>
+    /// <param name="options">How long to wait, and how soon a crashed participant stops counting as arrived.</param>
+    /// <param name="cancellationToken">Cancels the wait. The caller then no longer counts as arrived.</param>
     /// <exception cref="RaftKvException">
-    /// <see cref="RaftKvError.Timeout"/>: too few came within <see cref="WaitOptions.WaitTimeout"/>; or the cluster cannot be asked.
+    /// Too few participants arrived within <see cref="WaitOptions.WaitTimeout"/> (<see cref="RaftKvError.Timeout"/>), or the cluster is unavailable.
     /// </exception>
     /// <exception cref="InvalidRequestException">An argument is out of range.</exception>
     public async ValueTask SignalAndWaitAsync(

@@ -2,30 +2,30 @@ using RaftKv.Coordination;
 
 namespace RaftKv;
 
-/// <summary>What coordinates instances of a program over any <see cref="IKeyValueStore"/>.</summary>
+/// <summary>Distributed coordination primitives for any <see cref="IKeyValueStore"/>.</summary>
 public static class CoordinationExtensions
 {
     extension(IKeyValueStore store)
     {
-        /// <summary>Locks: one holder at a time, or many that share.</summary>
+        /// <summary>Distributed locks, exclusive or shared.</summary>
         public Locks Locks => Coordinator.Of(store).Locks;
 
-        /// <summary>Semaphores: so many holders at a time.</summary>
+        /// <summary>Distributed semaphores, which limit the number of concurrent holders.</summary>
         public Semaphores Semaphores => Coordinator.Of(store).Semaphores;
 
-        /// <summary>Elections: one instance leads, the others stand by.</summary>
+        /// <summary>Leader election: one instance is the leader, and the others are on standby.</summary>
         public Elections Elections => Coordinator.Of(store).Elections;
 
-        /// <summary>Barriers: all wait until so many have come.</summary>
+        /// <summary>Barriers, at which participants wait until all have arrived.</summary>
         public Barriers Barriers => Coordinator.Of(store).Barriers;
 
-        /// <summary>Counters: numbers that many add to.</summary>
+        /// <summary>Atomic counters.</summary>
         public Counters Counters => Coordinator.Of(store).Counters;
 
-        /// <summary>Queues: what is put in stays until it is done.</summary>
+        /// <summary>Work queues with at-least-once delivery.</summary>
         public Queues Queues => Coordinator.Of(store).Queues;
 
-        /// <summary>A registry of services: who offers what.</summary>
+        /// <summary>A registry of the live instances of services.</summary>
         public Services Services => Coordinator.Of(store).Services;
     }
 }

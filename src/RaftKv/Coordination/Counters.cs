@@ -4,8 +4,8 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Coordination;
 
-/// <summary>Numbers that many add to. They are stored as text under their names, and outlive everybody who uses them.</summary>
-/// <remarks>What tasks of one process add at the same time is added in one write.</remarks>
+/// <summary>Atomic counters. A counter is stored as decimal text under its name, and does not expire.</summary>
+/// <remarks>Concurrent additions from one process are combined into one write.</remarks>
 public sealed class Counters
 {
     private readonly IKeyValueStore _store;
@@ -16,14 +16,14 @@ public sealed class Counters
 
     internal Counters(IKeyValueStore store) => _store = store;
 
-    /// <summary>Adds to a counter, which is 0 before anybody has.</summary>
+    /// <summary>Atomically adds to a counter. A new counter starts at 0.</summary>
     /// <param name="name">The counter's name, which is its key.</param>
-    /// <param name="amount">What is added; it may be negative.</param>
-    /// <param name="cancellationToken">Ends the wait; it may be added all the same.</param>
-    /// <returns>The number right after that: nobody else who adds 1 is given the same.</returns>
-    /// <exception cref="OverflowException">The number would be too large; nothing was added.</exception>
-    /// <exception cref="FormatException">Under the key there is something else; it is as it was.</exception>
-    /// <exception cref="RaftKvException">It failed, and says whether it was added.</exception>
+    /// <param name="amount">The amount to add. It may be negative.</param>
+    /// <param name="cancellationToken">Cancels the wait. The amount may still be added.</param>
+    /// <returns>The counter's value after this addition. Callers that each add 1 receive unique values.</returns>
+    /// <exception cref="OverflowException">The result would overflow. Nothing was added.</exception>
+    /// <exception cref="FormatException">The key holds a value that is not a number. The value is unchanged.</exception>
+    /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the amount was added.</exception>
     public async ValueTask<long> AddAsync(string name, long amount = 1, CancellationToken cancellationToken = default)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
@@ -44,9 +44,9 @@ public sealed class Counters
         return await sum.Before.Task.WaitAsync(cancellationToken).InPlace() + own;
     }
 
-    /// <summary>Reads a counter; 0 when nobody has added to it.</summary>
-    /// <exception cref="FormatException">Under the key there is something else.</exception>
-    /// <exception cref="RaftKvException">The cluster cannot be asked.</exception>
+    /// <summary>Reads a counter. Returns 0 if the counter does not exist.</summary>
+    /// <exception cref="FormatException">The key holds a value that is not a number.</exception>
+    /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     public async ValueTask<long> GetAsync(string name, CancellationToken cancellationToken = default)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);

@@ -3,11 +3,10 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Coordination;
 
-/// <summary>Something that is held until it is given back, or until its holder was silent for its time to live.</summary>
+/// <summary>A lock, semaphore slot, leadership or queue item that is held until it is released or its lease expires.</summary>
 /// <remarks>
-/// It is kept alive by itself. Code that stood still, in a suspended process for example, and goes on after the time was up may run before
-/// <see cref="Lost"/> is raised: what must not be written by two carries the <see cref="FencingToken"/>, or goes through
-/// <see cref="TransactAsync"/>.
+/// The lease is renewed automatically. A process that resumes after a long pause may run code before <see cref="Lost"/> is canceled. To protect
+/// writes in that case, use <see cref="TransactAsync"/> for this store, and pass <see cref="FencingToken"/> to other systems.
 /// </remarks>
 public abstract class Hold : IAsyncDisposable
 {
@@ -20,31 +19,35 @@ public abstract class Hold : IAsyncDisposable
     }
 
     /// <summary>
-    /// A number that is greater for each later holder: the store's revision at which this one came. What refuses smaller ones than it has seen is
-    /// safe from former holders.
+    /// A number that increases with each new holder: the store revision at which this holder asked for the hold. Another system can keep out former
+    /// holders by rejecting tokens lower than the highest it has seen.
     /// </summary>
     public long FencingToken => _place.Revision;
 
-    /// <summary>Cancelled when the hold can no longer be relied on, before anybody else can have it; also when it is given back.</summary>
+    /// <summary>Canceled when the hold is released or can no longer be relied on. This happens before the lease can expire.</summary>
     /// <remarks>
-    /// The token shows it at once; what is registered with it runs in the process's thread pool. Whoever deletes the holder's key, or revokes its
-    /// lease, lets the next one in at once: then it is cancelled a moment after that.
+    /// Callbacks registered on the token run on the thread pool. If someone deletes the holder's key or revokes its lease, the next waiter acquires
+    /// the hold immediately, and the token is canceled shortly afterward.
     /// </remarks>
     public CancellationToken Lost => _place.Lease.Lost;
 
-    /// <summary>Whether it can be relied on right now, by the clock: true is never old, as <see cref="Lost"/> may be after a pause.</summary>
+    /// <summary>
+    /// Whether the hold is still valid. This checks the clock, so it is accurate after a process pause, when <see cref="Lost"/> may lag.
+    /// </summary>
     public bool IsHeld => _place.IsHeld;
 
-    /// <summary>A condition for transactions on the same store that is met only until somebody else can have the hold.</summary>
+    /// <summary>A transaction condition that fails once another caller can acquire the hold. Use it only with the same store.</summary>
     public Compare Guard => _place.Guard;
 
     internal Place Place => _place;
 
-    /// <summary>Runs a transaction on the same store, only while this is held: that is decided together with the transaction.</summary>
-    /// <param name="transaction">The transaction, with conditions of its own or without.</param>
-    /// <param name="cancellationToken">Ends the wait; a write may still happen.</param>
-    /// <returns>What the transaction did.</returns>
-    /// <exception cref="RaftKvException"><see cref="RaftKvError.LeaseNotFound"/>: it is not held any more, and nothing was written.</exception>
+    /// <summary>Runs a transaction on the same store, provided that the hold is still valid. The check and the transaction are atomic.</summary>
+    /// <param name="transaction">The transaction. It may have its own conditions.</param>
+    /// <param name="cancellationToken">Cancels the wait. A write may still be applied.</param>
+    /// <returns>The result of the transaction.</returns>
+    /// <exception cref="RaftKvException">
+    /// With <see cref="RaftKvError.LeaseNotFound"/>, the hold was released or lost, and nothing was written.
+    /// </exception>
     public async ValueTask<TransactionResult> TransactAsync(Transaction transaction, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(transaction);
@@ -59,13 +62,13 @@ public abstract class Hold : IAsyncDisposable
         };
     }
 
-    /// <summary>Gives it back: cancels <see cref="Lost"/>, then lets the next one in.</summary>
-    /// <returns>What became of it; only <see cref="ReleaseOutcome.Released"/> says that nobody else had it before.</returns>
-    /// <remarks>Without a quorum it returns soon after the deadline of a request, and the hold ends when its time to live is over.</remarks>
+    /// <summary>Releases the hold. It cancels <see cref="Lost"/> first, and then lets the next waiter acquire the hold.</summary>
+    /// <returns>The outcome. Only <see cref="ReleaseOutcome.Released"/> confirms that the hold was valid until this call.</returns>
+    /// <remarks>Without a quorum, the call returns shortly after the request timeout, and the hold expires after its time to live.</remarks>
     public ValueTask<ReleaseOutcome> ReleaseAsync() => _place.LeaveAsync();
 
     /// <summary>
-    /// Gives it back, as <see cref="ReleaseAsync"/> does, without asking what became of it, which takes less time. A second call does nothing.
+    /// Releases the hold. This is faster than <see cref="ReleaseAsync"/>, because it does not determine the outcome. A second call does nothing.
     /// </summary>
     [SuppressMessage("Usage", "CA1816", Justification = "Nobody else can derive from it, and there is no finalizer.")]
     public async ValueTask DisposeAsync() => await _place.LeaveAsync(isAsked: false).InPlace();

@@ -1,13 +1,14 @@
 namespace RaftKv.Coordination;
 
-/// <summary>How something is held.</summary>
+/// <summary>Options for holding a lock, a leadership, a queue item or a service registration.</summary>
 public class HoldOptions
 {
     internal static HoldOptions Default { get; } = new();
 
-    /// <summary>How long a holder may be silent, because it died or cannot reach the cluster, before it holds no more.</summary>
+    /// <summary>How long the hold lasts after its holder crashes or loses contact with the cluster.</summary>
     /// <value>
-    /// Default 10 s; 100 ms to a day. Too short: lost during an election or a pause of the process. Too long: others wait for a holder that died.
+    /// Default 10 s; 100 ms to one day. If it is too short, the hold can be lost during a failover or a process pause. If it is too long, waiters are
+    /// delayed after a holder crashes.
     /// </value>
     public TimeSpan TimeToLive { get; init; } = TimeSpan.FromSeconds(10);
 }

@@ -7,19 +7,19 @@ namespace RaftKv;
 /// <summary>Optimistic transactions over any <see cref="IKeyValueStore"/>: a function reads and writes keys, and runs again on a conflict.</summary>
 public static class OptimisticExtensions
 {
-    /// <summary>Runs a function as one serializable transaction, again and again until nothing that it read has changed when it commits.</summary>
+    /// <summary>Runs a function as a serializable transaction. If a key that it read changes before the commit, the function runs again.</summary>
     /// <param name="store">The store.</param>
     /// <param name="function">
-    /// Reads and writes through the transaction, and does nothing else that must not happen twice. It runs again on a thread of the pool. What it
-    /// throws reaches the caller, and nothing is written.
+    /// Reads and writes through the transaction. It must have no other side effects, because it may run again, on a thread pool thread. If it throws,
+    /// nothing is written and the exception reaches the caller.
     /// </param>
-    /// <param name="cancellationToken">Gives up; a commit that is under way may still happen.</param>
+    /// <param name="cancellationToken">Cancels the call. A commit that is in flight may still be applied.</param>
     /// <returns>What the function returned in the attempt that committed.</returns>
     /// <exception cref="RaftKvException">
-    /// It failed, and says whether it was written; one whose fate is unknown is not run again. <see cref="RaftKvError.Timeout"/> also after a
-    /// minute of conflicts.
+    /// The call failed, or conflicts continued for one minute (<see cref="RaftKvError.Timeout"/>). <see cref="RaftKvException.Outcome"/> reports
+    /// whether the writes were applied. A commit with an unknown outcome is not retried.
     /// </exception>
-    /// <exception cref="InvalidRequestException">It reads or writes more keys than a transaction may have operations, 128 by default.</exception>
+    /// <exception cref="InvalidRequestException">The function reads or writes more keys than a transaction allows (128 by default).</exception>
     public static ValueTask<T> TransactAsync<T>(
         this IKeyValueStore store, Func<OptimisticTransaction, Task<T>> function, CancellationToken cancellationToken = default)
     {
@@ -41,15 +41,17 @@ public static class OptimisticExtensions
             cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Changes one value that is JSON, as an optimistic transaction. The key keeps its lease.</summary>
+    /// <summary>Updates one JSON value in an optimistic transaction. The key keeps its lease.</summary>
     /// <param name="store">The store.</param>
     /// <param name="key">The key.</param>
-    /// <param name="type">How the value is written.</param>
-    /// <param name="update">Makes the new value of the present one, which is the type's default without the key. Null deletes the key.</param>
-    /// <param name="cancellationToken">Gives up; a commit that is under way may still happen.</param>
+    /// <param name="type">The JSON type information of the value.</param>
+    /// <param name="update">
+    /// Computes the new value from the current one, which is the type's default if the key does not exist. Return null to delete the key.
+    /// </param>
+    /// <param name="cancellationToken">Cancels the call. A commit that is in flight may still be applied.</param>
     /// <returns>The new value.</returns>
-    /// <exception cref="JsonException">The present value is no such JSON; it stays.</exception>
-    /// <exception cref="RaftKvException">It failed, and says whether it was written.</exception>
+    /// <exception cref="JsonException">The current value cannot be deserialized. It is unchanged.</exception>
+    /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the value was written.</exception>
     public static ValueTask<T?> UpdateAsync<T>(
         this IKeyValueStore store, string key, JsonTypeInfo<T> type, Func<T?, T?> update, CancellationToken cancellationToken = default)
     {

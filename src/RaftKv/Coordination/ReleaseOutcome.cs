@@ -1,17 +1,17 @@
 namespace RaftKv.Coordination;
 
-/// <summary>What became of a hold that was given back.</summary>
+/// <summary>The result of releasing a hold.</summary>
 public enum ReleaseOutcome : byte
 {
-    /// <summary>It was held until the call. The next one may have it now.</summary>
+    /// <summary>The hold was valid until the call, and is now available to the next waiter.</summary>
     Released = 1,
 
-    /// <summary>It was given back before. Nothing was written.</summary>
+    /// <summary>The hold was already released. Nothing was written.</summary>
     ReleasedBefore = 2,
 
-    /// <summary>It had ended before the call, and somebody else may have had it meanwhile. Nothing was written.</summary>
+    /// <summary>The hold was lost before the call, so another caller may have acquired it. Nothing was written.</summary>
     Lost = 3,
 
-    /// <summary>The cluster could not be asked. The next one may have it now, or when the time to live is over.</summary>
+    /// <summary>The cluster was unavailable. The hold was either released, or expires after its time to live.</summary>
     Unknown = 4,
 }

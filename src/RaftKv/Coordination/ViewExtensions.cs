@@ -3,14 +3,14 @@ using RaftKv.Coordination;
 
 namespace RaftKv;
 
-/// <summary>Typed views of any <see cref="IKeyValueStore"/>.</summary>
+/// <summary>Opens typed in-memory views of an <see cref="IKeyValueStore"/>.</summary>
 public static class ViewExtensions
 {
-    /// <summary>Reads the JSON values below a prefix into memory, and follows their changes until the view is disposed of.</summary>
+    /// <summary>Loads the JSON values under a prefix into memory, and keeps them up to date until the view is disposed.</summary>
     /// <param name="store">The store.</param>
-    /// <param name="prefix">What the keys begin with.</param>
-    /// <param name="type">How the values were written. A value that is JSON's null counts as none.</param>
-    /// <param name="cancellationToken">Gives up opening.</param>
+    /// <param name="prefix">The key prefix.</param>
+    /// <param name="type">The JSON type information of the values. A JSON null is treated as a missing value.</param>
+    /// <param name="cancellationToken">Cancels the initial load.</param>
     /// <exception cref="RaftKvException">The keys could not be read.</exception>
     public static async Task<PrefixView<T>> OpenViewAsync<T>(
         this IKeyValueStore store, string prefix, JsonTypeInfo<T> type, CancellationToken cancellationToken = default)

@@ -1,13 +1,14 @@
 namespace RaftKv.Coordination;
 
-/// <summary>How something is waited for, and held.</summary>
+/// <summary>Options for waiting for a lock, a semaphore, a barrier or a queue item.</summary>
 public class WaitOptions : HoldOptions
 {
     internal static new WaitOptions Default { get; } = new();
 
-    /// <summary>How long to wait for others.</summary>
+    /// <summary>The maximum time to wait.</summary>
     /// <value>
-    /// Default one minute, so that who waits for itself is told. 0: not at all. <see cref="Timeout.InfiniteTimeSpan"/>: until the wait is cancelled.
+    /// Default one minute, so that a deadlock ends with an error. Zero does not wait. <see cref="Timeout.InfiniteTimeSpan"/> waits until the call is
+    /// canceled.
     /// </value>
     public TimeSpan WaitTimeout { get; init; } = TimeSpan.FromMinutes(1);
 }

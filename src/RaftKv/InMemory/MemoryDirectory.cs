@@ -5,8 +5,8 @@ using RaftKv.Storage.Disk;
 namespace RaftKv;
 
 /// <summary>
-/// A directory in memory, for tests: <c>new KeyValueStoreOptions { Storage = new MemoryDirectory() }</c>. A store can be opened on it again and
-/// again. Nothing of it outlives the process.
+/// An in-memory directory for tests: <c>new KeyValueStoreOptions { Storage = new MemoryDirectory() }</c>. You can reopen a store on the same
+/// instance. The data is lost when the process ends.
 /// </summary>
 public sealed class MemoryDirectory : IStorageDirectory
 {
@@ -88,7 +88,7 @@ public sealed class MemoryDirectory : IStorageDirectory
         return Interlocked.CompareExchange(ref _hold, hold, null) is null ? hold : throw new StorageLockedException($"Another store has {Path}.");
     }
 
-    /// <summary>Does nothing: the files stay for as long as the directory is referred to.</summary>
+    /// <summary>Does nothing. The files remain for as long as this object is referenced.</summary>
     public void Dispose()
     {
     }

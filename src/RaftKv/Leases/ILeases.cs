@@ -1,43 +1,48 @@
 namespace RaftKv.Leases;
 
 /// <summary>
-/// Leases: keys can be hung on one (<see cref="PutOptions.Lease"/>) and are deleted when it ends, because it was revoked or not kept alive in time.
+/// Manages leases. A lease has a time to live, and the keys attached to it (<see cref="PutOptions.Lease"/>) are deleted when it expires or is
+/// revoked.
 /// </summary>
 /// <remarks>
-/// A lease lives at least as long as was promised when it was granted or last kept alive, counted from when that was asked for, whoever leads
-/// meanwhile. It may live a little longer: until the leader looks again, which it does several times a second, and after a change of leader by up to
-/// two fifths of its time. Whoever must know that it has not ended counts from before the call that kept it alive.
+/// A lease lasts at least its time to live, measured from when the last grant or keep-alive was sent, even across leader changes. It may last
+/// slightly longer, because the leader checks for expiry several times a second. A leader change can extend it by up to two fifths of its time to
+/// live. To be sure that a lease is still valid, start your timer before the keep-alive call.
 /// </remarks>
 public interface ILeases
 {
     /// <summary>The longest time to live: 9 billion seconds, as in etcd.</summary>
     static readonly TimeSpan TimeToLiveMax = TimeSpan.FromSeconds(9_000_000_000);
 
-    /// <summary>Grants a lease.</summary>
+    /// <summary>Creates a lease.</summary>
     /// <param name="timeToLive">
-    /// How long it lives without being kept alive: a millisecond up to <see cref="TimeToLiveMax"/>, whole milliseconds. Too short: it ends during an
-    /// election or a pause of its holder. Too long: what hangs on it outlives a holder that died.
+    /// How long the lease lasts without a keep-alive: whole milliseconds, from 1 ms to <see cref="TimeToLiveMax"/>. If it is too short, the lease can
+    /// expire during a failover or a process pause. If it is too long, the keys of a crashed holder remain for that long.
     /// </param>
-    /// <param name="id">Its id, any number; default 0: one is drawn.</param>
-    /// <param name="cancellationToken">Ends the wait; the lease may still be granted.</param>
+    /// <param name="id">The lease ID. Default 0, which generates one.</param>
+    /// <param name="cancellationToken">Cancels the wait. The lease may still be granted.</param>
     /// <exception cref="InvalidRequestException">The time to live is out of range; nothing was granted.</exception>
-    /// <exception cref="RaftKvException"><see cref="RaftKvError.LeaseTaken"/>: there is a lease of that id; it is as it was.</exception>
+    /// <exception cref="RaftKvException">
+    /// With <see cref="RaftKvError.LeaseTaken"/>, a lease with this ID already exists, and is unchanged.
+    /// </exception>
     ValueTask<LeaseGrant> GrantAsync(TimeSpan timeToLive, long id = 0, CancellationToken cancellationToken = default);
 
-    /// <summary>Keeps a lease alive: it has its whole time again. Costs no entry of the log as a rule.</summary>
+    /// <summary>Renews a lease for its full time to live. This usually needs no log write.</summary>
     /// <exception cref="RaftKvException">
-    /// <see cref="RaftKvError.LeaseNotFound"/>: it has ended, or never was. Any other error: no leader answered before the deadline; the lease may
-    /// live on.
+    /// With <see cref="RaftKvError.LeaseNotFound"/>, the lease has expired, was revoked or never existed. With any other error, no leader responded
+    /// in time, and the lease may still be valid.
     /// </exception>
     ValueTask<LeaseGrant> KeepAliveAsync(long id, CancellationToken cancellationToken = default);
 
-    /// <summary>Ends a lease and deletes its keys, at one revision.</summary>
-    /// <exception cref="RaftKvException"><see cref="RaftKvError.LeaseNotFound"/>: it has ended before, or never was.</exception>
+    /// <summary>Revokes a lease, and deletes its keys at one revision.</summary>
+    /// <exception cref="RaftKvException">
+    /// With <see cref="RaftKvError.LeaseNotFound"/>, the lease has expired, was revoked or never existed.
+    /// </exception>
     ValueTask RevokeAsync(long id, CancellationToken cancellationToken = default);
 
-    /// <summary>What a lease has left, and if asked for which keys hang on it; null when there is none.</summary>
+    /// <summary>Returns a lease's remaining time and, optionally, its keys. Returns null if the lease does not exist.</summary>
     ValueTask<LeaseStatus?> GetAsync(long id, bool withKeys = false, CancellationToken cancellationToken = default);
 
-    /// <summary>The ids of all leases, in ascending order of their bits: negative ones come last.</summary>
+    /// <summary>Lists the IDs of all leases, sorted as unsigned numbers, so negative IDs come last.</summary>
     ValueTask<IReadOnlyList<long>> ListAsync(CancellationToken cancellationToken = default);
 }

@@ -1,11 +1,11 @@
 namespace RaftKv.Leases;
 
-/// <summary>A lease that was granted or kept alive.</summary>
+/// <summary>A lease that was granted or renewed.</summary>
 public sealed class LeaseGrant
 {
-    /// <summary>Its id.</summary>
+    /// <summary>The lease ID.</summary>
     public required long Id { get; init; }
 
-    /// <summary>How long it lives from when the call was made, unless it is kept alive.</summary>
+    /// <summary>How long the lease lasts without another keep-alive, measured from the start of the call.</summary>
     public required TimeSpan TimeToLive { get; init; }
 }

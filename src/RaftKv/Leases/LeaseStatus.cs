@@ -1,17 +1,17 @@
 namespace RaftKv.Leases;
 
-/// <summary>A lease at one moment.</summary>
+/// <summary>The state of a lease.</summary>
 public sealed class LeaseStatus
 {
-    /// <summary>Its id.</summary>
+    /// <summary>The lease ID.</summary>
     public required long Id { get; init; }
 
-    /// <summary>The time that it was granted for.</summary>
+    /// <summary>The time to live that the lease was granted with.</summary>
     public required TimeSpan TimeToLive { get; init; }
 
-    /// <summary>What is left of it if nobody keeps it alive; 0 when it is about to end.</summary>
+    /// <summary>The time until the lease expires, unless it is renewed. Zero if it is about to expire.</summary>
     public required TimeSpan Remaining { get; init; }
 
-    /// <summary>The keys that hang on it, in their order, when asked for; else empty.</summary>
+    /// <summary>The attached keys in key order, if they were requested. Otherwise empty.</summary>
     public IReadOnlyList<ReadOnlyMemory<byte>> Keys { get; init; } = [];
 }

@@ -1,11 +1,11 @@
 namespace RaftKv.Housekeeping;
 
-/// <summary>What an alarm is about.</summary>
+/// <summary>The cause of an alarm.</summary>
 public enum AlarmKind : byte
 {
-    /// <summary>The store is as large as it may be (<see cref="KeyValueStoreOptions.StoreBytesMax"/>).</summary>
+    /// <summary>The store has reached its quota (<see cref="KeyValueStoreOptions.StoreBytesMax"/>).</summary>
     NoSpace = 1,
 
-    /// <summary>The members hold different states, and nobody knows who is right.</summary>
+    /// <summary>The members' states differ, and no majority agrees on one state.</summary>
     Corrupt = 2,
 }

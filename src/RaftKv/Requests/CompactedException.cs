@@ -1,6 +1,6 @@
 namespace RaftKv;
 
-/// <summary>The history asked for is gone. Nothing was changed; read the newest state and go on from its revision.</summary>
+/// <summary>The requested revision was compacted. Nothing was changed. Read the current state, and continue from its revision.</summary>
 public sealed class CompactedException(long requestedRevision, long compactedRevision)
     : Exception($"Revision {requestedRevision} has been compacted: history is kept from revision {compactedRevision} on.")
 {
@@ -9,7 +9,7 @@ public sealed class CompactedException(long requestedRevision, long compactedRev
     /// <inheritdoc/>
     public override string Message => Reason ?? base.Message;
 
-    /// <summary>The revision that was asked for.</summary>
+    /// <summary>The revision that was requested.</summary>
     public long RequestedRevision => requestedRevision;
 
     /// <summary>The oldest revision that can still be read.</summary>

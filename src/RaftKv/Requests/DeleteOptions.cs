@@ -1,11 +1,11 @@
 namespace RaftKv;
 
-/// <summary>What a deletion returns besides its count.</summary>
+/// <summary>Options for a delete.</summary>
 public sealed class DeleteOptions
 {
-    /// <summary>Whether the deleted pairs are returned.</summary>
+    /// <summary>Whether to return the deleted key-value pairs.</summary>
     /// <value>
-    /// Default false, which spares reading and carrying the old values. An answer of more than 32 MiB is refused:
+    /// Default false, which avoids reading and sending the old values. If the response would exceed 32 MiB, the delete fails with
     /// <see cref="RaftKvError.AnswerTooLarge"/>.
     /// </value>
     public bool ReturnPrevious { get; init; }

@@ -1,9 +1,9 @@
 namespace RaftKv;
 
-/// <summary>What is wrong with a request that was refused before anything was sent.</summary>
+/// <summary>The reason why a request is invalid.</summary>
 public enum RequestError
 {
-    /// <summary>A key has no bytes.</summary>
+    /// <summary>A key is empty.</summary>
     KeyEmpty = 1,
 
     /// <summary>A key is longer than <see cref="KeyValueStoreOptions.KeyBytesMax"/>.</summary>
@@ -18,19 +18,19 @@ public enum RequestError
     /// <summary>A transaction could write one key twice.</summary>
     DuplicateKey = 5,
 
-    /// <summary>A limit, a page size or a batch size is out of its range.</summary>
+    /// <summary>A limit, a page size or a batch size is out of range.</summary>
     LimitOutOfRange = 6,
 
-    /// <summary>Options exclude each other, such as keeping a value and giving another one.</summary>
+    /// <summary>Options conflict, such as setting <see cref="PutOptions.KeepsValue"/> and also passing a value.</summary>
     Contradiction = 7,
 
-    /// <summary>A lease's time to live is not above 0, or longer than <see cref="Leases.ILeases.TimeToLiveMax"/>.</summary>
+    /// <summary>A time to live is out of range. For a lease, the range is 1 ms to <see cref="Leases.ILeases.TimeToLiveMax"/>.</summary>
     TimeToLiveOutOfRange = 8,
 }
 
-/// <summary>A request that can never succeed as it is. Nothing was sent and nothing has changed.</summary>
+/// <summary>The request is invalid, so retrying it cannot succeed. Nothing was changed.</summary>
 public sealed class InvalidRequestException(RequestError error, string message) : ArgumentException(message)
 {
-    /// <summary>What is wrong, for programs; the message says it for people.</summary>
+    /// <summary>The reason, as a code that programs can check.</summary>
     public RequestError Error => error;
 }

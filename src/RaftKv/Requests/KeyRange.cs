@@ -3,7 +3,7 @@ using System.Text;
 
 namespace RaftKv;
 
-/// <summary>A half-open interval of keys in byte order: <see cref="Start"/> belongs to it, <see cref="End"/> does not.</summary>
+/// <summary>A range of keys in byte order, from <see cref="Start"/> (inclusive) to <see cref="End"/> (exclusive).</summary>
 public sealed class KeyRange
 {
     private static readonly byte[] FirstKey = [0];
@@ -15,19 +15,17 @@ public sealed class KeyRange
         IsSingle = isSingle;
     }
 
-    /// <summary>Every key there is.</summary>
+    /// <summary>All keys.</summary>
     public static KeyRange All { get; } = new(FirstKey, null, isSingle: false);
 
-    /// <summary>The first key of the interval; never empty in a valid range.</summary>
+    /// <summary>The inclusive start of the range. It is never empty in a valid range.</summary>
     public ReadOnlyMemory<byte> Start { get; }
 
-    /// <summary>The first key after the interval, or null when the interval has no end.</summary>
-    /// <remarks>
-    /// An end at or before the start selects nothing, which is not an error. For a single key it is that key's successor.
-    /// </remarks>
+    /// <summary>The exclusive end of the range, or null if the range is unbounded.</summary>
+    /// <remarks>If the end is at or before the start, the range is empty; this is not an error. For a single key, it is the next key.</remarks>
     public ReadOnlyMemory<byte>? End { get; }
 
-    /// <summary>Whether the range was made for exactly one key.</summary>
+    /// <summary>Whether the range was created for exactly one key.</summary>
     public bool IsSingle { get; }
 
     /// <summary>Exactly one key.</summary>
@@ -65,18 +63,18 @@ public sealed class KeyRange
     /// <summary>Every key at or after the given one, in UTF-8.</summary>
     public static KeyRange From(string start) => From(Bytes(start));
 
-    /// <summary>Every key from <paramref name="start"/> on and before <paramref name="end"/>.</summary>
+    /// <summary>All keys from <paramref name="start"/> (inclusive) to <paramref name="end"/> (exclusive).</summary>
     public static KeyRange Between(ReadOnlyMemory<byte> start, ReadOnlyMemory<byte> end) =>
         new(start.ToArray(), end.ToArray(), isSingle: false);
 
-    /// <summary>Every key from <paramref name="start"/> on and before <paramref name="end"/>, both in UTF-8.</summary>
+    /// <summary>All keys from <paramref name="start"/> (inclusive) to <paramref name="end"/> (exclusive), both in UTF-8.</summary>
     public static KeyRange Between(string start, string end) => Between(Bytes(start), Bytes(end));
 
-    /// <summary>Whether a key lies in the interval.</summary>
+    /// <summary>Whether the range contains a key.</summary>
     public bool Contains(ReadOnlySpan<byte> key) =>
         key.SequenceCompareTo(Start.Span) >= 0 && (End is not { } end || key.SequenceCompareTo(end.Span) < 0);
 
-    /// <summary>The interval in UTF-8, for messages.</summary>
+    /// <summary>The range as text, for messages.</summary>
     public override string ToString()
     {
         string start = Encoding.UTF8.GetString(Start.Span);

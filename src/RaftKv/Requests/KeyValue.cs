@@ -2,26 +2,26 @@ using System.Text;
 
 namespace RaftKv;
 
-/// <summary>One key with its value and its history in numbers, as it stood at one revision.</summary>
-/// <remarks>The bytes are a copy of the store's: they stay valid and unchanged for as long as the object lives.</remarks>
+/// <summary>A key with its value and metadata, at one revision.</summary>
+/// <remarks>The bytes are a copy, so they stay valid and unchanged for the lifetime of this object.</remarks>
 public sealed class KeyValue
 {
     /// <summary>The key, 1 byte up to <see cref="KeyValueStoreOptions.KeyBytesMax"/>.</summary>
     public required ReadOnlyMemory<byte> Key { get; init; }
 
-    /// <summary>The value; may be empty, and is empty when only keys were asked for.</summary>
+    /// <summary>The value. It may be empty, and is always empty if only keys were requested.</summary>
     public ReadOnlyMemory<byte> Value { get; init; }
 
-    /// <summary>Store revision at which this incarnation of the key was created.</summary>
+    /// <summary>The revision at which the key was created, or last re-created after a delete.</summary>
     public required long CreateRevision { get; init; }
 
-    /// <summary>Store revision of the last put to the key; equal to <see cref="CreateRevision"/> after the first.</summary>
+    /// <summary>The revision of the last put to the key.</summary>
     public required long ModRevision { get; init; }
 
-    /// <summary>Number of puts since the key was created, from 1; a deletion starts it afresh.</summary>
+    /// <summary>The number of puts since the key was created, starting at 1. Deleting the key resets it.</summary>
     public required long Version { get; init; }
 
-    /// <summary>The lease with which the key ends; 0 for none.</summary>
+    /// <summary>The ID of the lease that the key is attached to, or 0 for none.</summary>
     public long Lease { get; init; }
 
     /// <summary>The key read as UTF-8.</summary>

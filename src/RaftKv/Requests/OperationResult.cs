@@ -1,42 +1,42 @@
 namespace RaftKv;
 
-/// <summary>What one operation did or found: a put, a deletion, a range or a transaction.</summary>
+/// <summary>The result of a put, a delete, a range read or a transaction.</summary>
 public abstract class OperationResult
 {
     private protected OperationResult()
     {
     }
 
-    /// <summary>The store's revision right after the operation; unchanged by an operation that changed nothing.</summary>
+    /// <summary>The store's revision after the operation. An operation that changes nothing does not increase it.</summary>
     public required long Revision { get; init; }
 }
 
-/// <summary>What a put did.</summary>
+/// <summary>The result of a put.</summary>
 public sealed class PutResult : OperationResult
 {
-    /// <summary>The pair it replaced, when asked for and there was one.</summary>
+    /// <summary>The replaced key-value pair, if <see cref="PutOptions.ReturnPrevious"/> was set and the key existed.</summary>
     public KeyValue? Previous { get; init; }
 }
 
-/// <summary>What a deletion did.</summary>
+/// <summary>The result of a delete.</summary>
 public sealed class DeleteResult : OperationResult
 {
     /// <summary>Number of keys deleted; 0 leaves the store's revision unchanged.</summary>
     public required long Deleted { get; init; }
 
-    /// <summary>The deleted pairs in key order, when asked for; else empty.</summary>
+    /// <summary>The deleted key-value pairs in key order, if <see cref="DeleteOptions.ReturnPrevious"/> was set. Otherwise empty.</summary>
     public IReadOnlyList<KeyValue> Previous { get; init; } = [];
 }
 
-/// <summary>What a range found.</summary>
+/// <summary>The result of a range read.</summary>
 public sealed class RangeResult : OperationResult
 {
-    /// <summary>The pairs in key order.</summary>
+    /// <summary>The key-value pairs in the requested order, which is key order by default.</summary>
     public required IReadOnlyList<KeyValue> Items { get; init; }
 
-    /// <summary>Number of keys in the range, whatever the limit was.</summary>
+    /// <summary>The number of keys in the range, regardless of the limit.</summary>
     public required long Count { get; init; }
 
-    /// <summary>Whether the limit left keys out.</summary>
+    /// <summary>Whether the range has more keys than the limit allowed to return.</summary>
     public bool More { get; init; }
 }

@@ -1,23 +1,25 @@
 namespace RaftKv;
 
-/// <summary>What a put keeps, on which lease the key hangs, and what is returned besides the revision.</summary>
+/// <summary>Options for a put.</summary>
 public sealed class PutOptions
 {
     internal static PutOptions Default { get; } = new();
 
-    /// <summary>Whether the pair that the put replaced is returned.</summary>
-    /// <value>Default false, which spares reading and carrying the old value.</value>
+    /// <summary>Whether to return the key-value pair that the put replaces.</summary>
+    /// <value>Default false, which avoids reading and sending the old value.</value>
     public bool ReturnPrevious { get; init; }
 
-    /// <summary>The lease with which the key ends; it hangs on no other one any more.</summary>
-    /// <value>The id of a lease that lives (<see cref="IKeyValueStore.Leases"/>), else the put is refused; default 0: the key hangs on none.</value>
+    /// <summary>The lease to attach the key to, replacing its current lease. The key is deleted when the lease expires or is revoked.</summary>
+    /// <value>
+    /// The ID of an existing lease (<see cref="IKeyValueStore.Leases"/>); otherwise the put fails. Default 0, which detaches the key from any lease.
+    /// </value>
     public long Lease { get; init; }
 
-    /// <summary>Whether the key keeps its value, and the put only changes its lease.</summary>
-    /// <value>Default false. When true the value that is given must be empty, and the key must exist.</value>
+    /// <summary>Whether to keep the key's current value, and change only its lease.</summary>
+    /// <value>Default false. If true, you must pass an empty value, and the key must exist.</value>
     public bool KeepsValue { get; init; }
 
-    /// <summary>Whether the key keeps the lease that it hangs on.</summary>
+    /// <summary>Whether to keep the key attached to its current lease.</summary>
     /// <value>Default false. When true <see cref="Lease"/> must be 0, and the key must exist.</value>
     public bool KeepsLease { get; init; }
 }

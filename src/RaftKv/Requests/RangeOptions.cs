@@ -1,44 +1,44 @@
 namespace RaftKv;
 
-/// <summary>Which pairs of a range a read returns, in which order, and how many.</summary>
+/// <summary>Options that filter, sort and limit a range read.</summary>
 public sealed class RangeOptions : ReadOptions
 {
     internal static new RangeOptions Default { get; } = new();
 
-    /// <summary>Most keys to return.</summary>
-    /// <value>Keys; default 0 means no limit; negative is refused.</value>
+    /// <summary>The maximum number of keys to return.</summary>
+    /// <value>Default 0, for no limit. It must not be negative.</value>
     public int Limit { get; init; }
 
-    /// <summary>Whether values are left out.</summary>
+    /// <summary>Whether to return keys without their values.</summary>
     /// <value>Default false.</value>
     public bool KeysOnly { get; init; }
 
-    /// <summary>Whether only the number of keys is returned, before any bounds.</summary>
+    /// <summary>Whether to return only the number of keys in the range. The count ignores the limit and the revision filters.</summary>
     /// <value>Default false.</value>
     public bool CountOnly { get; init; }
 
-    /// <summary>What the pairs are ordered by, before the limit is applied.</summary>
-    /// <value>Default <see cref="SortBy.Key"/>. Any other order reads the whole range, whatever the limit is.</value>
+    /// <summary>The field to sort by. Sorting happens before the limit is applied.</summary>
+    /// <value>Default <see cref="SortBy.Key"/>. Any other order reads the whole range, regardless of the limit.</value>
     public SortBy SortBy { get; init; }
 
-    /// <summary>Whether the largest comes first.</summary>
-    /// <value>Default false. True reads the whole range, whatever the limit is.</value>
+    /// <summary>Whether to sort in descending order.</summary>
+    /// <value>Default false. Descending order reads the whole range, regardless of the limit.</value>
     public bool Descending { get; init; }
 
-    /// <summary>The oldest last put that a key may have.</summary>
-    /// <value>A revision; default 0: any.</value>
+    /// <summary>Returns only keys that were last modified at or after this revision.</summary>
+    /// <value>Default 0, for no filter.</value>
     public long ModRevisionMin { get; init; }
 
-    /// <summary>The newest last put that a key may have.</summary>
-    /// <value>A revision; default 0: any.</value>
+    /// <summary>Returns only keys that were last modified at or before this revision.</summary>
+    /// <value>Default 0, for no filter.</value>
     public long ModRevisionMax { get; init; }
 
-    /// <summary>The oldest creation that a key may have.</summary>
-    /// <value>A revision; default 0: any.</value>
+    /// <summary>Returns only keys that were created at or after this revision.</summary>
+    /// <value>Default 0, for no filter.</value>
     public long CreateRevisionMin { get; init; }
 
-    /// <summary>The newest creation that a key may have.</summary>
-    /// <value>A revision; default 0: any.</value>
+    /// <summary>Returns only keys that were created at or before this revision.</summary>
+    /// <value>Default 0, for no filter.</value>
     public long CreateRevisionMax { get; init; }
 
     internal bool IsSorted => SortBy != SortBy.Key || Descending;
@@ -52,7 +52,9 @@ public sealed class RangeOptions : ReadOptions
         && (ModRevisionMax == 0 || pair.ModRevision <= ModRevisionMax)
         && (CreateRevisionMax == 0 || pair.CreateRevision <= CreateRevisionMax);
 
-    /// <summary>Keys fetched at a time by <see cref="KeyValueStore.EnumerateAsync(KeyRange, RangeOptions?, CancellationToken)"/>.</summary>
-    /// <value>Keys, 1 to 100,000; default 1,000. A page also ends at 1 MiB. Smaller ones cost more descents.</value>
+    /// <summary>
+    /// The number of keys that <see cref="KeyValueStore.EnumerateAsync(KeyRange, RangeOptions?, CancellationToken)"/> fetches at a time.
+    /// </summary>
+    /// <value>Default 1,000; 1 to 100,000. A page also ends when it reaches 1 MiB. Smaller pages need more lookups.</value>
     public int PageSize { get; init; } = 1000;
 }

@@ -1,17 +1,17 @@
 namespace RaftKv;
 
-/// <summary>How fresh a read is and at which revision it looks.</summary>
+/// <summary>The consistency and the revision of a read.</summary>
 public class ReadOptions
 {
     internal static ReadOptions Default { get; } = new();
 
-    /// <summary>Whether the member answers from its own state at once, possibly stale, even without a leader.</summary>
-    /// <value>
-    /// Default false: the read is linearizable and costs one confirmation by a majority, shared by reads that arrive together.
-    /// </value>
+    /// <summary>
+    /// Whether to read the member's local copy without contacting the leader. This works without a quorum, but may return stale data.
+    /// </summary>
+    /// <value>Default false: the read is linearizable. That costs one round trip to a quorum, which concurrent reads share.</value>
     public bool Serializable { get; init; }
 
     /// <summary>The store revision to read at.</summary>
-    /// <value>Default 0: the newest. Must not be compacted, nor in the future.</value>
+    /// <value>Default 0, for the latest revision. A compacted or future revision causes an exception.</value>
     public long Revision { get; init; }
 }

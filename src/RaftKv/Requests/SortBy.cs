@@ -1,6 +1,6 @@
 namespace RaftKv;
 
-/// <summary>What the pairs of a range are ordered by. Equal ones stay in the order of their keys.</summary>
+/// <summary>The field that a range is sorted by. Ties are in key order.</summary>
 public enum SortBy : byte
 {
     /// <summary>The key's bytes.</summary>
@@ -9,7 +9,7 @@ public enum SortBy : byte
     /// <summary>The number of puts since creation.</summary>
     Version = 1,
 
-    /// <summary>The revision of creation: who came first.</summary>
+    /// <summary>The revision at which the key was created.</summary>
     CreateRevision = 2,
 
     /// <summary>The revision of the last put.</summary>

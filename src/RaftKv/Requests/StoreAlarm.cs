@@ -2,15 +2,20 @@ using RaftKv.Raft;
 
 namespace RaftKv.Housekeeping;
 
-/// <summary>An alarm that is on.</summary>
+/// <summary>An active alarm.</summary>
 public sealed record StoreAlarm
 {
-    /// <summary>What it is about.</summary>
+    /// <summary>The cause of the alarm.</summary>
     public required AlarmKind Kind { get; init; }
 
-    /// <summary>The member that it was raised for: the leader that noticed, unless somebody named another one.</summary>
+    /// <summary>
+    /// The member that the alarm was raised for. This is the leader that detected the problem, unless the caller specified a member.
+    /// </summary>
     public required NodeId Member { get; init; }
 
-    /// <summary>Whether it ends by itself when its cause has gone; false for one that was raised by hand, or that is to stay.</summary>
+    /// <summary>
+    /// Whether the alarm is cleared automatically when its cause is gone. It is false for an alarm that was raised manually, or with
+    /// <see cref="KeyValueStoreOptions.AlarmsStay"/>.
+    /// </summary>
     public required bool EndsByItself { get; init; }
 }

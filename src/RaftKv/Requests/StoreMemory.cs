@@ -1,27 +1,27 @@
 namespace RaftKv;
 
-/// <summary>How a member divides its memory (<see cref="KeyValueStoreOptions.MemoryBudgetBytes"/>). All figures are bytes.</summary>
+/// <summary>How a member divides its memory budget (<see cref="KeyValueStoreOptions.MemoryBudgetBytes"/>). All sizes are in bytes.</summary>
 public sealed class StoreMemory
 {
     internal StoreMemory()
     {
     }
 
-    /// <summary>The budget.</summary>
+    /// <summary>The total budget.</summary>
     public long BudgetBytes { get; internal init; }
 
-    /// <summary>For pages of the store.</summary>
+    /// <summary>The size of the page cache.</summary>
     public long CacheBytes { get; internal init; }
 
-    /// <summary>For the newest changes, and as much again for watches that catch up.</summary>
+    /// <summary>The size of the cache of recent changes. Watches that are catching up can use the same amount again.</summary>
     public long WatchCacheBytes { get; internal init; }
 
     /// <summary>For proposals, messages between members and log entries.</summary>
     public long NodeBytes { get; internal init; }
 
-    /// <summary>For large requests that are being read or wait for their turn.</summary>
+    /// <summary>For large requests that are being received or are queued.</summary>
     public long RequestBytes { get; internal init; }
 
-    /// <summary>For large answers and changes on their way to clients.</summary>
+    /// <summary>For large responses and watch events that are being sent to clients.</summary>
     public long AnswerBytes { get; internal init; }
 }

@@ -3,12 +3,12 @@ namespace RaftKv.Records;
 /// <summary>A record as it was read.</summary>
 public sealed class StoreRecord
 {
-    /// <summary>Its name.</summary>
+    /// <summary>The record's name.</summary>
     public required string Name { get; init; }
 
-    /// <summary>What it holds.</summary>
+    /// <summary>The record's value.</summary>
     public required ReadOnlyMemory<byte> Value { get; init; }
 
-    /// <summary>Which change wrote it: another one after each, and never the same again.</summary>
+    /// <summary>The record's version. It changes with every write, and is never reused.</summary>
     public required long Version { get; init; }
 }

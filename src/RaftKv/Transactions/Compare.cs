@@ -1,6 +1,6 @@
 namespace RaftKv.Transactions;
 
-/// <summary>What of a key a comparison looks at.</summary>
+/// <summary>The field of a key that a condition compares.</summary>
 public enum CompareTarget : byte
 {
     /// <summary>The number of puts since creation.</summary>
@@ -15,32 +15,30 @@ public enum CompareTarget : byte
     /// <summary>The value, byte by byte.</summary>
     Value = 4,
 
-    /// <summary>The lease that the key hangs on; 0 for none.</summary>
+    /// <summary>The ID of the lease that the key is attached to, or 0 for none.</summary>
     Lease = 5,
 }
 
-/// <summary>How the stored value, on the left, must relate to the given one.</summary>
+/// <summary>The operator of a condition. The stored value is the left operand, and the given value is the right operand.</summary>
 public enum CompareRelation : byte
 {
-    /// <summary>Both are equal.</summary>
+    /// <summary>The stored value equals the given value.</summary>
     Equal = 1,
 
-    /// <summary>The stored one differs.</summary>
+    /// <summary>The stored value differs from the given value.</summary>
     NotEqual = 2,
 
-    /// <summary>The stored one is greater.</summary>
+    /// <summary>The stored value is greater than the given value.</summary>
     Greater = 3,
 
-    /// <summary>The stored one is less.</summary>
+    /// <summary>The stored value is less than the given value.</summary>
     Less = 4,
 }
 
-/// <summary>
-/// One condition of a transaction, judged against the state before the transaction. Over a range it must hold for every key in it.
-/// </summary>
+/// <summary>A condition of a transaction, evaluated against the state before the transaction. For a range, it must be true for every key.</summary>
 /// <remarks>
-/// An absent key, or a range without keys, counts as version 0 and revisions 0, so <c>Version(key).Equal(0)</c> asks for absence.
-/// A comparison of its value never holds, not even <see cref="CompareRelation.NotEqual"/>.
+/// A missing key or an empty range has version 0 and revisions 0, so <c>Version(key).Equal(0)</c> tests that a key does not exist. A comparison with
+/// the value of a missing key is always false, even with <see cref="CompareRelation.NotEqual"/>.
 /// </remarks>
 public sealed class Compare
 {
@@ -53,19 +51,19 @@ public sealed class Compare
         Bytes = bytes;
     }
 
-    /// <summary>The keys that are looked at.</summary>
+    /// <summary>The keys to compare.</summary>
     public KeyRange Keys { get; }
 
-    /// <summary>What of them is looked at.</summary>
+    /// <summary>The field to compare.</summary>
     public CompareTarget Target { get; }
 
-    /// <summary>How it must relate.</summary>
+    /// <summary>The comparison operator.</summary>
     public CompareRelation Relation { get; }
 
-    /// <summary>The number on the right, for every target but <see cref="CompareTarget.Value"/>.</summary>
+    /// <summary>The right operand, for every target except <see cref="CompareTarget.Value"/>.</summary>
     public long Number { get; }
 
-    /// <summary>The bytes on the right, for <see cref="CompareTarget.Value"/>.</summary>
+    /// <summary>The right operand, for <see cref="CompareTarget.Value"/>.</summary>
     public ReadOnlyMemory<byte> Bytes { get; }
 
     /// <summary>Begins a condition on the number of puts since creation; 0 means absent.</summary>
@@ -86,10 +84,10 @@ public sealed class Compare
     /// <summary>Begins a condition on the revision of the last put; 0 means absent.</summary>
     public static CompareNumber ModRevision(string key) => ModRevision(KeyRange.Single(key));
 
-    /// <summary>Begins a condition on the lease that the key hangs on; 0 means none.</summary>
+    /// <summary>Begins a condition on the ID of the key's lease; 0 means none.</summary>
     public static CompareNumber Lease(KeyRange range) => new(range, CompareTarget.Lease);
 
-    /// <summary>Begins a condition on the lease that the key hangs on; 0 means none.</summary>
+    /// <summary>Begins a condition on the ID of the key's lease; 0 means none.</summary>
     public static CompareNumber Lease(string key) => Lease(KeyRange.Single(key));
 
     /// <summary>Begins a condition on the value.</summary>

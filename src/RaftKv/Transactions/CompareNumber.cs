@@ -2,7 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace RaftKv.Transactions;
 
-/// <summary>A condition on a number that still lacks its relation.</summary>
+/// <summary>An incomplete condition on a number. Call one of its methods to complete it.</summary>
 [SuppressMessage("Performance", "CA1815", Justification = "A step of a fluent call, never compared.")]
 public readonly struct CompareNumber
 {

@@ -2,7 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace RaftKv.Transactions;
 
-/// <summary>A condition on a value that still lacks its relation. Values compare byte by byte, the shorter one first.</summary>
+/// <summary>An incomplete condition on a value. Call one of its methods to complete it. Values compare lexicographically by bytes.</summary>
 [SuppressMessage("Performance", "CA1815", Justification = "A step of a fluent call, never compared.")]
 public readonly struct CompareValue
 {

@@ -1,6 +1,6 @@
 namespace RaftKv.Transactions;
 
-/// <summary>One step of a transaction. The family is closed: put, delete, range, nested transaction.</summary>
+/// <summary>An operation in a transaction: a put, a delete, a range read or a nested transaction.</summary>
 public abstract class Operation
 {
     private protected Operation()
@@ -33,17 +33,17 @@ public abstract class Operation
     /// <summary>Deletes one key.</summary>
     public static Operation Delete(string key, DeleteOptions? options = null) => Delete(KeyRange.Single(key), options);
 
-    /// <summary>Reads a range; sees what earlier operations of the same transaction wrote.</summary>
+    /// <summary>Reads a range, including the writes of earlier operations in the same transaction.</summary>
     /// <remarks>
-    /// Of the options all count but how fresh the read is, which follows from the transaction, and the page size.
-    /// A read at a given revision sees the history before the transaction.
+    /// <see cref="ReadOptions.Serializable"/> and <see cref="RangeOptions.PageSize"/> are ignored. A read at a specific revision does not see this
+    /// transaction's writes.
     /// </remarks>
     public static Operation Range(KeyRange range, RangeOptions? options = null) =>
         new RangeOperation(range, options ?? RangeOptions.Default);
 
-    /// <summary>Reads one key; sees what earlier operations of the same transaction wrote.</summary>
+    /// <summary>Reads one key, including the writes of earlier operations in the same transaction.</summary>
     public static Operation Get(string key) => Range(KeyRange.Single(key));
 
-    /// <summary>Runs a transaction inside this one. Its conditions, too, are judged before anything is written.</summary>
+    /// <summary>Runs a nested transaction. Its conditions are also evaluated against the state before the outer transaction.</summary>
     public static Operation Nested(Transaction transaction) => new TransactionOperation(transaction);
 }

@@ -25,7 +25,7 @@ public sealed class PutOperation : Operation
     /// <summary>Whether the pair that the put replaces is returned.</summary>
     public bool ReturnPrevious { get; private set; }
 
-    /// <summary>The lease to hang the key on; 0 for none.</summary>
+    /// <summary>The ID of the lease to attach the key to, or 0 for none.</summary>
     public long Lease { get; private set; }
 
     /// <summary>Whether the key, which must exist, keeps its value.</summary>

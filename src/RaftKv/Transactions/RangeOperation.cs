@@ -13,15 +13,15 @@ public sealed class RangeOperation : Operation
     /// <summary>The keys.</summary>
     public KeyRange Keys { get; }
 
-    /// <summary>Most keys to return; 0 means no limit.</summary>
+    /// <summary>The maximum number of keys to return, or 0 for no limit.</summary>
     public int Limit => Options.Limit;
 
-    /// <summary>The revision to read at; 0 means the newest, with what this transaction wrote so far.</summary>
+    /// <summary>The revision to read at. 0 means the latest state, including this transaction's earlier writes.</summary>
     public long Revision => Options.Revision;
 
     /// <summary>Whether values are left out.</summary>
     public bool KeysOnly => Options.KeysOnly;
 
-    /// <summary>All that is asked for; how fresh the read is follows from the transaction.</summary>
+    /// <summary>All options of the read. <see cref="ReadOptions.Serializable"/> is ignored.</summary>
     public RangeOptions Options { get; }
 }

@@ -1,13 +1,13 @@
 namespace RaftKv.Transactions;
 
 /// <summary>
-/// If every comparison holds, one list of operations runs, else the other: atomically, at one revision, with one result each.
+/// An atomic if-then-else. If all conditions are true, the first list of operations runs; otherwise the second list runs. All writes share one
+/// revision.
 /// </summary>
 /// <remarks>
-/// Immutable; every step of the fluent call returns a new transaction. What may stand in it is checked when it is sent:
-/// no key may be written twice by operations that could run together, and its size is bounded by
-/// <see cref="KeyValueStoreOptions.TransactionOperationsMax"/>. One that writes and would answer with more than 32 MiB, 64 bytes counted for
-/// each pair beside its key and value, changes nothing and fails with <see cref="RaftKvError.AnswerTooLarge"/>.
+/// A transaction is immutable, so each fluent call returns a new one. It is validated when it is sent: it must not write the same key twice, and
+/// <see cref="KeyValueStoreOptions.TransactionOperationsMax"/> limits its size. If a transaction writes and its response would exceed 32 MiB, it
+/// changes nothing and fails with <see cref="RaftKvError.AnswerTooLarge"/>. Each returned pair counts as its key and value plus 64 bytes.
 /// </remarks>
 /// <example><c>Transaction.When(Compare.Version("k").Equal(0)).Then(Operation.Put("k", "v")).Else(Operation.Get("k"))</c></example>
 public sealed class Transaction
@@ -25,16 +25,16 @@ public sealed class Transaction
     /// <summary>The conditions; with none, the first branch always runs.</summary>
     public IReadOnlyList<Compare> Compares { get; }
 
-    /// <summary>What runs when every condition holds.</summary>
+    /// <summary>The operations that run if all conditions are true.</summary>
     public IReadOnlyList<Operation> Success { get; }
 
-    /// <summary>What runs when one does not.</summary>
+    /// <summary>The operations that run if any condition is false.</summary>
     public IReadOnlyList<Operation> Failure { get; }
 
-    /// <summary>Whether no branch can change anything, so that the transaction needs no place in the log.</summary>
+    /// <summary>Whether neither branch writes. A read-only transaction is not written to the log.</summary>
     public bool IsReadOnly { get; }
 
-    /// <summary>Begins a transaction with conditions that must all hold.</summary>
+    /// <summary>Begins a transaction with conditions that must all be true.</summary>
     public static Transaction When(params IReadOnlyList<Compare> compares)
     {
         ArgumentNullException.ThrowIfNull(compares);
@@ -44,14 +44,14 @@ public sealed class Transaction
     /// <summary>Begins a transaction that always runs the given operations.</summary>
     public static Transaction Always(params IReadOnlyList<Operation> operations) => When().Then(operations);
 
-    /// <summary>Adds operations that run when every condition holds.</summary>
+    /// <summary>Adds operations that run if all conditions are true.</summary>
     public Transaction Then(params IReadOnlyList<Operation> operations)
     {
         ArgumentNullException.ThrowIfNull(operations);
         return new Transaction(Compares, [.. Success, .. operations], Failure);
     }
 
-    /// <summary>Adds operations that run when a condition does not hold.</summary>
+    /// <summary>Adds operations that run if any condition is false.</summary>
     public Transaction Else(params IReadOnlyList<Operation> operations)
     {
         ArgumentNullException.ThrowIfNull(operations);

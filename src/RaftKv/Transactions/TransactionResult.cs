@@ -1,9 +1,9 @@
 namespace RaftKv.Transactions;
 
-/// <summary>What a transaction did.</summary>
+/// <summary>The result of a transaction.</summary>
 public sealed class TransactionResult : OperationResult
 {
-    /// <summary>Whether every comparison held, so that the first branch ran.</summary>
+    /// <summary>Whether all conditions were true, so that the first branch ran.</summary>
     public required bool Succeeded { get; init; }
 
     /// <summary>One result for each operation of the branch that ran, in its order.</summary>

@@ -1,12 +1,12 @@
 namespace RaftKv.Watch;
 
-/// <summary>Changes of one or more whole revisions, in order. The events of one revision are never split over two batches.</summary>
+/// <summary>The changes of one or more revisions, in order. The events of one revision are never split across batches.</summary>
 public sealed class WatchBatch
 {
-    /// <summary>Everything up to and including this revision has been delivered: a watch resumes at the next one.</summary>
+    /// <summary>All changes up to and including this revision have been delivered. To resume a watch, start at the next revision.</summary>
     public required long Revision { get; init; }
 
-    /// <summary>The changes, by revision and, within one, in the order in which the transaction made them.</summary>
-    /// <value>At least one, but for <see cref="WatchOptions.ReportsProgress"/>.</value>
+    /// <summary>The changes, ordered by revision and then by their order in the transaction.</summary>
+    /// <value>At least one event, unless <see cref="WatchOptions.ReportsProgress"/> is set.</value>
     public required IReadOnlyList<WatchEvent> Events { get; init; }
 }

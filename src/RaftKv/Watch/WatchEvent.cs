@@ -6,10 +6,10 @@ namespace RaftKv.Watch;
 /// <summary>What happened to a key.</summary>
 public enum WatchEventKind : byte
 {
-    /// <summary>It was put: created or replaced.</summary>
+    /// <summary>The key was created or updated.</summary>
     Put = 1,
 
-    /// <summary>It was deleted.</summary>
+    /// <summary>The key was deleted.</summary>
     Delete = 2,
 }
 
@@ -18,19 +18,22 @@ public sealed class WatchEvent
 {
     private WatchEvent? _bare;
 
-    /// <summary>What happened.</summary>
+    /// <summary>The kind of change.</summary>
     public required WatchEventKind Kind { get; init; }
 
     /// <summary>The key.</summary>
     public required ReadOnlyMemory<byte> Key { get; init; }
 
-    /// <summary>The revision at which it happened; shared by all changes of one transaction.</summary>
+    /// <summary>The revision of the change. All changes of one transaction have the same revision.</summary>
     public required long Revision { get; init; }
 
-    /// <summary>The pair that a put left; null for a deletion.</summary>
+    /// <summary>The key-value pair after a put, or null for a delete.</summary>
     public KeyValue? Current { get; init; }
 
-    /// <summary>The pair before, when asked for, there was one, and its history is still kept.</summary>
+    /// <summary>
+    /// The key-value pair before the change. Null if <see cref="WatchOptions.IncludePrevious"/> is not set, the key did not exist, or that version
+    /// was compacted.
+    /// </summary>
     public KeyValue? Previous { get; init; }
 
     /// <summary>The same without the pair before, for those who did not ask for it.</summary>

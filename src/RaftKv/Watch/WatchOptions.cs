@@ -1,31 +1,31 @@
 namespace RaftKv.Watch;
 
-/// <summary>From where and what a watch delivers.</summary>
+/// <summary>Options for a watch: where it starts and which events it delivers.</summary>
 public sealed class WatchOptions
 {
     internal static WatchOptions Default { get; } = new();
 
-    /// <summary>The first revision to deliver. A past one is replayed from history, a future one is waited for.</summary>
-    /// <value>Default 0: the next one after this member's revision at the moment the watch is asked for.</value>
+    /// <summary>The first revision to deliver. The watch replays past revisions from the history, and waits for future ones.</summary>
+    /// <value>Default 0, which starts after this member's revision at the time of the call.</value>
     public long FromRevision { get; init; }
 
-    /// <summary>Whether puts are left out.</summary>
+    /// <summary>Whether to omit put events.</summary>
     /// <value>Default false.</value>
     public bool ExcludePuts { get; init; }
 
-    /// <summary>Whether deletions are left out.</summary>
+    /// <summary>Whether to omit delete events.</summary>
     /// <value>Default false.</value>
     public bool ExcludeDeletes { get; init; }
 
-    /// <summary>Whether each event carries the pair before it.</summary>
-    /// <value>Default false, which spares one read for every event.</value>
+    /// <summary>Whether each event includes the previous key-value pair.</summary>
+    /// <value>Default false, which saves one read per event.</value>
     public bool IncludePrevious { get; init; }
 
-    /// <summary>Whether a batch without events says that the watch has seen all there is, when it had nothing to deliver for it.</summary>
-    /// <value>Default false. With it <see cref="WatchBatch.Revision"/> moves on with the store, whatever is written elsewhere.</value>
+    /// <summary>Whether to deliver empty batches that report progress when the store changes outside the watched range.</summary>
+    /// <value>Default false. If true, <see cref="WatchBatch.Revision"/> keeps up with the store's revision.</value>
     public bool ReportsProgress { get; init; }
 
-    /// <summary>Size at which a batch ends, counting keys and values. A revision is never split, so one may be larger.</summary>
+    /// <summary>The total size of keys and values at which a batch ends. A batch can be larger, because a revision is never split.</summary>
     /// <value>Bytes, 1 KiB to 64 MiB; default 1 MiB. Bounds the memory of a watch together with the size of a transaction.</value>
     public int BatchBytesMax { get; init; } = 1024 * 1024;
 

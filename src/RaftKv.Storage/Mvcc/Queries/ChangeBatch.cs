@@ -12,14 +12,14 @@ public sealed class ChangeBatch
     }
 
     /// <summary>
-    /// <see cref="RevisionStatus.Compacted"/> when history no longer reaches back that far; never future: then nothing is found.
+    /// <see cref="RevisionStatus.Compacted"/> if the first revision was compacted. A future revision is not an error, and returns no changes.
     /// </summary>
     public RevisionStatus Status { get; }
 
     /// <summary>The changes, by revision and by their order inside it.</summary>
     public IReadOnlyList<StoreChange> Changes { get; }
 
-    /// <summary>Where to go on; one after the store's revision when everything was seen.</summary>
+    /// <summary>The revision to continue from. After the last change, it is the store's revision plus one.</summary>
     public long NextRevision { get; }
 
     /// <summary>Whether the batch ends because <see cref="NextRevision"/> exceeds <see cref="ChangeQuery.RevisionBytesMax"/>.</summary>

@@ -3,12 +3,10 @@ namespace RaftKv.Storage.Mvcc;
 /// <summary>Which part of the change history to read.</summary>
 public sealed class ChangeQuery
 {
-    /// <summary>The first revision wanted. Not before the compacted one.</summary>
+    /// <summary>The first revision to read. It must not be older than the compacted revision.</summary>
     public required long FromRevision { get; init; }
 
-    /// <summary>
-    /// Leave out changes of keys before this; with <see cref="RangeEnd"/> as in <see cref="RangeQuery"/>. Empty: all keys.
-    /// </summary>
+    /// <summary>The key, or the start of the key range, as in <see cref="RangeQuery"/>. Empty means all keys.</summary>
     public ReadOnlyMemory<byte> Key { get; init; }
 
     /// <summary>See <see cref="RangeQuery.RangeEnd"/>.</summary>
@@ -22,7 +20,7 @@ public sealed class ChangeQuery
     /// </summary>
     public long BytesMax { get; init; } = 1 << 20;
 
-    /// <summary>Stop after the revision that reaches this many changes looked at; default 10,000.</summary>
+    /// <summary>Stop after the revision that reaches this many scanned changes; default 10,000.</summary>
     public int ChangesMax { get; init; } = 10_000;
 
     /// <summary>

@@ -1,5 +1,5 @@
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>Takes one change without its values; the key is good until it returns.</summary>
-/// <returns>Whether to go on.</returns>
+/// <summary>Receives one change, without its values. The key is valid only during the call.</summary>
+/// <returns>Whether to continue.</returns>
 public delegate bool ChangeVisitor(long revision, ChangeKind kind, ReadOnlySpan<byte> key);

@@ -1,9 +1,9 @@
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>One version of one key. Immutable; its bytes are the holder's own.</summary>
+/// <summary>One version of one key. It is immutable, and its bytes stay valid after the transaction ends.</summary>
 public sealed class KeyValue
 {
-    /// <summary>Makes a version.</summary>
+    /// <summary>Creates a version.</summary>
     public KeyValue(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, long createRevision, long modRevision, long version, long lease)
     {
         Key = key;
@@ -21,18 +21,18 @@ public sealed class KeyValue
     /// <summary>The value; empty in keys-only results and in deletions.</summary>
     public ReadOnlyMemory<byte> Value { get; }
 
-    /// <summary>Bytes of the value, also where it was left out of the result.</summary>
+    /// <summary>The length of the value in bytes, even if the value was omitted from the result.</summary>
     public long ValueLength { get; internal init; }
 
-    /// <summary>Revision of the put that made the key in its present life; 0 in deletions.</summary>
+    /// <summary>The revision at which the key was created; 0 for a deletion.</summary>
     public long CreateRevision { get; }
 
     /// <summary>Revision of this version.</summary>
     public long ModRevision { get; }
 
-    /// <summary>Puts since the key was made, from 1; 0 in deletions.</summary>
+    /// <summary>The number of puts since the key was created, starting at 1; 0 for a deletion.</summary>
     public long Version { get; }
 
-    /// <summary>Identity of the lease the key is attached to; 0 for none.</summary>
+    /// <summary>The ID of the lease that the key is attached to, or 0 for none.</summary>
     public long Lease { get; }
 }

@@ -1,6 +1,6 @@
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>A blob with its name; the bytes are the holder's own.</summary>
+/// <summary>A blob and its name. The bytes stay valid after the transaction ends.</summary>
 public sealed class NamedBlob
 {
     internal NamedBlob(ReadOnlyMemory<byte> name, ReadOnlyMemory<byte> value) => (Name, Value) = (name, value);

@@ -1,31 +1,32 @@
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>Which keys to read, as of when, in which order. Ranges are written as in etcd.</summary>
+/// <summary>A range read: the keys, the revision, the filters and the order. Ranges follow etcd's conventions.</summary>
 public sealed class RangeQuery
 {
-    /// <summary>The key, or where the range begins. A range from a single zero byte to a single zero byte is everything.</summary>
+    /// <summary>The key, or the start of the range. To read all keys, set both this and <see cref="RangeEnd"/> to a single zero byte.</summary>
     public required ReadOnlyMemory<byte> Key { get; init; }
 
     /// <summary>
-    /// Empty: the one key. A single zero byte: every key from <see cref="Key"/> on. Else: where the range ends, exclusive.
+    /// The exclusive end of the range. Empty selects only <see cref="Key"/>. A single zero byte selects all keys from <see cref="Key"/> on.
     /// </summary>
     public ReadOnlyMemory<byte> RangeEnd { get; init; }
 
     /// <summary>Revision to read at; 0 or less: the newest.</summary>
     public long Revision { get; init; }
 
-    /// <summary>Most keys to return; 0 or less: no limit.</summary>
+    /// <summary>The maximum number of keys to return; 0 or less means no limit.</summary>
     public long Limit { get; init; }
 
     /// <summary>
-    /// Most bytes to return: keys, values and <see cref="RangeResult.PairBytes"/> for each pair; 0 or less: no limit. In the order of keys the
-    /// first pairs are returned, one at least. In another order it is all or none. See <see cref="RangeResult.IsCut"/>.
+    /// The maximum size of the result, counting keys, values and <see cref="RangeResult.PairBytes"/> per pair; 0 or less means no limit. In key
+    /// order, the result has the first pairs that fit, and at least one. In any other order, it has all pairs or none. See
+    /// <see cref="RangeResult.IsCut"/>.
     /// </summary>
     public long BytesMax { get; init; }
 
     /// <summary>
-    /// Memory that the pairs of a range in the order of keys may lie in, for a caller who is done with them before it is used again; default none.
-    /// Pairs that do not fit get memory of their own.
+    /// An optional buffer for the pairs of a range in key order. Finish using the pairs before you reuse the buffer. Pairs that do not fit are
+    /// allocated separately.
     /// </summary>
     public Memory<byte> Buffer { get; init; }
 
@@ -33,8 +34,8 @@ public sealed class RangeQuery
     public bool CountOnly { get; init; }
 
     /// <summary>
-    /// Do not count what the limit cuts off, which at an older revision is a walk of all of it: <see cref="RangeResult.Count"/> then tells
-    /// only how many were returned.
+    /// Whether to skip counting the keys beyond the limit, which needs a full scan at a past revision. <see cref="RangeResult.Count"/> is then the
+    /// number of returned keys.
     /// </summary>
     public bool SkipsCount { get; init; }
 
@@ -44,9 +45,7 @@ public sealed class RangeQuery
     /// <summary>Order of the result.</summary>
     public RangeOrder Order { get; init; }
 
-    /// <summary>
-    /// What to order by. Other than keys, it orders ascending unless <see cref="Order"/> says otherwise; ties come by key.
-    /// </summary>
+    /// <summary>The field to sort by. The order is ascending unless <see cref="Order"/> specifies otherwise. Ties are in key order.</summary>
     public RangeTarget Target { get; init; }
 
     /// <summary>Leave out keys last changed before this revision; 0: none.</summary>
@@ -74,7 +73,7 @@ public sealed class RangeQuery
 /// <summary>Order of a range.</summary>
 public enum RangeOrder
 {
-    /// <summary>As the target has it: ascending.</summary>
+    /// <summary>The default order, which is ascending.</summary>
     None = 0,
 
     /// <summary>Smallest first.</summary>
@@ -93,7 +92,7 @@ public enum RangeTarget
     /// <summary>The version.</summary>
     Version = 1,
 
-    /// <summary>The revision the key was made at.</summary>
+    /// <summary>The revision at which the key was created.</summary>
     CreateRevision = 2,
 
     /// <summary>The revision the key was last changed at.</summary>

@@ -3,20 +3,20 @@ namespace RaftKv.Storage.Mvcc;
 /// <summary>Whether a revision could be read.</summary>
 public enum RevisionStatus
 {
-    /// <summary>It could.</summary>
+    /// <summary>The revision is readable.</summary>
     Ok = 0,
 
     /// <summary>It is older than the compacted revision.</summary>
     Compacted = 1,
 
-    /// <summary>It has not happened yet.</summary>
+    /// <summary>The revision does not exist yet.</summary>
     Future = 2,
 }
 
-/// <summary>What a range found.</summary>
+/// <summary>The result of a range read.</summary>
 public sealed class RangeResult
 {
-    /// <summary>What a pair counts towards <see cref="RangeQuery.BytesMax"/> beside its key and its value.</summary>
+    /// <summary>The overhead per pair that counts toward <see cref="RangeQuery.BytesMax"/>, in addition to its key and value.</summary>
     public const int PairBytes = 64;
 
     internal RangeResult(RevisionStatus status, IReadOnlyList<KeyValue> items, long count, bool more)

@@ -24,13 +24,13 @@ public sealed class StoreChange
     /// <summary>What happened.</summary>
     public ChangeKind Kind { get; }
 
-    /// <summary>Place of the change inside its revision, from 0.</summary>
+    /// <summary>The position of the change within its revision, starting at 0.</summary>
     public int Order { get; }
 
-    /// <summary>The new version; of a deletion only the key and <see cref="KeyValue.ModRevision"/>, the revision that deleted it.</summary>
+    /// <summary>The new version. For a deletion, it has only the key and the revision of the deletion (<see cref="KeyValue.ModRevision"/>).</summary>
     public KeyValue Current { get; }
 
-    /// <summary>The version before, when asked for, when there was one, and when it is not compacted away.</summary>
+    /// <summary>The previous version. Null if it was not requested, did not exist, or was compacted.</summary>
     public KeyValue? Previous { get; }
 
     /// <summary>Revision of the change.</summary>

@@ -1,6 +1,6 @@
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>One version of a key with all that the data model says of it, as it goes from one store to another.</summary>
+/// <summary>One version of a key with all its metadata, for copying from one store to another.</summary>
 public readonly ref struct StoredVersion
 {
     /// <summary>The key.</summary>
@@ -21,9 +21,9 @@ public readonly ref struct StoredVersion
     /// <summary>The number of puts since then; 0 for a deletion.</summary>
     public long Version { get; init; }
 
-    /// <summary>The lease that the key hangs on; 0 for none.</summary>
+    /// <summary>The ID of the lease that the key is attached to, or 0 for none.</summary>
     public long Lease { get; init; }
 
-    /// <summary>Whether it says that the key is gone.</summary>
+    /// <summary>Whether this version is a deletion.</summary>
     public bool IsDeletion => Version == 0;
 }

@@ -1,11 +1,11 @@
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>Values that are of no use once they were replaced or deleted; see <see cref="MvccWriteTransaction.DropOldValues"/>.</summary>
+/// <summary>Selects values that are not needed after they are replaced or deleted. See <see cref="MvccWriteTransaction.DropOldValues"/>.</summary>
 public sealed class TransientValues
 {
-    /// <summary>What their keys begin with.</summary>
+    /// <summary>The key prefix.</summary>
     public required ReadOnlyMemory<byte> KeyPrefix { get; init; }
 
-    /// <summary>What they begin with themselves; default empty, for all values of those keys.</summary>
+    /// <summary>The value prefix. Default empty, which selects all values under the key prefix.</summary>
     public ReadOnlyMemory<byte> ValuePrefix { get; init; }
 }

@@ -1,5 +1,5 @@
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>Takes a version; its bytes are good until the call returns.</summary>
+/// <summary>Receives a version. Its bytes are valid only during the call.</summary>
 /// <param name="version">The version.</param>
 public delegate void VersionVisitor(in StoredVersion version);

@@ -2,17 +2,17 @@ using System.Text;
 
 namespace RaftKv.Coordination;
 
-/// <summary>Who leads, as others see it.</summary>
+/// <summary>The leader of an election, as observers see it.</summary>
 public sealed class ElectedLeader
 {
     internal ElectedLeader(KeyValue pair) => (Value, FencingToken) = (pair.Value, pair.CreateRevision);
 
-    /// <summary>What the leader said of itself.</summary>
+    /// <summary>The value that the leader published.</summary>
     public ReadOnlyMemory<byte> Value { get; }
 
     /// <summary><see cref="Value"/> read as UTF-8.</summary>
     public string ValueText => Encoding.UTF8.GetString(Value.Span);
 
-    /// <summary>The number of its turn, greater for each later one.</summary>
+    /// <summary>The leader's fencing token, which increases with each new leader.</summary>
     public long FencingToken { get; }
 }

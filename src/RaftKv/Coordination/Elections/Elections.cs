@@ -2,8 +2,8 @@ using System.Runtime.CompilerServices;
 
 namespace RaftKv.Coordination;
 
-/// <summary>Elections: of all instances that want to, one leads at a time, in the order in which they came.</summary>
-/// <remarks>The keys lie under <c>name/</c> as those of etcd's <c>concurrency</c> package do.</remarks>
+/// <summary>Leader election among the instances of an application. Candidates become the leader one at a time, in arrival order.</summary>
+/// <remarks>The keys are stored under <c>name/</c>, as in etcd's <c>concurrency</c> package.</remarks>
 public sealed class Elections
 {
     private readonly IKeyValueStore _store;
@@ -21,16 +21,17 @@ public sealed class Elections
     public IAsyncEnumerable<Leadership> LeadAsync(string name, ReadOnlyMemory<byte> value, CancellationToken stopping = default) =>
         LeadAsync(name, value, HoldOptions.Default, stopping);
 
-    /// <summary>Leads whenever it is this instance's turn: the body of the loop runs while it leads.</summary>
+    /// <summary>Campaigns in an election, and yields each time this instance becomes the leader. Do the leader's work in the loop body.</summary>
     /// <param name="name">The election's name.</param>
-    /// <param name="value">What observers see of this instance while it leads, its address for example.</param>
-    /// <param name="options">How it stands for election.</param>
-    /// <param name="stopping">Ends the turn and the loop, without an exception.</param>
+    /// <param name="value">The value that observers see while this instance is the leader, such as its address.</param>
+    /// <param name="options">The time to live of the leadership.</param>
+    /// <param name="stopping">Cancels <see cref="Hold.Lost"/> and ends the loop, without an exception.</param>
     /// <remarks>
-    /// When the body returns, the instance resigns and stands for election again, behind the others. Nobody else leads before the body has returned,
-    /// unless the turn was lost. While the cluster cannot be asked, it goes on trying. An exception of the body ends the loop and the turn.
+    /// When the body returns, the instance resigns and campaigns again, behind the other candidates. No other instance becomes the leader before the
+    /// body returns, unless the leadership was lost. The loop keeps retrying while the cluster is unavailable. If the body throws, the instance
+    /// resigns and the loop ends.
     /// </remarks>
-    /// <exception cref="RaftKvException">The store was closed, or its member cannot go on.</exception>
+    /// <exception cref="RaftKvException">The store was closed, or its member has stopped with a fault.</exception>
     public IAsyncEnumerable<Leadership> LeadAsync(
         string name, ReadOnlyMemory<byte> value, HoldOptions options, CancellationToken stopping = default)
     {
@@ -40,19 +41,19 @@ public sealed class Elections
         return TakeTurnsAsync(line, value.ToArray(), options.TimeToLive, stopping);
     }
 
-    /// <summary>Who leads; null for nobody.</summary>
-    /// <exception cref="RaftKvException">The cluster cannot be asked.</exception>
+    /// <summary>Returns the current leader, or null if there is none.</summary>
+    /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     public async ValueTask<ElectedLeader?> GetLeaderAsync(string name, CancellationToken cancellationToken = default)
     {
         (KeyValue? first, _) = await Line(name).FirstAsync(cancellationToken).InPlace();
         return first is null ? null : new ElectedLeader(first);
     }
 
-    /// <summary>Delivers the present leader, then each new one and each new value; the newest one if several followed each other quickly.</summary>
+    /// <summary>Yields the current leader, and then each new leader or published value. Changes in quick succession may be combined.</summary>
     /// <param name="name">The election's name.</param>
-    /// <param name="cancellationToken">Ends it with <see cref="OperationCanceledException"/>.</param>
-    /// <remarks>While the cluster cannot be asked, it goes on trying.</remarks>
-    /// <exception cref="RaftKvException">The store was closed, or its member cannot go on.</exception>
+    /// <param name="cancellationToken">Ends the enumeration with <see cref="OperationCanceledException"/>.</param>
+    /// <remarks>The enumeration keeps retrying while the cluster is unavailable.</remarks>
+    /// <exception cref="RaftKvException">The store was closed, or its member has stopped with a fault.</exception>
     public IAsyncEnumerable<ElectedLeader> ObserveAsync(string name, CancellationToken cancellationToken = default) =>
         ObserveAsync(Line(name), cancellationToken);
 

@@ -2,7 +2,7 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Coordination;
 
-/// <summary>A turn at leading. <see cref="Hold.Lost"/> is also cancelled when this instance is to lead no more.</summary>
+/// <summary>This instance's leadership of an election. <see cref="Hold.Lost"/> is also canceled when the election loop is stopped.</summary>
 public sealed class Leadership : Hold
 {
     internal Leadership(Place place)
@@ -10,10 +10,12 @@ public sealed class Leadership : Hold
     {
     }
 
-    /// <summary>Changes what observers see of this leader.</summary>
+    /// <summary>Publishes a new value to the observers of the election.</summary>
     /// <param name="value">The new value.</param>
-    /// <param name="cancellationToken">Ends the wait; the value may still change.</param>
-    /// <exception cref="RaftKvException"><see cref="RaftKvError.LeaseNotFound"/>: the turn is over; nothing was written.</exception>
+    /// <param name="cancellationToken">Cancels the wait. The value may still be published.</param>
+    /// <exception cref="RaftKvException">
+    /// With <see cref="RaftKvError.LeaseNotFound"/>, this instance is no longer the leader, and nothing was written.
+    /// </exception>
     public async ValueTask ProclaimAsync(ReadOnlyMemory<byte> value, CancellationToken cancellationToken = default) =>
         await TransactAsync(Transaction.Always(Operation.Put(Place.Key, value, new PutOptions { Lease = Place.Lease.Id })), cancellationToken)
             .InPlace();

@@ -1,6 +1,6 @@
 namespace RaftKv.Coordination;
 
-/// <summary>A lock that is held.</summary>
+/// <summary>An acquired lock. Dispose the handle to release the lock.</summary>
 public sealed class LockHandle : Hold
 {
     internal LockHandle(Place place, string name, bool isShared)
@@ -9,6 +9,6 @@ public sealed class LockHandle : Hold
     /// <summary>The lock's name.</summary>
     public string Name { get; }
 
-    /// <summary>Whether others may hold it too, all of them shared.</summary>
+    /// <summary>Whether the lock was acquired in shared mode.</summary>
     public bool IsShared { get; }
 }

@@ -1,10 +1,10 @@
 namespace RaftKv.Coordination;
 
-/// <summary>Locks among all who reach the same cluster, in whichever process, and among the tasks of one process.</summary>
+/// <summary>Distributed locks. A lock excludes other processes that use the same cluster, and other tasks in this process.</summary>
 /// <remarks>
-/// They are served in the order in which they came. The keys lie under <c>name/</c> as those of etcd's <c>concurrency</c> package do. Calls fail with
-/// <see cref="RaftKvException"/> when the cluster cannot be asked; the lock is then not held, and a place in the line that may be left ends with its
-/// time to live.
+/// Waiters acquire a lock in arrival order. The keys are stored under <c>name/</c>, as in etcd's <c>concurrency</c> package. If the cluster is
+/// unavailable, a call throws <see cref="RaftKvException"/> and the caller does not hold the lock. Any entry that the call left in the wait queue
+/// expires after its time to live.
 /// </remarks>
 public sealed class Locks
 {
@@ -14,13 +14,13 @@ public sealed class Locks
 
     internal Locks(LeasePool leases, TimeProvider time, Func<string, WaitingLine> line) => (_leases, _time, _line) = (leases, time, line);
 
-    /// <summary>Waits until the lock is held by the caller.</summary>
+    /// <summary>Acquires a lock, and waits if it is taken.</summary>
     /// <param name="name">The lock's name.</param>
-    /// <param name="options">How it is taken.</param>
-    /// <param name="cancellationToken">Gives up the wait, and the place in the line.</param>
-    /// <remarks>The lock belongs to the handle, not to a thread or a task: a holder that asks again waits for itself, until the time is up.</remarks>
+    /// <param name="options">The lock mode, the time to live and the wait timeout.</param>
+    /// <param name="cancellationToken">Cancels the wait, and leaves the wait queue.</param>
+    /// <remarks>Locks are not reentrant. A holder that acquires its lock again waits for itself until the timeout.</remarks>
     /// <exception cref="RaftKvException">
-    /// <see cref="RaftKvError.Timeout"/>: it was not free within <see cref="WaitOptions.WaitTimeout"/>; or the cluster cannot be asked.
+    /// The lock was not free within <see cref="WaitOptions.WaitTimeout"/> (<see cref="RaftKvError.Timeout"/>), or the cluster is unavailable.
     /// </exception>
     /// <exception cref="InvalidRequestException">An option is out of range.</exception>
     public async ValueTask<LockHandle> AcquireAsync(string name, LockOptions? options = null, CancellationToken cancellationToken = default)
@@ -32,11 +32,11 @@ public sealed class Locks
             : new LockHandle(place, name, how.Shared);
     }
 
-    /// <summary>Waits as <see cref="AcquireAsync"/> does; null when it was not free within <see cref="WaitOptions.WaitTimeout"/>.</summary>
+    /// <summary>Acquires a lock, or returns null if it is not free within <see cref="WaitOptions.WaitTimeout"/>.</summary>
     /// <param name="name">The lock's name.</param>
-    /// <param name="options">How it is taken.</param>
-    /// <param name="cancellationToken">Gives up the wait, and the place in the line.</param>
-    /// <exception cref="RaftKvException">The cluster cannot be asked, so nobody knows whether the lock is free.</exception>
+    /// <param name="options">The lock mode, the time to live and the wait timeout.</param>
+    /// <param name="cancellationToken">Cancels the wait, and leaves the wait queue.</param>
+    /// <exception cref="RaftKvException">The cluster is unavailable, so it is unknown whether the lock is free.</exception>
     /// <exception cref="InvalidRequestException">An option is out of range.</exception>
     public async ValueTask<LockHandle?> AcquireOrDefaultAsync(string name, LockOptions? options = null, CancellationToken cancellationToken = default)
     {
@@ -47,11 +47,11 @@ public sealed class Locks
         return place is null ? null : new LockHandle(place, name, how.Shared);
     }
 
-    /// <summary>Takes the lock if it is free; null when somebody else holds it or waits for it.</summary>
+    /// <summary>Acquires a lock without waiting. Returns null if another caller holds it or is waiting for it.</summary>
     /// <param name="name">The lock's name.</param>
-    /// <param name="options">How it is taken; <see cref="WaitOptions.WaitTimeout"/> does not count.</param>
-    /// <param name="cancellationToken">Gives up.</param>
-    /// <exception cref="RaftKvException">The cluster cannot be asked.</exception>
+    /// <param name="options">The lock mode and the time to live. <see cref="WaitOptions.WaitTimeout"/> is ignored.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     /// <exception cref="InvalidRequestException">An option is out of range.</exception>
     public async ValueTask<LockHandle?> TryAcquireAsync(string name, LockOptions? options = null, CancellationToken cancellationToken = default)
     {

@@ -1,6 +1,6 @@
 namespace RaftKv.Coordination;
 
-/// <summary>One of the places of a semaphore.</summary>
+/// <summary>An acquired slot of a semaphore. Dispose the handle to release the slot.</summary>
 public sealed class SemaphoreHandle : Hold
 {
     internal SemaphoreHandle(Place place, string name)

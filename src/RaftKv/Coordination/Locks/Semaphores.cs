@@ -1,6 +1,6 @@
 namespace RaftKv.Coordination;
 
-/// <summary>Semaphores among all who reach the same cluster: so many hold one at a time, in the order in which they came.</summary>
+/// <summary>Distributed semaphores, which limit the number of concurrent holders. Waiters are served in arrival order.</summary>
 public sealed class Semaphores
 {
     private readonly TimeProvider _time;
@@ -8,13 +8,13 @@ public sealed class Semaphores
 
     internal Semaphores(TimeProvider time, Func<string, WaitingLine> line) => (_time, _line) = (time, line);
 
-    /// <summary>Waits until the caller holds one of the places.</summary>
+    /// <summary>Acquires a slot of a semaphore, and waits if none is free.</summary>
     /// <param name="name">The semaphore's name.</param>
-    /// <param name="countMax">How many may hold a place; all who use the name give the same number.</param>
-    /// <param name="options">How it is waited for and held.</param>
-    /// <param name="cancellationToken">Gives up the wait.</param>
+    /// <param name="countMax">The maximum number of holders. All callers must pass the same number.</param>
+    /// <param name="options">The time to live and the wait timeout.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     /// <exception cref="RaftKvException">
-    /// <see cref="RaftKvError.Timeout"/>: none was free within <see cref="WaitOptions.WaitTimeout"/>; or the cluster cannot be asked.
+    /// No slot was free within <see cref="WaitOptions.WaitTimeout"/> (<see cref="RaftKvError.Timeout"/>), or the cluster is unavailable.
     /// </exception>
     /// <exception cref="InvalidRequestException">An argument is out of range.</exception>
     public async ValueTask<SemaphoreHandle> AcquireAsync(
@@ -22,12 +22,12 @@ public sealed class Semaphores
         await AcquireOrDefaultAsync(name, countMax, options, cancellationToken).InPlace()
             ?? throw HoldRules.TooLate($"No place of the semaphore '{name}' was free", (options ?? WaitOptions.Default).WaitTimeout, isOwn: false);
 
-    /// <summary>Waits as <see cref="AcquireAsync"/> does; null when no place was free within <see cref="WaitOptions.WaitTimeout"/>.</summary>
+    /// <summary>Acquires a slot of a semaphore, or returns null if none is free within <see cref="WaitOptions.WaitTimeout"/>.</summary>
     /// <param name="name">The semaphore's name.</param>
-    /// <param name="countMax">How many may hold a place; all who use the name give the same number.</param>
-    /// <param name="options">How it is waited for and held.</param>
-    /// <param name="cancellationToken">Gives up the wait.</param>
-    /// <exception cref="RaftKvException">The cluster cannot be asked, so nobody knows whether a place is free.</exception>
+    /// <param name="countMax">The maximum number of holders. All callers must pass the same number.</param>
+    /// <param name="options">The time to live and the wait timeout.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <exception cref="RaftKvException">The cluster is unavailable, so it is unknown whether a slot is free.</exception>
     /// <exception cref="InvalidRequestException">An argument is out of range.</exception>
     public async ValueTask<SemaphoreHandle?> AcquireOrDefaultAsync(
         string name, int countMax, WaitOptions? options = null, CancellationToken cancellationToken = default)

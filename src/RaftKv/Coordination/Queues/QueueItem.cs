@@ -3,7 +3,7 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Coordination;
 
-/// <summary>An item of a queue that nobody else has meanwhile. Given back, or lost, it goes to the next one in its old place.</summary>
+/// <summary>A queue item that this consumer holds exclusively. If it is released or lost before completion, it is delivered again.</summary>
 public sealed class QueueItem : Hold
 {
     private readonly ReadOnlyMemory<byte> _key;
@@ -11,17 +11,18 @@ public sealed class QueueItem : Hold
     internal QueueItem(Place place, KeyValue pair)
         : base(place) => (_key, Value) = (pair.Key, pair.Value);
 
-    /// <summary>What was put in.</summary>
+    /// <summary>The value that was enqueued.</summary>
     public ReadOnlyMemory<byte> Value { get; }
 
     /// <summary><see cref="Value"/> read as UTF-8.</summary>
     public string ValueText => Encoding.UTF8.GetString(Value.Span);
 
-    /// <summary>Says that it is done: it leaves the queue.</summary>
-    /// <param name="results">What is written together with that, or not at all; so the work is done once, whoever dies.</param>
-    /// <param name="cancellationToken">Ends the wait; it may be done all the same.</param>
+    /// <summary>Marks the item as processed, and removes it from the queue.</summary>
+    /// <param name="results">Operations that run in the same transaction as the removal, so that they take effect exactly once.</param>
+    /// <param name="cancellationToken">Cancels the wait. The item may still be completed.</param>
     /// <exception cref="RaftKvException">
-    /// <see cref="RaftKvError.LeaseNotFound"/>: it is not held any more, somebody else does it, and nothing was written. Else it says whether it was.
+    /// With <see cref="RaftKvError.LeaseNotFound"/>, this consumer no longer holds the item, and nothing was written. For other errors, see
+    /// <see cref="RaftKvException.Outcome"/>.
     /// </exception>
     public async ValueTask CompleteAsync(IReadOnlyList<Operation>? results = null, CancellationToken cancellationToken = default)
     {

@@ -3,10 +3,10 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Coordination;
 
-/// <summary>Queues among all who reach the same cluster. What is put in stays until somebody has said that it is done.</summary>
+/// <summary>Distributed work queues with at-least-once delivery. An item stays in its queue until a consumer completes it.</summary>
 /// <remarks>
-/// The oldest item goes first, and an item whose taker died, or gave it back, goes again: what is done with it must bear being done twice, or be
-/// written by <see cref="QueueItem.CompleteAsync"/>.
+/// Items are delivered oldest first. An item is delivered again if its consumer crashes or releases it. Make the processing idempotent, or write its
+/// results with <see cref="QueueItem.CompleteAsync"/>.
 /// </remarks>
 public sealed class Queues
 {
@@ -18,11 +18,11 @@ public sealed class Queues
     internal Queues(IKeyValueStore store, TimeProvider time, LeasePool leases, Func<string, WaitingLine> line) =>
         (_store, _time, _leases, _line) = (store, time, leases, line);
 
-    /// <summary>Puts an item in, behind all whose call has returned.</summary>
+    /// <summary>Adds an item to the end of a queue.</summary>
     /// <param name="name">The queue's name.</param>
     /// <param name="value">The item.</param>
-    /// <param name="cancellationToken">Ends the wait; it may be put in all the same.</param>
-    /// <exception cref="RaftKvException">It failed, and says whether the item was put in.</exception>
+    /// <param name="cancellationToken">Cancels the wait. The item may still be added.</param>
+    /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the item was added.</exception>
     public async ValueTask EnqueueAsync(string name, ReadOnlyMemory<byte> value, CancellationToken cancellationToken = default)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
@@ -33,12 +33,12 @@ public sealed class Queues
         await _store.PutAsync(key, value, cancellationToken: cancellationToken).InPlace();
     }
 
-    /// <summary>Takes the oldest item that nobody has; waits while there is none.</summary>
+    /// <summary>Takes the oldest item that no other consumer holds, and waits if there is none.</summary>
     /// <param name="name">The queue's name.</param>
-    /// <param name="options">How long to wait, and how soon others get the item if its taker dies.</param>
-    /// <param name="cancellationToken">Gives up.</param>
-    /// <returns>The item; null when none came within <see cref="WaitOptions.WaitTimeout"/>.</returns>
-    /// <exception cref="RaftKvException">The cluster cannot be asked.</exception>
+    /// <param name="options">How long to wait, and how soon the item is redelivered if this consumer crashes.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    /// <returns>The item, or null if none was available within <see cref="WaitOptions.WaitTimeout"/>.</returns>
+    /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     /// <exception cref="InvalidRequestException">An option is out of range.</exception>
     public async ValueTask<QueueItem?> TakeAsync(string name, WaitOptions? options = null, CancellationToken cancellationToken = default)
     {

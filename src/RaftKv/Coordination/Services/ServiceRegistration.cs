@@ -2,7 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace RaftKv.Coordination;
 
-/// <summary>An offer of a service, kept up until it is disposed of.</summary>
+/// <summary>The registration of a service instance. It is renewed automatically until it is disposed.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "Without a timer its source holds nothing.")]
 public sealed class ServiceRegistration : IAsyncDisposable
 {
@@ -16,8 +16,10 @@ public sealed class ServiceRegistration : IAsyncDisposable
     internal ServiceRegistration(WaitingLine line, ReadOnlyMemory<byte> value, TimeSpan timeToLive, TimeProvider time) =>
         (_line, _value, _timeToLive, _time) = (line, value, timeToLive, time);
 
-    /// <summary>Ends the offer.</summary>
-    /// <remarks>Without a quorum it returns soon after the deadline of a request; others see the instance until its time is over.</remarks>
+    /// <summary>Unregisters the instance.</summary>
+    /// <remarks>
+    /// Without a quorum, the call returns shortly after the request timeout, and the instance stays listed until its lease expires.
+    /// </remarks>
     public async ValueTask DisposeAsync()
     {
         _ending.Cancel();

@@ -2,7 +2,7 @@ using System.Runtime.CompilerServices;
 
 namespace RaftKv.Coordination;
 
-/// <summary>A registry of services: who offers what, for as long as it lives.</summary>
+/// <summary>A service registry, which lists the live instances of each service.</summary>
 public sealed class Services
 {
     private readonly IKeyValueStore _store;
@@ -11,13 +11,13 @@ public sealed class Services
 
     internal Services(IKeyValueStore store, TimeProvider time, Func<string, WaitingLine> line) => (_store, _time, _line) = (store, time, line);
 
-    /// <summary>Offers a service until the result is disposed of, or until this process was silent for its time to live.</summary>
+    /// <summary>Registers an instance of a service. It stays registered until the result is disposed or its lease expires.</summary>
     /// <param name="name">The service's name.</param>
-    /// <param name="value">What others need to know, an address for example.</param>
-    /// <param name="options">How long others see an instance that died.</param>
-    /// <param name="cancellationToken">Gives up.</param>
-    /// <remarks>A process that was silent for too long and goes on offers the service again, by itself.</remarks>
-    /// <exception cref="RaftKvException">The cluster cannot be asked.</exception>
+    /// <param name="value">The value to publish, such as an address.</param>
+    /// <param name="options">How long a crashed instance stays listed.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    /// <remarks>If the lease expires while the process is paused or disconnected, the instance registers again automatically.</remarks>
+    /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     /// <exception cref="InvalidRequestException">An option is out of range.</exception>
     public async ValueTask<ServiceRegistration> RegisterAsync(
         string name, ReadOnlyMemory<byte> value, HoldOptions? options = null, CancellationToken cancellationToken = default)
@@ -29,16 +29,16 @@ public sealed class Services
         return registration;
     }
 
-    /// <summary>Who offers a service, in the order in which they came.</summary>
-    /// <exception cref="RaftKvException">The cluster cannot be asked.</exception>
+    /// <summary>Lists the instances of a service, in the order in which they registered.</summary>
+    /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     public async ValueTask<IReadOnlyList<ServiceInstance>> ListAsync(string name, CancellationToken cancellationToken = default) =>
         (await ReadAsync(Line(name), cancellationToken).InPlace()).Instances;
 
-    /// <summary>Delivers all who offer a service, again after each change; the newest state if several followed each other quickly.</summary>
+    /// <summary>Yields the current instances of a service, and again after each change. Changes in quick succession may be combined.</summary>
     /// <param name="name">The service's name.</param>
-    /// <param name="cancellationToken">Ends it with <see cref="OperationCanceledException"/>.</param>
-    /// <remarks>While the cluster cannot be asked, it goes on trying.</remarks>
-    /// <exception cref="RaftKvException">The store was closed, or its member cannot go on.</exception>
+    /// <param name="cancellationToken">Ends the enumeration with <see cref="OperationCanceledException"/>.</param>
+    /// <remarks>The enumeration keeps retrying while the cluster is unavailable.</remarks>
+    /// <exception cref="RaftKvException">The store was closed, or its member has stopped with a fault.</exception>
     public IAsyncEnumerable<IReadOnlyList<ServiceInstance>> ObserveAsync(string name, CancellationToken cancellationToken = default) =>
         ObserveAsync(Line(name), cancellationToken);
 

@@ -3,8 +3,8 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace RaftKv.Coordination;
 
-/// <summary>The values below a prefix at one revision. It never changes; a <see cref="PrefixView{T}"/> has newer ones.</summary>
-/// <remarks>All readers share the values, so they should be of a type that nobody changes.</remarks>
+/// <summary>An immutable snapshot of the values under a prefix at one revision.</summary>
+/// <remarks>All readers share the same value objects, so use an immutable type.</remarks>
 public sealed class PrefixSnapshot<T>
 {
     private readonly ImmutableSortedDictionary<string, T> _items;
@@ -13,13 +13,13 @@ public sealed class PrefixSnapshot<T>
     private PrefixSnapshot(ImmutableSortedDictionary<string, T> items, ImmutableSortedDictionary<string, Exception> unreadable) =>
         (_items, _unreadable) = (items, unreadable);
 
-    /// <summary>The revision that it shows.</summary>
+    /// <summary>The store revision of this snapshot.</summary>
     public long Revision { get; private init; }
 
-    /// <summary>The values by their names, in ordinal order. A name is what follows the prefix in the key.</summary>
+    /// <summary>The values by name, in ordinal order. A name is the key without the prefix.</summary>
     public IReadOnlyDictionary<string, T> Items => _items;
 
-    /// <summary>The names whose values are no such JSON, each with the reason. They are not among the items.</summary>
+    /// <summary>The names whose values could not be deserialized, each with its exception. They are not included in <see cref="Items"/>.</summary>
     public IReadOnlyDictionary<string, Exception> Unreadable => _unreadable;
 
     /// <summary>The revision at which items changed last, as far as the view has seen.</summary>

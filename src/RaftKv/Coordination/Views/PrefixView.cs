@@ -3,8 +3,8 @@ using System.Runtime.CompilerServices;
 namespace RaftKv.Coordination;
 
 /// <summary>
-/// The JSON values below a prefix, in memory and kept up to date by a watch: for what is read far more often than written. Reading it asks nobody.
-/// While the cluster cannot be reached it shows what was known last.
+/// An in-memory copy of the JSON values under a key prefix, kept up to date by a watch. Use it for data that is read far more often than it is
+/// written. Reads are local. While the cluster is unavailable, the view keeps its last known values.
 /// </summary>
 public sealed class PrefixView<T> : IAsyncDisposable
 {
@@ -12,13 +12,13 @@ public sealed class PrefixView<T> : IAsyncDisposable
 
     internal PrefixView(RangeFollower<PrefixSnapshot<T>> follower) => _follower = follower;
 
-    /// <summary>The newest values. All of them belong to one revision.</summary>
-    /// <exception cref="RaftKvException">The store refuses to tell more, so they would stay as they are for ever.</exception>
+    /// <summary>The latest values, all from the same revision.</summary>
+    /// <exception cref="RaftKvException">The watch failed permanently, so the view can no longer be updated.</exception>
     /// <exception cref="ObjectDisposedException">The view or its store was closed.</exception>
     public PrefixSnapshot<T> Current => _follower.Ended is { } ended ? throw ended : _follower.Present;
 
-    /// <summary>Delivers the present values, then those after each change; the newest ones if several followed each other quickly.</summary>
-    /// <param name="cancellationToken">Ends it with <see cref="OperationCanceledException"/>.</param>
+    /// <summary>Yields the current values, and then the values after each change. Changes in quick succession may be combined.</summary>
+    /// <param name="cancellationToken">Ends the enumeration with <see cref="OperationCanceledException"/>.</param>
     /// <inheritdoc cref="Current" path="/exception"/>
     public async IAsyncEnumerable<PrefixSnapshot<T>> FollowAsync([EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
@@ -31,13 +31,15 @@ public sealed class PrefixView<T> : IAsyncDisposable
         }
     }
 
-    /// <summary>The first values that show a revision, such as that of a write below the prefix.</summary>
-    /// <param name="revision">The revision. Over a client, one that changed nothing here is shown when the server reports progress.</param>
-    /// <param name="cancellationToken">Ends the wait with <see cref="OperationCanceledException"/>.</param>
+    /// <summary>Waits until the view includes a revision, such as the revision of your own write, and returns its values.</summary>
+    /// <param name="revision">
+    /// The revision. With a client, a revision that changed nothing under the prefix is reached when the server next reports progress.
+    /// </param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     /// <inheritdoc cref="Current" path="/exception"/>
     public async Task<PrefixSnapshot<T>> WaitAsync(long revision, CancellationToken cancellationToken = default) =>
         await _follower.FollowAsync(cancellationToken).FirstAsync(snapshot => snapshot.Revision >= revision, cancellationToken).ConfigureAwait(false);
 
-    /// <summary>Ends following.</summary>
+    /// <summary>Stops updating the view.</summary>
     public ValueTask DisposeAsync() => _follower.StopAsync();
 }
