@@ -49,7 +49,7 @@ internal sealed class ConsoleGate(WebConsoleOptions options, Secrets secrets)
     {
         if (!(await HiddenFromAsync(context).ConfigureAwait(false)).IsEmpty
             && await secrets.AreInBackupAsync(context.RequestAborted).ConfigureAwait(false))
-            throw Confidential("A backup would have confidential keys.");
+            throw Confidential("A backup would contain confidential keys.");
     }
 
     /// <summary>Reads the body of a request.</summary>
@@ -77,8 +77,8 @@ internal sealed class ConsoleGate(WebConsoleOptions options, Secrets secrets)
         {
             await RefuseAsync(
                 context, StatusCodes.Status403Forbidden,
-                $"The console takes requests from its own page only. Programs send the header {Header}, whatever it says. Behind a proxy the "
-                + "application must see the address that the browser uses: call UseForwardedHeaders.").ConfigureAwait(false);
+                $"The console accepts requests only from its own page. Scripts must send the header {Header}, with any value. Behind a proxy, "
+                + "call UseForwardedHeaders so that the application sees the browser's address.").ConfigureAwait(false);
             return;
         }
         if (isWrite && !await MayWriteAsync(context).ConfigureAwait(false))
@@ -86,8 +86,8 @@ internal sealed class ConsoleGate(WebConsoleOptions options, Secrets secrets)
             await RefuseAsync(
                 context, StatusCodes.Status403Forbidden,
                 options.WritePolicy is { } policy
-                    ? $"Only users whom the policy '{policy}' accepts can change anything here."
-                    : "This console changes nothing: the application maps it without AllowsWrites and WritePolicy.").ConfigureAwait(false);
+                    ? $"Only users who satisfy the policy '{policy}' can make changes."
+                    : "This console is read-only. To allow changes, set WritePolicy or AllowsWrites.").ConfigureAwait(false);
             return;
         }
         try
@@ -106,7 +106,7 @@ internal sealed class ConsoleGate(WebConsoleOptions options, Secrets secrets)
     }
 
     private static BadHttpRequestException Confidential(string what) => new(
-        $"{what} Those are for users of the console's WritePolicy, for authorized users where it AllowsWrites, or for all with "
+        $"{what} Access requires the console's WritePolicy, an authorized user on a console with AllowsWrites, or the option "
         + "ShowsConfidentialKeys.",
         StatusCodes.Status403Forbidden);
 

@@ -38,7 +38,7 @@ public static class WebConsoleExtensions
         if (options.WritePolicy is not null && services.GetService<IAuthorizationService>() is null)
         {
             throw new InvalidOperationException(
-                $"The console at '{pattern}' has a WritePolicy, but the application no authorisation: call builder.Services.AddAuthorization().");
+                $"The console at '{pattern}' has a WritePolicy, but authorization is not registered: call builder.Services.AddAuthorization().");
         }
 
         TimeProvider time = services.GetService<TimeProvider>() ?? TimeProvider.System;

@@ -17,7 +17,7 @@ internal static partial class NodeLog
     [LoggerMessage(2, LogLevel.Information, "Node {Node}, group {Group} stopped")]
     public static partial void Stopped(ILogger logger, NodeId node, GroupId group);
 
-    [LoggerMessage(3, LogLevel.Critical, "Node {Node}, group {Group} faulted and refuses all work until it is restarted: {Reason}")]
+    [LoggerMessage(3, LogLevel.Critical, "Node {Node}, group {Group} faulted and rejects all requests until it is restarted: {Reason}")]
     public static partial void Faulted(ILogger logger, Exception exception, NodeId node, GroupId group, string reason);
 
     [LoggerMessage(4, LogLevel.Information, "Node {Node}, group {Group} is {Role} in term {Term}")]
@@ -26,13 +26,13 @@ internal static partial class NodeLog
     [LoggerMessage(5, LogLevel.Information, "Node {Node}, group {Group} follows leader {Leader} in term {Term}")]
     public static partial void LeaderKnown(ILogger logger, NodeId node, GroupId group, NodeId leader, Term term);
 
-    [LoggerMessage(6, LogLevel.Warning, "Node {Node}, group {Group} knows no leader in term {Term}")]
+    [LoggerMessage(6, LogLevel.Warning, "Node {Node}, group {Group} has no leader in term {Term}")]
     public static partial void LeaderUnknown(ILogger logger, NodeId node, GroupId group, Term term);
 
     [LoggerMessage(7, LogLevel.Warning, "Node {Node} cut {Bytes} bytes off {File} at offset {Offset}: a crash interrupted the write")]
     public static partial void LogCut(ILogger logger, NodeId node, string file, long offset, long bytes);
 
-    [LoggerMessage(8, LogLevel.Warning, "Node {Node}, group {Group} stopped, for it was removed")]
+    [LoggerMessage(8, LogLevel.Warning, "Node {Node}, group {Group} stopped because it was removed from the cluster")]
     public static partial void Removed(ILogger logger, NodeId node, GroupId group);
 
     [LoggerMessage(9, LogLevel.Information, "Node {Node}, group {Group}: as of entry {Index} {Configuration}")]
@@ -44,19 +44,19 @@ internal static partial class NodeLog
     [LoggerMessage(11, LogLevel.Warning, "Node {Node}, group {Group} could not take the state of another member: {Reason}")]
     public static partial void InstallFailed(ILogger logger, NodeId node, GroupId group, string reason);
 
-    [LoggerMessage(30, LogLevel.Information, "Node {Node}, group {Group} was added to the cluster, as it asked at {Address}")]
+    [LoggerMessage(30, LogLevel.Information, "Node {Node}, group {Group} joined the cluster through {Address}")]
     public static partial void JoinDone(ILogger logger, NodeId node, GroupId group, EndPoint address);
 
-    [LoggerMessage(31, LogLevel.Warning, "Node {Node}, group {Group} asked at {Address} to be added and was not, but asks again: {Reason}")]
+    [LoggerMessage(31, LogLevel.Warning, "Node {Node}, group {Group} could not join through {Address} and will retry: {Reason}")]
     public static partial void JoinRefused(ILogger logger, NodeId node, GroupId group, EndPoint address, string reason);
 
-    [LoggerMessage(32, LogLevel.Information, "Node {Node}, group {Group} is asked by node {From} for a change of members: {Change}")]
+    [LoggerMessage(32, LogLevel.Information, "Node {Node}, group {Group} received a membership change from node {From}: {Change}")]
     public static partial void ChangeAsked(ILogger logger, NodeId node, GroupId group, NodeId from, string change);
 
-    [LoggerMessage(33, LogLevel.Error, "Node {Node}, group {Group} expects no leader. {Reason}")]
+    [LoggerMessage(33, LogLevel.Error, "Node {Node}, group {Group} cannot elect a leader. {Reason}")]
     public static partial void Stalled(ILogger logger, NodeId node, GroupId group, string reason);
 
-    [LoggerMessage(34, LogLevel.Error, "Node {Node} has met a second cluster and merges nothing: {Report}")]
+    [LoggerMessage(34, LogLevel.Error, "Node {Node} has met a second cluster, and the two stay separate: {Report}")]
     public static partial void ClustersMet(ILogger logger, NodeId node, string report);
 
     [LoggerMessage(35, LogLevel.Information, "Node {Node}, group {Group} decides: {Decision}")]
@@ -76,7 +76,7 @@ internal static partial class NodeLog
     public static partial void MembersUnknown(ILogger logger, NodeId node, GroupId group, string unknown);
 
     [LoggerMessage(14, LogLevel.Warning,
-        "Node {Node}, group {Group} waits, for the group exists without it: {Configuration}; add it with ClusterMembers.AddAsync")]
+        "Node {Node}, group {Group} is waiting, because the group already exists without it: {Configuration}; add it with ClusterMembers.AddAsync")]
     public static partial void NotAdmitted(ILogger logger, NodeId node, GroupId group, string configuration);
 
     [LoggerMessage(40, LogLevel.Warning, "Node {Node} found damage in its log: {File}, offset {Offset}: {What}")]
@@ -86,58 +86,58 @@ internal static partial class NodeLog
     public static partial void LogStoreNotClosed(ILogger logger, string directory, Exception exception);
 
     [LoggerMessage(41, LogLevel.Warning,
-        "Node {Node}, group {Group} waits for the other members to mend its log and keeps silent meanwhile; it lacks {Missing}")]
+        "Node {Node}, group {Group} is inactive until the other members have repaired its log; it lacks {Missing}")]
     public static partial void LogDamaged(ILogger logger, NodeId node, GroupId group, string missing);
 
-    [LoggerMessage(42, LogLevel.Information, "Node {Node}, group {Group} has its whole log again and goes on")]
+    [LoggerMessage(42, LogLevel.Information, "Node {Node}, group {Group} has repaired its log and resumed")]
     public static partial void LogMended(ILogger logger, NodeId node, GroupId group);
 
     [LoggerMessage(43, LogLevel.Warning,
-        "Node {Node}, group {Group} gave its damaged log up and asks to be admitted anew; it lacked {Missing}. Copies: {Copies}")]
+        "Node {Node}, group {Group} discarded its damaged log and waits to be readmitted; it lacked {Missing}. Copies: {Copies}")]
     public static partial void LogGivenUp(ILogger logger, NodeId node, GroupId group, string missing, string copies);
 
     [LoggerMessage(44, LogLevel.Warning,
-        "Node {Node} could not read its log and set it aside under names that end with .damaged; it asks to be admitted anew: {Reason}")]
+        "Node {Node} could not read its log and set it aside under names that end with .damaged; it waits to be readmitted: {Reason}")]
     public static partial void LogSetAside(ILogger logger, NodeId node, string reason);
 
-    [LoggerMessage(45, LogLevel.Error, "Node {Node} has no room for its log, takes no writes and tries again until there is: {Reason}")]
+    [LoggerMessage(45, LogLevel.Error, "Node {Node} has no disk space for its log, and rejects writes until space is available: {Reason}")]
     public static partial void DiskFull(ILogger logger, NodeId node, string reason);
 
-    [LoggerMessage(46, LogLevel.Information, "Node {Node} has room for its log again")]
+    [LoggerMessage(46, LogLevel.Information, "Node {Node} has disk space for its log again")]
     public static partial void DiskHasRoom(ILogger logger, NodeId node);
 
-    [LoggerMessage(47, LogLevel.Error, "A checkpoint found no room and is put off: {Reason}")]
+    [LoggerMessage(47, LogLevel.Error, "A checkpoint ran out of disk space and will be retried: {Reason}")]
     public static partial void CheckpointPutOff(ILogger logger, string reason);
 
     [LoggerMessage(48, LogLevel.Warning,
-        "Node {Node}, group {Group} could not open the files of its machine and set them aside under names that end with .damaged; "
-        + "it gets its state anew: {Reason}")]
+        "Node {Node}, group {Group} could not open the files of its state machine and set them aside under names that end with .damaged; "
+        + "it will rebuild its state: {Reason}")]
     public static partial void StateSetAside(ILogger logger, NodeId node, GroupId group, string reason);
 
     [LoggerMessage(49, LogLevel.Warning,
-        "Node {Node} is short of room on its disk; key-value stores take only what makes some, such as deletions and compaction: {Reason}")]
+        "Node {Node} is low on disk space; the store accepts only requests that free space, such as deletions and compaction: {Reason}")]
     public static partial void RoomShort(ILogger logger, NodeId node, string reason);
 
-    [LoggerMessage(54, LogLevel.Information, "Node {Node} has enough room on its disk again")]
+    [LoggerMessage(54, LogLevel.Information, "Node {Node} has enough disk space again")]
     public static partial void RoomEnough(ILogger logger, NodeId node);
 
     [LoggerMessage(50, LogLevel.Error,
-        "Node {Node}, group {Group}: its state is not what the majority has as of entry {Position}, in the slice that begins {Slice}; it takes no "
-        + "requests until it was rebuilt from another member's")]
+        "Node {Node}, group {Group}: its state differs from the majority's as of entry {Position}, in the slice that begins {Slice}; it rejects "
+        + "requests until it is rebuilt from another member's")]
     public static partial void StateDiverged(ILogger logger, NodeId node, GroupId group, LogPosition position, string slice);
 
     [LoggerMessage(51, LogLevel.Information, "Node {Node}, group {Group} was rebuilt from another member's state up to entry {Position}")]
     public static partial void StateRebuilt(ILogger logger, NodeId node, GroupId group, LogPosition position);
 
     [LoggerMessage(52, LogLevel.Error,
-        "Node {Node}, group {Group}: the members' states differ as of entry {Position} and none is a majority's, so nothing is rebuilt: {Held}")]
+        "Node {Node}, group {Group}: the members' states differ as of entry {Position} and no majority agrees, so nothing is rebuilt: {Held}")]
     public static partial void StateDisputed(ILogger logger, NodeId node, GroupId group, LogPosition position, string held);
 
     [LoggerMessage(53, LogLevel.Error, "Node {Node}, group {Group} cannot read its state as of entry {Position}: {Damage}")]
     public static partial void StateDamaged(ILogger logger, NodeId node, GroupId group, LogPosition position, string damage);
 
     [LoggerMessage(28, LogLevel.Warning,
-        "Node {Node} listens on {Address} with neither certificates nor a shared secret: whoever reaches it can act as a member")]
+        "Node {Node} listens on {Address} with neither certificates nor a shared secret: any client that reaches it can act as a member")]
     public static partial void OpenToAnybody(ILogger logger, NodeId node, EndPoint address);
 
     [LoggerMessage(20, LogLevel.Information, "Node {Node} sends to member {Peer} at {Address}")]
@@ -146,7 +146,7 @@ internal static partial class NodeLog
     [LoggerMessage(21, LogLevel.Warning, "Node {Node} cannot send to member {Peer} at {Address}: {Reason}")]
     public static partial void PeerLost(ILogger logger, NodeId node, NodeId peer, string address, string reason);
 
-    [LoggerMessage(22, LogLevel.Information, "Node {Node} hears member {Peer} from {Remote}")]
+    [LoggerMessage(22, LogLevel.Information, "Node {Node} accepted a connection from member {Peer} at {Remote}")]
     public static partial void PeerAccepted(ILogger logger, NodeId node, NodeId peer, string remote);
 
     [LoggerMessage(23, LogLevel.Warning, "Node {Node} closed the connection from {Remote}: {Reason}")]
@@ -163,6 +163,6 @@ internal static partial class NodeLog
     [LoggerMessage(24, LogLevel.Warning, "Node {Node} could not accept a connection: {Reason}")]
     public static partial void AcceptFailed(ILogger logger, NodeId node, string reason);
 
-    [LoggerMessage(25, LogLevel.Warning, "The certificates read earlier stay in use: {Reason}")]
+    [LoggerMessage(25, LogLevel.Warning, "The previous certificates stay in use: {Reason}")]
     public static partial void CertificatesKept(ILogger logger, string reason);
 }

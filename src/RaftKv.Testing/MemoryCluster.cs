@@ -135,7 +135,7 @@ public sealed class MemoryCluster : IAsyncDisposable
         while (!await condition().ConfigureAwait(false))
         {
             if (TimeProvider.System.GetElapsedTime(start) > TimeSpan.FromMinutes(1))
-                throw new TimeoutException("No member led for a minute. A majority of the members must run and reach each other.");
+                throw new TimeoutException("There was no leader for one minute. A quorum of the members must be running and connected.");
             await Task.Delay(Tick / 4, cancellationToken).ConfigureAwait(false);
         }
     }
@@ -145,7 +145,7 @@ public sealed class MemoryCluster : IAsyncDisposable
 
     private int IndexOf(KeyValueStore member) => Array.IndexOf(_stores, member) is >= 0 and var at
         ? at
-        : throw new ArgumentException("It is no store of this cluster, or one from before a restart: take it from Members.", nameof(member));
+        : throw new ArgumentException("The store is not a current member of this cluster. After a restart, get it from Members.", nameof(member));
 
     private async Task<KeyValueStore> OpenAsync(int at, CancellationToken cancellationToken)
     {

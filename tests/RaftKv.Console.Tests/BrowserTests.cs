@@ -39,8 +39,8 @@ public sealed class BrowserTests
 
         shop.Kill(leader);
         ILocator killed = page.Locator("tr", new() { HasText = shop.AddressOf(leader) });
-        await Assertions.Expect(page.Locator("#health")).ToContainTextAsync($"{leader} silent");
-        await Assertions.Expect(page.Locator("ul.events")).ToContainTextAsync($"Member {leader} does not answer.");
+        await Assertions.Expect(page.Locator("#health")).ToContainTextAsync($"{leader} unreachable");
+        await Assertions.Expect(page.Locator("ul.events")).ToContainTextAsync($"Member {leader} is unreachable.");
         await Assertions.Expect(page.Locator("[data-check=member]")).ToContainTextAsync("One more failure stops all writes.");
         await Assertions.Expect(killed.GetByText("Make leader…")).ToBeHiddenAsync();
         await Assertions.Expect(phone.Locator("h1")).ToContainTextAsync("Needs attention");
@@ -51,7 +51,7 @@ public sealed class BrowserTests
 
         shop.Start(leader);
         await page.GetByRole(AriaRole.Link, new() { Name = "Overview" }).ClickAsync();
-        await Assertions.Expect(page.Locator("ul.events")).ToContainTextAsync($"Member {leader} answers again.");
+        await Assertions.Expect(page.Locator("ul.events")).ToContainTextAsync($"Member {leader} is reachable again.");
         await ExpectHealthyAsync(page);
         await killed.GetByText("Make leader…").ClickAsync();
         await page.GetByRole(AriaRole.Button, new() { Name = "Make leader", Exact = true }).ClickAsync();
@@ -139,9 +139,9 @@ public sealed class BrowserTests
 
     private static async Task ExpectHealthyAsync(IPage page)
     {
-        await Assertions.Expect(page.GetByText("nothing", new() { Exact = true })).ToHaveCountAsync(3);
+        await Assertions.Expect(page.GetByText("none", new() { Exact = true })).ToHaveCountAsync(3);
         await Assertions.Expect(page.Locator("h1")).ToHaveTextAsync("ordersHealthy");
-        await Assertions.Expect(page.Locator(".tiles div").First).ToHaveTextAsync("Failures it bears13 of 3 voters answer");
+        await Assertions.Expect(page.Locator(".tiles div").First).ToHaveTextAsync("Failures tolerated13 of 3 voters reachable");
     }
 
     /// <summary>Three replicas of samples/Orders, each a process.</summary>

@@ -89,7 +89,7 @@ public sealed class KeyTests
         (HttpStatusCode creation, _) = await host.PostAsync("api/key", new { key, text = "blue", revision = 0 });
 
         Assert.Equal([HttpStatusCode.Conflict, HttpStatusCode.Conflict, HttpStatusCode.Conflict], [status, deletion, creation]);
-        Assert.Contains("Somebody else", (string?)answer["error"], StringComparison.Ordinal);
+        Assert.Contains("changed or deleted", (string?)answer["error"], StringComparison.Ordinal);
         Assert.Equal("green", (await host.Store.GetAsync("colour"))?.ValueText);
     }
 

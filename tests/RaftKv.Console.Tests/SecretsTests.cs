@@ -159,7 +159,7 @@ public sealed class SecretsTests : IAsyncDisposable
             app => (isGuarded ? app.MapGroup("").RequireAuthorization() : app.MapGroup("")).MapEtcdApi().MapRaftKvConsole("/raftkv"), environment);
         await UntilJudgedAsync();
 
-        Assert.DoesNotContain(_log.Lines, static line => line.StartsWith("Everybody who reaches", StringComparison.Ordinal));
+        Assert.DoesNotContain(_log.Lines, static line => line.StartsWith("Anyone who reaches", StringComparison.Ordinal));
     }
 
     public async ValueTask DisposeAsync()

@@ -126,7 +126,7 @@ public sealed class HttpPortTests
         await cluster.StartFoundersAsync(2);
 
         await cluster.UntilSaidAsync("it has another shared secret");
-        Assert.False(cluster.Said("hears member"));
+        Assert.False(cluster.Said("accepted a connection from member"));
     }
 
     [Fact]

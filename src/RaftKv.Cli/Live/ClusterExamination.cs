@@ -35,7 +35,7 @@ internal sealed class ClusterExamination(IOperatedCluster cluster, ToolOutput ou
             // Hashes that were equal are not made again.
             withHashes &= findings.Any(finding => finding.Check == Checks.Hash);
             earlier = earlier?.FindLeader() is null ? facts : earlier;
-            output.Waiting("another look tells what passes from what stays");
+            output.Waiting("checking again, to rule out temporary problems");
             await Task.Delay(Diagnosis.LagInterval, cancellationToken).ConfigureAwait(false);
         }
     }

@@ -16,7 +16,7 @@ internal static class DoctorCommand
 
     public static Command Create(ToolOutput output, ClusterOptions options)
     {
-        Option<bool> skipsHashes = new("--skip-hashes") { Description = "do not have each member read its whole store" };
+        Option<bool> skipsHashes = new("--skip-hashes") { Description = "skip the hash comparison, which reads each member's whole store" };
         Command command = new("doctor", "find what is wrong with a running cluster; exits with 3 for warnings, 4 if critical") { skipsHashes };
         return options.BindWithExitCode(command, async (cluster, parsed, format, cancellationToken) =>
         {
@@ -51,10 +51,10 @@ internal static class DoctorCommand
     // Also what was not looked at, so that no findings is not taken for more than it is.
     private static IEnumerable<string> Lines(ClusterFacts facts, IReadOnlyList<Finding> findings, string[] hashed)
     {
-        string bears = facts.FindHealth() is { } health ? $" and bears {Count(health.FailuresTolerated, "failure")}" : "";
-        yield return $"Cluster {facts.Cluster} has {Count(facts.Members.Count, "member")}{bears}.";
+        string tolerance = facts.FindHealth() is { } health ? $" and tolerates {Count(health.FailuresTolerated, "failure")}" : "";
+        yield return $"Cluster {facts.Cluster} has {Count(facts.Members.Count, "member")}{tolerance}.";
         if (NotExamined(facts) is { Length: > 0 } silent)
-            yield return $"Not examined, for lack of an answer: {Members(silent)}.";
+            yield return $"Not examined (no response): {Members(silent)}.";
         yield return hashed.Length > 0 ? $"Hashed: {Members(hashed)}." : "No hashes: they were skipped, or none was ready in time.";
         yield return facts.FindBackup() switch
         {

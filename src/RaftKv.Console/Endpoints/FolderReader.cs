@@ -17,7 +17,7 @@ internal sealed class FolderReader(KeyValueStore store, ConfidentialKeys hidden,
     public async Task<KeyPageAnswer> ReadAsync(byte[] prefix, byte[] after, int entriesMax, int previewBytes)
     {
         if (after.Length > 0 && !after.AsSpan().StartsWith(prefix))
-            throw new BadHttpRequestException("The key to go on after does not begin with the prefix.");
+            throw new BadHttpRequestException("The continuation key does not begin with the prefix.");
         List<KeyAnswer> keys = [];
         List<FolderAnswer> folders = [];
         int searched = 0;

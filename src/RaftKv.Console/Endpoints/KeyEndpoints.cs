@@ -143,7 +143,7 @@ internal sealed class KeyEndpoints(KeyValueStore store, ConsoleGate gate)
         await ConsoleGate.RefuseAsync(
             context, StatusCodes.Status409Conflict,
             change.Revision == 0
-                ? "There is such a key already. Nothing was written."
-                : "Somebody else has changed or deleted the key since it was read. Nothing was written.").ConfigureAwait(false);
+                ? "The key already exists. Nothing was written."
+                : "The key was changed or deleted after you opened it. Nothing was written.").ConfigureAwait(false);
     }
 }

@@ -23,7 +23,7 @@ internal sealed class OperatorEndpoints(KeyValueStore store, ConsoleGate gate, T
     {
         NodeId member = MemberOf(await ConsoleGate.ReadBodyAsync(context, ConsoleJson.Default.OperatorOrder).ConfigureAwait(false));
         if (store.Status.Health?.Absent.Contains(member) == true)
-            throw new BadHttpRequestException($"Member {member} does not answer, so it cannot lead.", StatusCodes.Status409Conflict);
+            throw new BadHttpRequestException($"Member {member} is unreachable, so it cannot become the leader.", StatusCodes.Status409Conflict);
         await store.Operations.MoveLeaderAsync(member.Value, context.RequestAborted).ConfigureAwait(false);
         await DoneAsync(context, $"Member {store.Diagnostics.NameOf(member)} leads.").ConfigureAwait(false);
     }

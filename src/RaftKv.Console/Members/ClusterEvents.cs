@@ -38,7 +38,7 @@ internal sealed class ClusterEvents(KeyValueStore store, TimeProvider time)
         if (_members.Count > 0)
         {
             foreach (NodeId come in members.Except(_members))
-                Add($"Member {Name(come)} belongs to the cluster.");
+                Add($"Member {Name(come)} joined the cluster.");
             foreach (NodeId gone in _members.Except(members))
                 Add($"Member {Name(gone)} was removed.");
         }
@@ -47,24 +47,24 @@ internal sealed class ClusterEvents(KeyValueStore store, TimeProvider time)
         if (store.Status.Health is { } health)
         {
             foreach (NodeId silent in health.Absent.Except(_absent))
-                Add($"Member {Name(silent)} does not answer.", isTrouble: true);
+                Add($"Member {Name(silent)} is unreachable.", isTrouble: true);
             foreach (NodeId back in _absent.Except(health.Absent).Intersect(members))
-                Add($"Member {Name(back)} answers again.");
+                Add($"Member {Name(back)} is reachable again.");
             _absent = [.. health.Absent];
         }
         HashSet<string> alarms = [.. store.Alarms.Current.Select(Describe)];
         foreach (string raised in alarms.Except(_alarms))
             Add($"Alarm: {raised}", isTrouble: true);
         foreach (string ended in _alarms.Except(alarms))
-            Add($"The alarm has ended: {ended}");
+            Add($"Alarm cleared: {ended}");
         _alarms = alarms;
     }
 
     /// <summary>An alarm in a sentence.</summary>
     public string Describe(StoreAlarm alarm) => alarm.Kind switch
     {
-        AlarmKind.NoSpace => $"The store of member {Name(alarm.Member)} is as large as it may be; puts are refused.",
-        AlarmKind.Corrupt => $"Member {Name(alarm.Member)} holds another state than the others; puts are refused.",
+        AlarmKind.NoSpace => $"The store of member {Name(alarm.Member)} has reached its quota; puts are rejected.",
+        AlarmKind.Corrupt => $"The state of member {Name(alarm.Member)} differs from the others; puts are rejected.",
         _ => $"{alarm.Kind} (member {Name(alarm.Member)})",
     };
 
@@ -74,10 +74,10 @@ internal sealed class ClusterEvents(KeyValueStore store, TimeProvider time)
         string before = _leader is { } last ? $"member {Name(last)}" : "the leader";
         string? why = change.Reason switch
         {
-            LeaderChangeReason.LeaderSilent => $"nothing was heard of {before}",
-            LeaderChangeReason.QuorumLost => "a majority of the members did not answer",
-            LeaderChangeReason.DiskStuck => $"the disk of {before} finished nothing",
-            LeaderChangeReason.HandedOver => $"{before} handed over, or other members lost it",
+            LeaderChangeReason.LeaderSilent => $"{before} stopped sending heartbeats",
+            LeaderChangeReason.QuorumLost => "the quorum was lost",
+            LeaderChangeReason.DiskStuck => $"the disk of {before} stalled",
+            LeaderChangeReason.HandedOver => $"{before} transferred leadership, or other members lost contact with it",
             LeaderChangeReason.MemberStopped => "this member has stopped",
             _ => null,
         };

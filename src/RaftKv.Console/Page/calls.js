@@ -8,8 +8,8 @@ async function answerOf(response) {
         return answer;
     const reason = answer?.error ?? (response.redirected || response.status === 401
         ? "You are not signed in. Sign in to the application and reload the page."
-        : `The application answered ${response.status}.`);
-    const doubt = answer?.mayHaveHappened ? " It may have happened all the same: look before you try again." : "";
+        : `The application responded with status ${response.status}.`);
+    const doubt = answer?.mayHaveHappened ? " The change may still have been applied. Check before you retry." : "";
     throw Object.assign(new Error(reason + doubt), { mayBeForced: answer?.mayBeForced });
 }
 
@@ -20,7 +20,7 @@ async function call(path, options) {
     } catch (failed) {
         if (failed.name === "AbortError")
             throw failed;
-        throw new Error("The application does not answer.");
+        throw new Error("The application is not responding.");
     }
     return answerOf(response);
 }

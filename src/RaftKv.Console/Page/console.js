@@ -36,12 +36,12 @@ function tellHealth(text, state) {
 function describe(newest) {
     document.getElementById("cluster").textContent = newest.cluster;
     document.title = `${newest.cluster} – RaftKv`;
-    const silent = newest.members.filter(member => !member.isActive).map(member => member.name);
+    const unreachable = newest.members.filter(member => !member.isActive).map(member => member.name);
     const leader = leaderOf(newest);
     tellHealth(
-        newest.fault ? "This member takes no requests"
-            : !leader ? "No leader: writes wait"
-            : `Member ${leader.name} leads${silent.length > 0 ? `, ${silent.join(" and ")} silent` : ""}`,
+        newest.fault ? "This member accepts no requests"
+            : !leader ? "No leader: writes are blocked"
+            : `Member ${leader.name} leads${unreachable.length > 0 ? `, ${unreachable.join(" and ")} unreachable` : ""}`,
         stateOf(newest));
 }
 
@@ -63,7 +63,7 @@ async function follow() {
                 show();
             view.update?.(status);
         } catch (failed) {
-            tellHealth(failed.name === "TimeoutError" ? "The application does not answer." : failed.message, "bad");
+            tellHealth(failed.name === "TimeoutError" ? "The application is not responding." : failed.message, "bad");
             markStale(status !== null);
             if (view === null)
                 show();

@@ -75,7 +75,7 @@ export function keysView(main, prefix, status, prefixId) {
         live.replaceChildren(live.firstChild, state, list);
         stream = new EventSource(prefixId ? `api/watch?prefixId=${prefixId}` : `api/watch?prefix=${encodeURIComponent(field.value)}`);
         stream.onopen = () => { state.textContent = "Connected."; };
-        stream.onerror = () => { state.textContent = "Connecting again; changes in between are not shown."; };
+        stream.onerror = () => { state.textContent = "Reconnecting. Changes made in the meantime are not shown."; };
         stream.onmessage = message => {
             for (const change of JSON.parse(message.data).items)
                 list.prepend(describeChange(change));
@@ -124,11 +124,11 @@ export function keyView(main, id, status) {
     const about = element("p", { class: "quiet", role: "status" });
     const save = element("button", { class: "main" }, "Save");
     const remove = button("Delete…", async () => {
-        if (await confirm("Delete the key?", "All members forget its value. Its history stays until it is compacted.", "Delete")
+        if (await confirm("Delete the key?", "The key is deleted on all members. Its history stays until it is compacted.", "Delete")
             && await carryOut(remove, () => write("key", { key: id, revision })))
             location.hash = "#/keys";
     }, "danger");
-    const reload = button("Read again", load);
+    const reload = button("Refresh", load);
     const versions = element("section", { hidden: !id });
     const shown = element("div", { class: "value", hidden: true });
     const form = element(
@@ -154,7 +154,7 @@ export function keyView(main, id, status) {
             revision = found.modRevision;
             title.replaceChildren(data(found.key));
             about.textContent = `Version ${count(found.version)}, revision ${count(found.modRevision)}`
-                + (found.lease ? `, ends with lease ${found.lease}` : "");
+                + (found.lease ? `, attached to lease ${found.lease}` : "");
             showValue(found.value);
             await showHistory(null);
         } catch (failed) {
@@ -181,7 +181,7 @@ export function keyView(main, id, status) {
         versions.querySelector("tbody").append(...rows.map(cells => row(names, cells)));
         versions.querySelector("table ~ *")?.remove();
         if (answer.before)
-            versions.append(button("Older ones", () => showHistory(answer.before).catch(failed => tell(failed.message))));
+            versions.append(button("Older versions", () => showHistory(answer.before).catch(failed => tell(failed.message))));
         else if (answer.isCompacted)
             versions.append(element("p", { class: "quiet" }, "Older versions were compacted."));
     }

@@ -4,7 +4,7 @@ import { read } from "./calls.js";
 export function leasesView(main) {
     const lines = element("section", {}, element("p", { class: "quiet" }, "Reading…"));
     const leases = element("div");
-    const again = button("Read again", load);
+    const again = button("Refresh", load);
     main.append(element("h1", {}, "Leases and locks"), lines, leases, again);
     let isOver = false;
 
@@ -19,13 +19,13 @@ export function leasesView(main) {
         if (isOver)
             return;
         lines.replaceChildren(element("h2", {}, "Locks, elections and semaphores"), answer.lines.length === 0
-            ? element("p", { class: "quiet" }, "Nobody holds or waits for anything.")
+            ? element("p", { class: "quiet" }, "There are no holders or waiters.")
             : table(["Name", "Held by", "Waiting", "Fencing token"], answer.lines.map(describeLine)));
         leases.replaceChildren(element("section", {},
             element("h2", {}, answer.count > answer.leases.length ? `The first ${answer.leases.length} of ${count(answer.count)} leases` : "Leases"),
             answer.leases.length === 0
                 ? element("p", { class: "quiet" }, "There are none.")
-                : table(["Lease", "Kept by", "Ends in", "Granted for", "Keys"], answer.leases.map(describeLease))));
+                : table(["Lease", "Owner", "Expires in", "Time to live", "Keys"], answer.leases.map(describeLease))));
     }
 
     load();
@@ -35,14 +35,14 @@ export function leasesView(main) {
 function describeLine(line) {
     const holders = line.places.filter(place => place.holds);
     const waiting = line.places.filter(place => !place.holds);
-    return [data(line.name), holders.map(person), waiting.length === 0 ? "nobody" : waiting.map(person), String(holders[0].fencingToken)];
+    return [data(line.name), holders.map(person), waiting.length === 0 ? "none" : waiting.map(person), String(holders[0].fencingToken)];
 }
 
 const instance = where => noted(`Member ${where.member}`, `${where.host}, process ${where.process}`);
 
 // The value is what a candidate of an election has said of itself.
 const person = place => element(
-    "div", { class: "person" }, place.instance ? instance(place.instance) : noted(`Lease ${place.lease}`, "a client, or a member that is away"),
+    "div", { class: "person" }, place.instance ? instance(place.instance) : noted(`Lease ${place.lease}`, "a client, or an unreachable member"),
     place.value.length > 0 ? data(place.value) : null);
 
 const seconds = number => `${number < 10 ? number.toFixed(1) : count(Math.round(number))} s`;

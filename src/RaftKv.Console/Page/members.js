@@ -3,7 +3,7 @@ import { carryOut, confirm, tell, write } from "./calls.js";
 import { charts } from "./charts.js";
 import { findings, tiles, verdict } from "./summary.js";
 
-const columns = ["Member", "Role", "State", "Behind the leader", "Disk", "Log flush", "Memory", "Actions"];
+const columns = ["Member", "Role", "State", "Replication lag", "Disk", "Log flush", "Memory", "Actions"];
 
 export function membersView(main, _, known) {
     const title = element("h1", { class: "cluster" });
@@ -42,14 +42,14 @@ export function membersView(main, _, known) {
         });
         const compact = button("Compact…", async () => {
             const upTo = revision;
-            if (await confirm("Compact the history?", `Versions of keys before revision ${count(upTo)} are given up on all members.`, "Compact"))
+            if (await confirm("Compact the history?", `Versions of keys before revision ${count(upTo)} are permanently removed on all members.`, "Compact"))
                 await carryOut(compact, () => write("compact", { revision: upTo }));
         });
         const backUp = button("Back up…", async () => {
             if (await confirm("Take a backup?", "This member's whole store is downloaded, with all keys, values and history.", "Back up"))
                 form.submit();
         });
-        return element("section", {}, element("h2", {}, "Upkeep"), element("div", { class: "actions" }, compact, backUp), form, frame);
+        return element("section", {}, element("h2", {}, "Maintenance"), element("div", { class: "actions" }, compact, backUp), form, frame);
     }
 
     if (known)
@@ -91,8 +91,8 @@ function describe(member) {
     return [
         noted(element("b", {}, member.name + (member.isSelf ? " (this one)" : "")), member.address),
         member.role,
-        element("span", { class: `state ${member.isActive ? "good" : "bad"}` }, member.isActive ? "active" : "silent"),
-        known(member.lag, lag => lag === 0 ? "nothing" : `${count(lag)} ${lag === 1 ? "entry" : "entries"}`),
+        element("span", { class: `state ${member.isActive ? "good" : "bad"}` }, member.isActive ? "active" : "unreachable"),
+        known(member.lag, lag => lag === 0 ? "none" : `${count(lag)} ${lag === 1 ? "entry" : "entries"}`),
         known(member.directoryBytes, bytes => noted(size(bytes), `${size(member.freeBytes)} free`)),
         known(member.flushMilliseconds, time => noted(milliseconds(time), "median")),
         known(member.memoryBytes, size),
@@ -101,11 +101,11 @@ function describe(member) {
 
 function actions(id, name) {
     const lead = button("Make leader…", async () => {
-        if (await confirm(`Make member ${name} the leader?`, "The present leader hands over. Writes wait for a moment.", "Make leader"))
+        if (await confirm(`Make member ${name} the leader?`, "The current leader transfers leadership. Writes pause briefly.", "Make leader"))
             await carryOut(lead, () => write("transfer", { member: id }));
     });
     const remove = button("Remove…", async () => {
-        const text = "It stops and cannot come back under this number. The cluster then stands fewer failures.";
+        const text = "The member leaves the cluster. Removing a voter can reduce the number of failures that the cluster tolerates.";
         if (await confirm(`Remove member ${name}?`, text, "Remove"))
             await carryOut(remove, () => removeMember(id, name));
     }, "danger");
@@ -118,7 +118,7 @@ async function removeMember(id, name) {
     } catch (refused) {
         if (!refused.mayBeForced)
             throw refused;
-        const text = `${refused.message} If you force it, nothing is written until enough voters are back.`;
+        const text = `${refused.message} If you force it, writes fail until enough voters are back.`;
         return await confirm(`Force the removal of member ${name}?`, text, "Force") ? write("remove", { member: id, force: true }) : null;
     }
 }

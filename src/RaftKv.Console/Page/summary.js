@@ -32,11 +32,11 @@ function describe(finding) {
 export function tiles(status) {
     const voters = status.members.filter(member => member.role !== "Learner" && member.role !== "Joining");
     const answering = voters.filter(member => member.isActive).length;
-    const bears = status.leader === undefined ? undefined : status.failuresTolerated;
+    const tolerated = status.leader === undefined ? undefined : status.failuresTolerated;
     return [
-        tile("Failures it bears", bears === undefined ? "–" : count(bears),
-            voters.length === 1 ? "One voter alone" : `${answering} of ${voters.length} voters answer`,
-            answering <= voters.length / 2 ? "bad" : bears === 0 && voters.length > 1 ? "warning" : null),
+        tile("Failures tolerated", tolerated === undefined ? "–" : count(tolerated),
+            voters.length === 1 ? "Single voter" : `${answering} of ${voters.length} voters reachable`,
+            answering <= voters.length / 2 ? "bad" : tolerated === 0 && voters.length > 1 ? "warning" : null),
         tile("Leader", leaderOf(status) ? `Member ${leaderOf(status).name}` : "None", `Term ${count(status.term)}`, leaderOf(status) ? null : "bad"),
         backup(status.backup),
         tile("Revision", count(status.revision), `History since ${count(Math.max(1, status.compactedRevision))}`),
@@ -48,7 +48,7 @@ function backup(last) {
         return tile("Last backup", "None", "No backups are set up");
     const state = last.isOverdue ? "bad" : last.failure ? "warning" : null;
     const note = last.failure ? "The last attempt failed"
-        : last.ageSeconds === undefined ? "The first is due"
+        : last.ageSeconds === undefined ? "The first backup is pending"
         : `Up to revision ${count(last.revision)}`;
     return tile("Last backup", last.ageSeconds === undefined ? "None yet" : `${age(last.ageSeconds)} ago`, note, state);
 }

@@ -73,7 +73,7 @@ public sealed class MvccOptions
     {
         ArgumentOutOfRangeException.ThrowIfNegative(ReserveBytes);
         if (PageSizeBytes is < Pages.PageFile.PageSizeMin or > Pages.PageFile.PageSizeMax || !int.IsPow2(PageSizeBytes))
-            throw new ArgumentOutOfRangeException(nameof(PageSizeBytes), PageSizeBytes, "A power of two from 1024 to 32768.");
+            throw new ArgumentOutOfRangeException(nameof(PageSizeBytes), PageSizeBytes, "The page size must be a power of two from 1024 to 32768.");
         ArgumentOutOfRangeException.ThrowIfLessThan(CacheBytes, 1 << 20);
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(CheckpointBytes);
         ArgumentOutOfRangeException.ThrowIfNegative(SettledBytesMax ?? 0, nameof(SettledBytesMax));

@@ -80,7 +80,7 @@ public sealed class Barriers
                 continue;
             }
             if (patience.IsOver)
-                throw HoldRules.TooLate($"Too few came to the barrier '{name}'", patience.Timeout, isOwn: false);
+                throw HoldRules.TooLate($"Too few participants reached the barrier '{name}'", patience.Timeout, isOwn: false);
             await patience.UntilChangedAsync(_store, mark, seen.Revision, onlyDeletes: false, cancellationToken).InPlace();
         }
     }

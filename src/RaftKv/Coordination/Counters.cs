@@ -55,7 +55,7 @@ public sealed class Counters
 
     private static long Read(KeyValue? pair) => pair is null ? 0
         : long.TryParse(pair.ValueText, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out long number) ? number
-        : throw new FormatException($"The value of the key '{pair.KeyText}' is no number, so it is no counter.");
+        : throw new FormatException($"The value of the key '{pair.KeyText}' is not a number, so it cannot be a counter.");
 
     // One at a time for each counter, until nobody wants to add any more.
     private async Task WriteAsync(string name)

@@ -56,7 +56,7 @@ public abstract class Hold : IAsyncDisposable
         if (guarded.Succeeded)
             return (TransactionResult)guarded.Results[0];
         _place.Lose();
-        throw new RaftKvException("What the write depends on is not held any more; nothing was written.", WriteOutcome.NotApplied)
+        throw new RaftKvException("The lock, leadership or queue item is no longer held. Nothing was written.", WriteOutcome.NotApplied)
         {
             Error = RaftKvError.LeaseNotFound,
         };

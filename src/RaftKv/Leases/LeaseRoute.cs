@@ -170,11 +170,11 @@ internal sealed class LeaseRoute(IRaftNode node, LeaseKeeper keeper, TimeSpan ti
     {
         NodeId? leader = node.Leader;
         return leader is null
-            ? new RaftKvException("No leader was known before the deadline; the lease is as it was.", WriteOutcome.NotApplied)
+            ? new RaftKvException("No leader was known before the deadline; the lease is unchanged.", WriteOutcome.NotApplied)
             {
                 Error = RaftKvError.NoLeader,
             }
-            : new RaftKvException("The leader did not answer before the deadline; the lease may have been kept alive.", WriteOutcome.Unknown, leader)
+            : new RaftKvException("The leader did not respond before the deadline; the lease may have been renewed.", WriteOutcome.Unknown, leader)
             {
                 Error = RaftKvError.Timeout,
             };

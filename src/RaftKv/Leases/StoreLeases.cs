@@ -149,7 +149,7 @@ internal sealed class StoreLeases : ILeases, IDisposable
         if (timeToLive < TimeSpan.FromMilliseconds(1) || timeToLive > ILeases.TimeToLiveMax)
         {
             throw new InvalidRequestException(RequestError.TimeToLiveOutOfRange,
-                $"A lease may live from 1 ms to {ILeases.TimeToLiveMax.TotalSeconds:0} s without being kept alive, not {timeToLive}.");
+                $"The time to live is {timeToLive}, but must be between 1 ms and {ILeases.TimeToLiveMax.TotalSeconds:0} s.");
         }
         return (long)timeToLive.TotalMilliseconds;
     }

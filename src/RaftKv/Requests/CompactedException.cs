@@ -19,6 +19,6 @@ public sealed class CompactedException(long requestedRevision, long compactedRev
     internal static CompactedException TooLarge(long revision, long bytesMax) => new(revision, revision + 1)
     {
         Reason = $"The changes of revision {revision} take more than the {bytesMax} bytes that MemoryBudgetBytes leaves for them: "
-            + "read the range anew, and watch from there.",
+            + "read the range again, and watch from its revision.",
     };
 }

@@ -47,9 +47,9 @@ internal sealed class RequestRules(int keyBytesMax, int requestBytesMax, int tra
     {
         CheckKey(put.Key);
         if (put.KeepsValue && !put.Value.IsEmpty)
-            throw new InvalidRequestException(RequestError.Contradiction, "A put that keeps the key's value (KeepsValue) was given another one.");
+            throw new InvalidRequestException(RequestError.Contradiction, "KeepsValue is set, so the put's value must be empty.");
         if (put.KeepsLease && put.Lease != 0)
-            throw new InvalidRequestException(RequestError.Contradiction, "A put that keeps the key's lease (KeepsLease) was given another one.");
+            throw new InvalidRequestException(RequestError.Contradiction, "KeepsLease is set, so the put's Lease must be 0.");
     }
 
     public static void CheckLimit(int limit)
@@ -65,11 +65,11 @@ internal sealed class RequestRules(int keyBytesMax, int requestBytesMax, int tra
     {
         CheckLimit(options.Limit);
         if (options.SortBy > SortBy.Value)
-            throw new InvalidRequestException(RequestError.Contradiction, $"SortBy is {options.SortBy}, which is nothing to order by.");
+            throw new InvalidRequestException(RequestError.Contradiction, $"SortBy is {options.SortBy}, which is not a valid sort field.");
         if ((options.ModRevisionMin | options.ModRevisionMax | options.CreateRevisionMin | options.CreateRevisionMax) < 0)
         {
             throw new InvalidRequestException(
-                RequestError.LimitOutOfRange, "A bound on revisions is negative; it must be 0 for none, or a revision.");
+                RequestError.LimitOutOfRange, "A revision filter is negative. Use a revision, or 0 for no filter.");
         }
     }
 
@@ -84,7 +84,7 @@ internal sealed class RequestRules(int keyBytesMax, int requestBytesMax, int tra
         if (options.IsSorted || options.CountOnly)
         {
             throw new InvalidRequestException(RequestError.Contradiction,
-                "Pages come in the order of their keys: SortBy, Descending and CountOnly need RangeAsync.");
+                "Paged reads are always in key order. Use RangeAsync for SortBy, Descending and CountOnly.");
         }
     }
 
@@ -121,7 +121,7 @@ internal sealed class RequestRules(int keyBytesMax, int requestBytesMax, int tra
         if (size > budget)
         {
             throw new InvalidRequestException(RequestError.TooManyOperations,
-                $"A transaction, with those around it, may have {transactionOperationsMax} comparisons or operations a branch " +
+                $"A transaction and its enclosing transactions may have {transactionOperationsMax} comparisons or operations per branch " +
                 $"(option TransactionOperationsMax); this one has {transactionOperationsMax - budget + size}.");
         }
         foreach (Compare compare in transaction.Compares)

@@ -24,7 +24,7 @@ internal static class AvailabilityChecks
         {
             yield return new Finding(
                 Checks.Quorum, IsCritical: true, [], conflict,
-                "Decide which of the two clusters counts. Save the other with `raftkv snapshot save`, stop its members and empty their directories.");
+                "Decide which cluster to keep. Back up the other with `raftkv snapshot save`, stop its members and empty their directories.");
         }
         MemberFacts[] running = [.. facts.Answers.Where(static answer => answer.Fault is null)];
         ListedMember[] voters = [.. facts.Members.Where(static member => member.Votes)];
@@ -33,7 +33,7 @@ internal static class AvailabilityChecks
         else if (facts.FindLeader() is { } leader && voters.Length < leader.VotersWanted)
         {
             yield return new Finding(
-                Checks.Quorum, IsCritical: false, [], $"The cluster has {Count(voters.Length, "voter")}, and is set up for {leader.VotersWanted}.",
+                Checks.Quorum, IsCritical: false, [], $"The cluster has {Count(voters.Length, "voter")}, but `Voters` is {leader.VotersWanted}.",
                 "Start more replicas, or lower `Voters`.");
         }
     }
@@ -43,24 +43,24 @@ internal static class AvailabilityChecks
         if (voters.Length == 0)
         {
             return new Finding(
-                Checks.Quorum, IsCritical: true, [], "The member belongs to no cluster yet, so nothing is written.",
-                "Start the other replicas, and check `Peers` or `JoinThrough`. Its log says whom it waits for.");
+                Checks.Quorum, IsCritical: true, [], "The member has not joined a cluster yet, so writes fail.",
+                "Start the other replicas, and check `Peers` or `JoinThrough`. The member's log lists the replicas that it is waiting for.");
         }
         string[] missing = [.. voters.Where(voter => running.All(answer => answer.Id != voter.Id)).Select(static voter => voter.Name)];
         int answering = voters.Length - missing.Length;
         if (answering > voters.Length / 2)
         {
             return new Finding(
-                Checks.Quorum, IsCritical: true, [], "Nobody leads although a majority of the voters answers, so nothing is written.",
-                "Read the members' logs. Elections fail where a disk or the network takes longer than the election timeout: raise `TickInterval` "
+                Checks.Quorum, IsCritical: true, [], "There is no leader although a quorum of voters is reachable, so writes fail.",
+                "Read the members' logs. Elections fail if a disk or the network takes longer than the election timeout: raise `TickInterval` "
                 + "(server: `--election-timeout`).");
         }
         string newest = facts.NameOf(running.MaxBy(static answer => (answer.LastTerm, answer.LastIndex))!.Id);
         return new Finding(
             Checks.Quorum, IsCritical: true, missing,
-            $"The majority is lost, and nothing is written: {answering} of {voters.Length} voters can be reached, without {Members(missing)}.",
-            $"Start what is missing, or repair the network. Only if it is gone for good, stop member {newest}, which has the newest log here, and "
-            + "run `raftkv force-new-cluster` on its directory.");
+            $"The quorum is lost, so writes fail: {answering} of {voters.Length} voters are reachable. Missing: {Members(missing)}.",
+            $"Start the missing members, or repair the network. Only if they are permanently lost, stop member {newest}, which has the newest log "
+            + "of the reachable members, and run `raftkv force-new-cluster` on its directory.");
     }
 
     private static IEnumerable<Finding> Absences(ClusterFacts facts)
@@ -71,15 +71,15 @@ internal static class AvailabilityChecks
         foreach (ListedMember member in facts.Members.Where(member => health.Absent.Contains(member.Id)))
         {
             string where = member.Address is null ? "" : $" at {member.Address}";
-            string bears = !member.Votes ? "It has no vote."
+            string tolerance = !member.Votes ? "It is not a voter."
                 : health.FailuresTolerated == 0 ? "One more failure stops all writes."
-                : $"The cluster bears {Count(health.FailuresTolerated, "more failure")}.";
-            string ifGone = isAutomatic ? "start another replica: the cluster replaces the member by itself"
+                : $"The cluster tolerates {Count(health.FailuresTolerated, "more failure")}.";
+            string ifGone = isAutomatic ? "start another replica: the cluster replaces the member automatically"
                 : member.Votes ? "use `raftkv member remove` and `raftkv member add`"
                 : "use `raftkv member remove`";
             yield return new Finding(
-                Checks.Member, IsCritical: false, [member.Name], $"Member {member.Name}{where} does not answer the leader. {bears}",
-                $"Start it, or repair its network. If it is gone for good, {ifGone}.");
+                Checks.Member, IsCritical: false, [member.Name], $"Member {member.Name}{where} is unreachable from the leader. {tolerance}",
+                $"Start it, or repair its network. If it is permanently lost, {ifGone}.");
         }
     }
 
@@ -91,13 +91,13 @@ internal static class AvailabilityChecks
             if (answer.Fault is { } fault)
             {
                 yield return new Finding(
-                    Checks.Member, IsCritical: true, [name], $"Member {name} takes no requests: {fault}",
-                    "Remove the cause and start it again. `raftkv check` examines its directory while it is stopped.");
+                    Checks.Member, IsCritical: true, [name], $"Member {name} accepts no requests: {fault}",
+                    "Fix the cause and restart the member. While it is stopped, `raftkv check` can verify its directory.");
             }
             else if (answer.IsRepairing)
             {
                 yield return new Finding(
-                    Checks.Member, IsCritical: false, [name], $"Member {name} has a damaged log, and repairs it with the help of the others.",
+                    Checks.Member, IsCritical: false, [name], $"Member {name} has a damaged log, and is repairing it from the other members.",
                     "Keep the other members running, and check its disk.");
             }
         }
@@ -114,8 +114,8 @@ internal static class AvailabilityChecks
                 Checks.Lag, IsCritical: false, [member.Name],
                 $"Member {member.Name} lacks {Count(behind, "entry", "entries")} that the leader committed more than "
                 + $"{Span(Diagnosis.LagInterval)} ago.",
-                "After a start this passes. Otherwise look at its disk, processor and network. Restart no other member until `raftkv status` shows "
-                + "that it has caught up.");
+                "This is normal just after a start. Otherwise check the member's disk, CPU and network. Do not restart another member until "
+                + "`raftkv status` shows that this one has caught up.");
         }
     }
 }

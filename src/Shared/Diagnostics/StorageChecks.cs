@@ -12,7 +12,7 @@ internal static class StorageChecks
     // The log's next files. A store that is fetched or backed up takes its size once more.
     private const long FreeBytesMin = 256L * 1024 * 1024;
 
-    private const string MakeSpace = "delete keys, then give up their history with `raftkv compact`";
+    private const string MakeSpace = "delete keys, then remove their history with `raftkv compact`";
     private const string RaiseQuota = "raise `StoreBytesMax` (server: `--quota-backend-bytes`) and restart the members one by one";
 
     public static IEnumerable<Finding> Run(ClusterFacts facts) =>
@@ -23,18 +23,18 @@ internal static class StorageChecks
     {
         if (answer is { Flushes: >= FlushesMin, FlushMilliseconds: >= FlushMillisecondsMax })
         {
-            string lead = answer.Leader == answer.Id ? " Meanwhile let another member lead: `raftkv move-leader`." : "";
+            string lead = answer.Leader == answer.Id ? " Meanwhile, transfer leadership with `raftkv move-leader`." : "";
             yield return new Finding(
                 Checks.Flush, IsCritical: false, [name],
                 $"The disk of member {name} is slow: half of its last {answer.Flushes} flushes took {Number(answer.FlushMilliseconds)} ms or more.",
-                $"Give the log a fast disk of its own with `LogDirectory` (server: `--wal-dir`).{lead}");
+                $"Move the log to a separate, fast disk with `LogDirectory` (server: `--wal-dir`).{lead}");
         }
         if (answer.IsShortOfSpace || answer.FreeBytes < FreeBytesMin + answer.StoreBytesUsed)
         {
             yield return new Finding(
                 Checks.Space, answer.IsShortOfSpace, [name],
                 answer.IsShortOfSpace
-                    ? $"The disk of member {name} is full, and it takes no puts."
+                    ? $"The disk of member {name} is full, so the member rejects puts."
                     : $"The disk of member {name} has only {Size(answer.FreeBytes!.Value)} free.",
                 $"Free space on the disk or enlarge it; or {MakeSpace}.");
         }
@@ -45,16 +45,16 @@ internal static class StorageChecks
     {
         foreach (IGrouping<string, AlarmFacts> alarms in Newest(facts)?.Alarms.GroupBy(static alarm => alarm.Kind) ?? [])
         {
-            string end = alarms.All(static alarm => alarm.EndsByItself) ? "The alarm then ends by itself." : "Then run `raftkv disarm`.";
+            string end = alarms.All(static alarm => alarm.EndsByItself) ? "The alarm then clears automatically." : "Then run `raftkv disarm`.";
             (string why, string step) = alarms.Key switch
             {
-                "NoSpace" => ("the store is as large as it may be", $"To make space, {MakeSpace}; or {RaiseQuota}."),
-                "Corrupt" => ("the members hold different states, and no majority agrees", "Decide who is right by the leader's log, and start the "
-                    + "others with empty directories."),
+                "NoSpace" => ("the store has reached its quota", $"To free space, {MakeSpace}; or {RaiseQuota}."),
+                "Corrupt" => ("the members hold different states, and no majority agrees", "Use the leader's log to decide which state is "
+                    + "correct, and restart the other members with empty directories."),
                 _ => ("a newer release has raised it", "Read the leader's log."),
             };
             yield return new Finding(
-                Checks.Alarm, IsCritical: true, [], $"The alarm {alarms.Key} is on, and puts are refused: {why}.", $"{step} {end}");
+                Checks.Alarm, IsCritical: true, [], $"The alarm {alarms.Key} is active, so puts are rejected: {why}.", $"{step} {end}");
         }
     }
 
@@ -66,15 +66,15 @@ internal static class StorageChecks
         {
             yield return new Finding(
                 Checks.Space, IsCritical: false, [],
-                $"The store takes {Size(fullest.StoreBytesUsed)}, and puts are refused from {Size(fullest.QuotaBytes)} on.",
-                $"To make space, {MakeSpace}; or {RaiseQuota}.");
+                $"The store uses {Size(fullest.StoreBytesUsed)}. Puts are rejected when it reaches {Size(fullest.QuotaBytes)}.",
+                $"To free space, {MakeSpace}; or {RaiseQuota}.");
         }
         if (facts.Answers.FirstOrDefault(static answer => answer.HistoryWarning is not null) is { } bloated)
         {
             yield return new Finding(
                 Checks.History, IsCritical: false, [],
-                $"Most of the store's {Size(bloated.StoreBytesUsed)} are old revisions, and nothing bounds them.",
-                "Set `HistoryBytesMax` (server: `--auto-compaction-retention`). `raftkv compact` gives them up once.");
+                $"Most of the store's {Size(bloated.StoreBytesUsed)} are old revisions, and no retention is configured.",
+                "Set `HistoryBytesMax` (server: `--auto-compaction-retention`). `raftkv compact` removes them once.");
         }
     }
 
@@ -86,10 +86,10 @@ internal static class StorageChecks
             yield return answer.Damage is { } damage
                 ? new Finding(
                     Checks.Hash, IsCritical: true, [name], $"The store of member {name} cannot be read: {damage}",
-                    "Check its disk, and start it with an empty directory: the cluster fills it anew.")
+                    "Check its disk, and restart it with an empty directory. It then copies the data from the other members.")
                 : new Finding(
                     Checks.Hash, IsCritical: false, [name], $"The state of member {name} differed from the majority's, and is being rebuilt.",
-                    "Wait for it. If it happens again, check the memory and the disk of its machine.");
+                    "Wait for the rebuild. If it happens again, check the memory and the disk of its machine.");
         }
         // A compaction between two hashes makes them differ rightly.
         foreach (IGrouping<(long, long Revision), MemberFacts> comparable in facts.Answers.Where(static answer => answer.Hash is not null)
@@ -112,12 +112,12 @@ internal static class StorageChecks
             ? new Finding(
                 Checks.Hash, IsCritical: true, others,
                 $"Up to revision {Number(revision)} the history of {Members(others)} differs from that of {Members(camps[0])}.",
-                $"Stop {Members(others)}, check memory and disk, and start again with an empty directory. Members repair this by themselves unless "
-                + "`AttestationInterval` is zero.")
+                $"Members repair this automatically unless `AttestationInterval` is zero. If it persists, stop {Members(others)}, check memory and "
+                + "disk, and restart with an empty directory.")
             : new Finding(
                 Checks.Hash, IsCritical: true, [.. camps[0], .. others],
                 $"Up to revision {Number(revision)} {Members([.. camps[0], .. others])} hold different histories, and no majority agrees.",
-                "Save each with `raftkv snapshot save`, decide which is right, and start the others with empty directories.");
+                "Back up each with `raftkv snapshot save`, decide which is correct, and restart the others with empty directories.");
     }
 
     private static MemberFacts? Newest(ClusterFacts facts) => facts.Answers.MaxBy(static answer => answer.Applied);

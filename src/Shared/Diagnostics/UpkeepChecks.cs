@@ -6,7 +6,7 @@ namespace RaftKv.Diagnostics;
 /// <summary>What goes bad with time alone: certificates and backups.</summary>
 internal static class UpkeepChecks
 {
-    private const string Renew = "Replace the files. Members read them again for new connections, without a restart.";
+    private const string Renew = "Replace the files. Members reload them for new connections, without a restart.";
 
     private static readonly TimeSpan NoticeMax = TimeSpan.FromDays(30);
 
@@ -51,7 +51,7 @@ internal static class UpkeepChecks
         string last = backup.AgeSeconds is { } age ? $"The last good backup is {Span(TimeSpan.FromSeconds(age))} old." : "There is no good backup.";
         yield return new Finding(
             Checks.Backup, backup.IsOverdue, [], backup.Failure is null ? last : $"{last} The last attempt failed: {backup.Failure}",
-            "See that every member can write to the folder of `Backup` (server: `--backup-folder`), and that it has space. Meanwhile take one with "
+            "Check that every member can write to the folder of `Backup` (server: `--backup-folder`), and that it has space. Meanwhile, back up with "
             + "`raftkv snapshot save`.");
     }
 }

@@ -33,7 +33,7 @@ public abstract partial class DoctorTests
         while (!examining.IsCompleted && await pace.WaitForNextTickAsync())
             await Task.WhenAll(Enumerable.Range(0, 4).Select(writer => cluster.TryPutAsync($"k{writer}")));
 
-        Assert.Matches(@"^Cluster \w+ has 3 members and bears 1 failure\.\nHashed: members .*\nNo backups are set up\.\n\nNo findings\.", atRest);
+        Assert.Matches(@"^Cluster \w+ has 3 members and tolerates 1 failure\.\nHashed: members .*\nNo backups are set up\.\n\nNo findings\.", atRest);
         Assert.True((bool)JsonNode.Parse(await examining)!["healthy"]!);
     }
 

@@ -61,7 +61,8 @@ public sealed partial class GuideTests
             Assembly assembly = context.LoadFromStream(Compile(program));
             MethodInfo main = assembly.EntryPoint!.DeclaringType!.GetMethod("<Main>$", BindingFlags.Static | BindingFlags.NonPublic)!;
             // An example without await has a synchronous Main, which returns nothing.
-            await Task.Run(() => (Task?)main.Invoke(null, [Array.Empty<string>()]) ?? Task.CompletedTask).WaitAsync(Node.Tests.Support.Until.Patience);
+            await Task.Run(() => (Task?)main.Invoke(null, [Array.Empty<string>()]) ?? Task.CompletedTask)
+                .WaitAsync(Node.Tests.Support.Until.Patience);
 
             Assert.Equal(example.Printed, (List<string>)assembly.GetType("Console")!.GetProperty("Lines")!.GetValue(null)!);
         }

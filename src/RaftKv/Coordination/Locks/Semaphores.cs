@@ -20,7 +20,7 @@ public sealed class Semaphores
     public async ValueTask<SemaphoreHandle> AcquireAsync(
         string name, int countMax, WaitOptions? options = null, CancellationToken cancellationToken = default) =>
         await AcquireOrDefaultAsync(name, countMax, options, cancellationToken).InPlace()
-            ?? throw HoldRules.TooLate($"No place of the semaphore '{name}' was free", (options ?? WaitOptions.Default).WaitTimeout, isOwn: false);
+            ?? throw HoldRules.TooLate($"No slot of the semaphore '{name}' was free", (options ?? WaitOptions.Default).WaitTimeout, isOwn: false);
 
     /// <summary>Acquires a slot of a semaphore, or returns null if none is free within <see cref="WaitOptions.WaitTimeout"/>.</summary>
     /// <param name="name">The semaphore's name.</param>

@@ -18,7 +18,7 @@ internal static class HoldRules
         if (options.TimeToLive < TimeToLiveMin || options.TimeToLive > TimeToLiveMax)
         {
             throw new InvalidRequestException(RequestError.TimeToLiveOutOfRange,
-                $"TimeToLive is {options.TimeToLive}, but must be between 100 ms and a day: others wait for as long when a holder dies.");
+                $"TimeToLive is {options.TimeToLive}, but must be between 100 ms and one day.");
         }
         if (options is WaitOptions { WaitTimeout: var timeout } && timeout < TimeSpan.Zero && timeout != Timeout.InfiniteTimeSpan)
             throw new InvalidRequestException(RequestError.LimitOutOfRange, $"WaitTimeout is {timeout}, but must be 0 or more, or infinite.");
@@ -38,8 +38,8 @@ internal static class HoldRules
     /// <param name="isOwn">Whether this process itself was in the way.</param>
     public static RaftKvException TooLate(string what, TimeSpan timeout, bool isOwn)
     {
-        string who = isOwn ? " This process itself holds it or waits for it: whoever holds something cannot take it again." : "";
-        return new RaftKvException($"{what} within {timeout}; nobody waits for it any more.{who}", WriteOutcome.NotApplied)
+        string who = isOwn ? " This process itself holds it or is waiting for it, and locks are not reentrant." : "";
+        return new RaftKvException($"{what} within {timeout}, so the wait was abandoned.{who}", WriteOutcome.NotApplied)
         {
             Error = RaftKvError.Timeout,
         };
