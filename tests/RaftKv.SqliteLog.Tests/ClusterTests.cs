@@ -46,7 +46,7 @@ public sealed class ClusterTests
 
         await cluster.OpenAsync(3);
 
-        await Until.True(() => cluster.Said("Node 3, group 0 gave its damaged log up"), "it begins a new log");
+        await Until.True(() => cluster.Said("Node 3, group 0 discarded its damaged log"), "it begins a new log");
         await Until.True(
             () => cluster.Said("Node 3, group 0 took the state") || cluster.Said("Node 3, group 0 was rebuilt"), "it has another member's state");
         await cluster.UntilAllVoteAsync();
