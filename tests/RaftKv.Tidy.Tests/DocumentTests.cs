@@ -59,6 +59,25 @@ public sealed partial class DocumentTests
     }
 
     [Fact]
+    public void Every_heading_that_a_document_links_to_exists()
+    {
+        List<string> missing = [];
+        foreach (string document in Documents())
+        {
+            foreach (Match link in Link().Matches(WithoutFences(Repository.Read(document))))
+            {
+                if (link.Groups[1].Value.Split('#') is not [string page, string anchor] || page.Contains("://", StringComparison.Ordinal))
+                    continue;
+                string target = Path.Combine(Repository.Root, page.Length == 0 ? document : Path.Combine(Path.GetDirectoryName(document)!, page));
+                if (!File.Exists(target) || !Anchors(File.ReadAllText(target)).Contains(anchor, StringComparer.OrdinalIgnoreCase))
+                    missing.Add($"{document}: link to {link.Groups[1].Value}");
+            }
+        }
+
+        Offenders.None(missing);
+    }
+
+    [Fact]
     public void The_architecture_draws_every_project()
     {
         string drawing = Repository.Read("docs/internals/architecture.md");
@@ -69,6 +88,13 @@ public sealed partial class DocumentTests
     private static IEnumerable<string> Documents() => Repository.Files("", ".md");
 
     private static string WithoutFences(string text) => Fence().Replace(text, "");
+
+    // As GitHub derives them: punctuation is dropped, and spaces become hyphens.
+    private static IEnumerable<string> Anchors(string page) => Heading().Matches(WithoutFences(page))
+        .Select(heading => string.Concat(heading.Groups[1].Value.Trim().Replace(' ', '-').Where(c => char.IsLetterOrDigit(c) || c is '-' or '_')));
+
+    [GeneratedRegex("^#+ (.*)$", RegexOptions.Multiline)]
+    private static partial Regex Heading();
 
     [GeneratedRegex("```.*?```", RegexOptions.Singleline)]
     private static partial Regex Fence();
