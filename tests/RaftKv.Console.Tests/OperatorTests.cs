@@ -79,7 +79,7 @@ public sealed class OperatorTests
 
         Assert.Equal(("2", Environment.ProcessId), ((string?)instance!["member"], (int)instance["process"]!));
         Assert.Equal((false, false), ((bool)missed["isActive"]!, (bool)missed["mayLead"]!));
-        Assert.Equal((HttpStatusCode.Conflict, "Member 3 does not answer, so it cannot lead."), (status, (string?)answer["error"]));
+        Assert.Equal((HttpStatusCode.Conflict, "Member 3 is unreachable, so it cannot become the leader."), (status, (string?)answer["error"]));
     }
 
     [Fact]
