@@ -1,36 +1,33 @@
 namespace RaftKv.Storage;
 
-/// <summary>The base of what storage throws. Which subclass it is says what may be done next.</summary>
+/// <summary>The base class of storage errors. The subclass indicates how to recover.</summary>
 public abstract class StorageException(string message, Exception? inner = null) : Exception(message, inner);
 
-/// <summary>Bytes on disk are not what was written. Nothing of them was returned as data.</summary>
+/// <summary>Data on disk is corrupt. None of the corrupt data was returned.</summary>
 public sealed class StorageCorruptException(string file, long offset, string what)
     : StorageException($"{file}, offset {offset}: {what}")
 {
-    /// <summary>The file, as its directory names it.</summary>
+    /// <summary>The name of the file.</summary>
     public string File { get; } = file;
 
     /// <summary>Where the damage begins, in bytes from the start of the file.</summary>
     public long Offset { get; } = offset;
 }
 
-/// <summary>The device or the operating system refused an operation; the message names it and the file.</summary>
+/// <summary>The device or the operating system rejected an operation. The message includes the operation and the file.</summary>
 public sealed class StorageIoException(string message, Exception? inner = null) : StorageException(message, inner);
 
-/// <summary>The device has no room. What was there before is untouched; the operation may be tried again once space is free.</summary>
+/// <summary>The disk is full. Existing data is intact, and you can retry after freeing space.</summary>
 public sealed class StorageFullException(string message, Exception? inner = null) : StorageException(message, inner);
 
-/// <summary>An earlier failure left the state on disk unknown, so the component accepts nothing further. Reopen to recover.</summary>
+/// <summary>An earlier failure left the state on disk unknown, so the component rejects further work. Reopen it to recover.</summary>
 public sealed class StorageFailedException(string message, Exception? inner = null) : StorageException(message, inner);
 
-/// <summary>Another live process holds the directory.</summary>
+/// <summary>Another process has locked the directory.</summary>
 public sealed class StorageLockedException(string message, Exception? inner = null) : StorageException(message, inner);
 
-/// <summary>
-/// All memory that was given for pages is in use by operations under way. A read or a checkpoint may be tried again; a batch has to be
-/// dropped first.
-/// </summary>
+/// <summary>Running operations are using the whole page cache. You can retry a read or a checkpoint. Dispose a batch before you retry it.</summary>
 public sealed class StorageBusyException(string message) : StorageException(message);
 
-/// <summary>Storage does not work on this processor; the message says why. Nothing was touched.</summary>
+/// <summary>This processor is not supported. The message gives the reason. Nothing was changed.</summary>
 public sealed class StoragePlatformException(string message) : StorageException(message);

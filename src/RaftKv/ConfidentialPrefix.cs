@@ -1,25 +1,24 @@
 namespace RaftKv;
 
 /// <summary>
-/// Marks keys of an application's store as secrets, by being one of its services:
-/// <c>services.AddSingleton(new ConfidentialPrefix("tokens/"))</c>. The console and the etcd API of that application keep them from whoever is not
-/// authorized.
+/// Marks a key prefix as confidential, so that this application's console and etcd API hide it from unauthorized users. Register it as a service:
+/// <c>services.AddSingleton(new ConfidentialPrefix("tokens/"))</c>.
 /// </summary>
-/// <remarks>The cache and the keys of data protection are marked by the calls that add them. The application's own code reads all keys.</remarks>
+/// <remarks>The distributed cache and the data protection keys are marked automatically. The application's own code can read all keys.</remarks>
 public sealed class ConfidentialPrefix
 {
-    /// <summary>Marks all keys that begin with a text.</summary>
-    /// <param name="prefix">The text; not empty.</param>
-    /// <param name="storeKey">The key by which the store is got from the services; null, the default, for the one without a key.</param>
+    /// <summary>Marks all keys with a prefix as confidential.</summary>
+    /// <param name="prefix">The key prefix. It must not be empty.</param>
+    /// <param name="storeKey">The service key of the store. Default null, for the store that is registered without a key.</param>
     public ConfidentialPrefix(string prefix, string? storeKey = null)
     {
         ArgumentException.ThrowIfNullOrEmpty(prefix);
         (Prefix, StoreKey) = (prefix, storeKey);
     }
 
-    /// <summary>What the keys begin with.</summary>
+    /// <summary>The key prefix.</summary>
     public string Prefix { get; }
 
-    /// <summary>The key by which the store is got from the services; null for the one without a key.</summary>
+    /// <summary>The service key of the store, or null for the store that is registered without a key.</summary>
     public string? StoreKey { get; }
 }

@@ -2,46 +2,46 @@ using RaftKv.Raft;
 
 namespace RaftKv;
 
-/// <summary>A member's view of itself and of its cluster at one moment.</summary>
+/// <summary>A snapshot of a member's status, and of what it knows about its cluster.</summary>
 public sealed class KeyValueStoreStatus
 {
-    /// <summary>This member.</summary>
+    /// <summary>This member's ID.</summary>
     public required NodeId NodeId { get; init; }
 
-    /// <summary>What it is in the protocol.</summary>
+    /// <summary>The member's Raft role.</summary>
     public required Role Role { get; init; }
 
-    /// <summary>The protocol's current term.</summary>
+    /// <summary>The current Raft term.</summary>
     public required Term Term { get; init; }
 
-    /// <summary>The leader it follows or is; null while it knows none.</summary>
+    /// <summary>The current leader, which may be this member. Null if no leader is known.</summary>
     public required NodeId? Leader { get; init; }
 
-    /// <summary>The last log entry it knows to be committed.</summary>
+    /// <summary>The index of the last log entry that this member knows to be committed.</summary>
     public required LogIndex Committed { get; init; }
 
-    /// <summary>The last log entry that is part of its state.</summary>
+    /// <summary>The index of the last log entry that this member has applied.</summary>
     public required LogIndex Applied { get; init; }
 
-    /// <summary>The newest revision of its store; 1 when fresh.</summary>
+    /// <summary>The current revision of the member's store. An empty store starts at 1.</summary>
     public required long Revision { get; init; }
 
-    /// <summary>The oldest revision that can still be read; 0 when nothing was ever compacted.</summary>
+    /// <summary>The oldest revision that can be read, or 0 if the store was never compacted.</summary>
     public required long CompactedRevision { get; init; }
 
-    /// <summary>How large the store's file is, free pages included.</summary>
+    /// <summary>The size of the store's file, including free pages.</summary>
     /// <value>Bytes.</value>
     public long StoreBytes { get; init; }
 
-    /// <summary>How much of the store's file is in use.</summary>
-    /// <value>Bytes; the rest is given back by and by.</value>
+    /// <summary>The part of the store's file that is in use.</summary>
+    /// <value>Bytes. The rest is released gradually.</value>
     public long StoreBytesUsed { get; init; }
 
-    /// <summary>What to do about a history that dwarfs the store's data and that no option bounds; null while there is none such.</summary>
+    /// <summary>A warning with advice, if old revisions take up most of the store and no retention is configured. Otherwise null.</summary>
     public string? HistoryWarning { get; init; }
 
     /// <summary>
-    /// Whether its store was found to differ from that of the majority: it takes no requests until it was rebuilt from another member's.
+    /// Whether the member's store differs from the majority's. The member rejects requests until the store is rebuilt from another member.
     /// </summary>
     public bool IsRebuilding { get; init; }
 
@@ -57,6 +57,6 @@ public sealed class KeyValueStoreStatus
     /// <inheritdoc cref="Node.RaftNode.Conflict"/>
     public string? Conflict { get; init; }
 
-    /// <summary>Why the member has stopped working; null while it works.</summary>
+    /// <summary>The fault that stopped the member, or null while it is running.</summary>
     public Exception? Fault { get; init; }
 }

@@ -2,20 +2,20 @@ using RaftKv.Raft;
 
 namespace RaftKv;
 
-/// <summary>The one exception of the public surface. Its first question is whether the write happened.</summary>
-/// <param name="message">One sentence that says what failed.</param>
-/// <param name="outcome">Whether the write may have happened; for anything but a write, <see cref="WriteOutcome.NotApplied"/>.</param>
-/// <param name="leader">The leader as known when it failed, or null.</param>
-/// <param name="inner">What caused it, or null.</param>
+/// <summary>A RaftKv operation failed. <see cref="Error"/> gives the reason, and <see cref="Outcome"/> reports whether a write was applied.</summary>
+/// <param name="message">A description of the failure.</param>
+/// <param name="outcome">Whether the write was applied. For other operations, <see cref="WriteOutcome.NotApplied"/>.</param>
+/// <param name="leader">The leader at the time of the failure, or null.</param>
+/// <param name="inner">The exception that caused the failure, or null.</param>
 public sealed class RaftKvException(string message, WriteOutcome outcome, NodeId? leader = null, Exception? inner = null)
     : Exception(message, inner)
 {
-    /// <summary>Whether the write may have happened. <see cref="WriteOutcome.NotApplied"/> is safe to try again.</summary>
+    /// <summary>Whether the write was applied. It is safe to retry after <see cref="WriteOutcome.NotApplied"/>.</summary>
     public WriteOutcome Outcome { get; } = outcome;
 
-    /// <summary>The leader as known when the operation failed; null when none was known. A hint: it may have changed since.</summary>
+    /// <summary>The leader at the time of the failure, or null if none was known. The leader may have changed since.</summary>
     public NodeId? LeaderHint { get; } = leader;
 
-    /// <summary>Why it failed, for callers that act on it rather than show it.</summary>
+    /// <summary>The reason for the failure, as a code that programs can check.</summary>
     public RaftKvError Error { get; init; } = RaftKvError.Unspecified;
 }

@@ -4,8 +4,8 @@ using RaftKv.Storage.Wal;
 namespace RaftKv.Testing.Logs;
 
 /// <summary>
-/// What an <see cref="ILogStore"/> must do, as cases that any test framework can run: one test for each of <see cref="Names"/>, which calls
-/// <see cref="Run"/>.
+/// Conformance tests for an <see cref="ILogStore"/>, for any test framework. Write one test for each of <see cref="Names"/>, and call
+/// <see cref="Run"/> from it.
 /// </summary>
 public static class LogStoreConformance
 {
@@ -31,17 +31,17 @@ public static class LogStoreConformance
         ["Random_changes_and_power_cuts_leave_what_was_flushed"] = WithPowerCuts(Mixture),
     };
 
-    /// <summary>The cases, each a sentence.</summary>
+    /// <summary>The names of the test cases.</summary>
     public static IReadOnlyList<string> Names { get; } = [.. Cases.Keys];
 
     /// <summary>Runs one case.</summary>
     /// <param name="name">One of <see cref="Names"/>.</param>
-    /// <param name="harness">A fresh one; disposed of afterwards.</param>
+    /// <param name="harness">A new harness. This method disposes it.</param>
     /// <returns>
-    /// False when nothing was found but the harness cannot cut the power as the case needs it (<see cref="LogStoreHarness.CutsPower"/>,
-    /// <see cref="LogStoreHarness.Flush"/>): report the test as skipped.
+    /// False if the case found no fault, but the harness cannot simulate the power failure that the case needs
+    /// (<see cref="LogStoreHarness.CutsPower"/>, <see cref="LogStoreHarness.Flush"/>). Report the test as skipped in that case.
     /// </returns>
-    /// <exception cref="LogStoreFaultException">The store did not do as the case says, or threw.</exception>
+    /// <exception cref="LogStoreFaultException">The store failed the case, or threw an exception.</exception>
     public static bool Run(string name, LogStoreHarness harness)
     {
         ArgumentNullException.ThrowIfNull(harness);

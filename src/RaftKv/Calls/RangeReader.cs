@@ -4,10 +4,10 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv;
 
-/// <summary>A range of any size as of one moment, read in parts. For one caller at a time; its calls may wait for the disk.</summary>
+/// <summary>Reads a snapshot of a range of any size, in parts. It is not thread-safe, and its calls may block on disk reads.</summary>
 /// <remarks>
-/// Until it is disposed of, the space that is freed in the store meanwhile is not used again. Its calls throw <see cref="RaftKvException"/> once the
-/// member has stopped, and with <see cref="RaftKvError.Busy"/> when its store was replaced by another member's.
+/// Dispose it promptly, because the store cannot reuse the snapshot's space while it is open. Its calls throw <see cref="RaftKvException"/> after the
+/// member has stopped. They fail with <see cref="RaftKvError.Busy"/> if the member's store was replaced by a snapshot from another member.
 /// </remarks>
 public sealed class RangeReader : IDisposable
 {
@@ -33,36 +33,38 @@ public sealed class RangeReader : IDisposable
             StoreReader.Require(options.Revision > Revision ? RevisionStatus.Future : RevisionStatus.Compacted, options.Revision, _view);
     }
 
-    /// <summary>The store's revision at that moment.</summary>
+    /// <summary>The store revision of the snapshot.</summary>
     public long Revision { get; }
 
     /// <summary>Whether all pairs were read.</summary>
     public bool IsDone => _rest is null;
 
-    /// <summary>Whether the limit cut something off; known once <see cref="IsDone"/>.</summary>
+    /// <summary>Whether the range has more keys than the limit allowed to return. Valid once <see cref="IsDone"/> is true.</summary>
     public bool More { get; private set; }
 
-    /// <summary>Counts the keys of the range, before limit and bounds.</summary>
+    /// <summary>Counts the keys in the range, ignoring the limit and the revision filters.</summary>
     public long Count() => _count ??= Find(Queries.Count(_keys, _options.Revision)).Count;
 
-    /// <summary>Reads the next pairs: one at least, unless there are no more.</summary>
-    /// <param name="bytesMax">The most for keys and values, and 64 bytes for each pair.</param>
+    /// <summary>Reads the next pairs. It returns at least one pair, unless none are left.</summary>
+    /// <param name="bytesMax">The maximum size of the result, counting keys, values and 64 bytes per pair.</param>
     public IReadOnlyList<KeyValue> Read(int bytesMax)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(bytesMax);
         return Queries.Pairs(Next(_options.KeysOnly, bytesMax));
     }
 
-    /// <summary>The same into the caller's memory, which leaves less garbage. The pairs are good until that is used again.</summary>
-    /// <param name="buffer">Its length bounds them as in <see cref="Read(int)"/>. A first pair that is longer gets memory of its own.</param>
+    /// <summary>Reads the next pairs into a buffer, which allocates less. The pairs are valid until you reuse the buffer.</summary>
+    /// <param name="buffer">
+    /// Its length limits the result, as in <see cref="Read(int)"/>. If the first pair does not fit, it is allocated separately.
+    /// </param>
     public IReadOnlyList<KeyValue> Read(Memory<byte> buffer)
     {
         ArgumentOutOfRangeException.ThrowIfZero(buffer.Length, nameof(buffer));
         return Queries.Pairs(Next(_options.KeysOnly, buffer.Length, buffer));
     }
 
-    /// <summary>Goes through the pairs that are left without reading their values, for who must know the size of the whole beforehand.</summary>
-    /// <param name="visit">Takes each pair without its value, and the length that the value has when it is read.</param>
+    /// <summary>Visits the remaining pairs without reading their values, so that you can compute the total size in advance.</summary>
+    /// <param name="visit">Receives each pair without its value, and the length of that value.</param>
     public void Skim(Action<KeyValue, int> visit)
     {
         ArgumentNullException.ThrowIfNull(visit);
@@ -76,7 +78,7 @@ public sealed class RangeReader : IDisposable
     /// <summary>Goes back to the first pair.</summary>
     public void Rewind() => (_rest, _given) = (_options.CountOnly ? null : _keys, 0);
 
-    /// <summary>Lets go of that moment.</summary>
+    /// <summary>Releases the snapshot.</summary>
     public void Dispose() => _view.Dispose();
 
     private IReadOnlyList<Storage.Mvcc.KeyValue> Next(bool keysOnly, int bytesMax, Memory<byte> buffer = default)

@@ -34,8 +34,8 @@ internal sealed class StoreGuard(KeyValueStateMachine machine, long bytesMax)
     }
 
     public static RaftKvException Refusal(AlarmKind kind) => kind == AlarmKind.Corrupt
-        ? new("The members hold different states, and nobody knows who is right: puts and grants of leases are refused until that is settled.",
+        ? new("The members hold different states, and no majority agrees. Puts and new leases are rejected until that is resolved.",
             WriteOutcome.NotApplied) { Error = RaftKvError.Storage }
-        : new("The store is as large as it may be: delete keys and compact, and puts and grants of leases are taken again.",
+        : new("The store has reached its quota, so puts and new leases are rejected. Delete keys and compact, or raise StoreBytesMax.",
             WriteOutcome.NotApplied) { Error = RaftKvError.NoSpace };
 }

@@ -6,8 +6,8 @@ using RaftKv.Raft;
 namespace RaftKv.Housekeeping;
 
 /// <summary>
-/// The cluster's alarms. While one is on, every member refuses puts, transactions that might put, and grants of leases; reads, deletions,
-/// compaction and what exists of leases go on. The leader raises them, and ends them when their cause has gone.
+/// The cluster's alarms. While an alarm is active, every member rejects puts, transactions that contain a put, and new leases. Reads, deletes,
+/// compaction and existing leases keep working. The leader raises an alarm, and clears it when its cause is gone.
 /// </summary>
 public sealed class StoreAlarms
 {
@@ -18,27 +18,27 @@ public sealed class StoreAlarms
     internal StoreAlarms(IRaftNode node, KeyValueStateMachine machine, StoreProposer proposer) =>
         (_node, _machine, _proposer) = (node, machine, proposer);
 
-    /// <summary>The alarms that are on, as this member knows it.</summary>
+    /// <summary>The active alarms according to this member's local state, which may be stale.</summary>
     public IReadOnlyList<StoreAlarm> Current => _machine.Alarms;
 
-    /// <summary>The alarms that are on, as the leader knows it.</summary>
+    /// <summary>Lists the active alarms, with a linearizable read.</summary>
     public async ValueTask<IReadOnlyList<StoreAlarm>> ListAsync(CancellationToken cancellationToken = default)
     {
         await _node.ReadBarrierAsync(cancellationToken).InPlace();
         return Current;
     }
 
-    /// <summary>Raises an alarm that stays until <see cref="EndAsync"/>. One that is on already stays as it is.</summary>
-    /// <param name="kind">What it is about.</param>
-    /// <param name="member">The member it is for; default null: this one.</param>
-    /// <param name="cancellationToken">Ends the wait; it may still happen.</param>
+    /// <summary>Raises an alarm that stays active until <see cref="EndAsync"/>. An alarm that is already active is unchanged.</summary>
+    /// <param name="kind">The kind of alarm.</param>
+    /// <param name="member">The member to raise it for. Default null, for this member.</param>
+    /// <param name="cancellationToken">Cancels the wait. The alarm may still be raised.</param>
     public ValueTask RaiseAsync(AlarmKind kind, NodeId? member = null, CancellationToken cancellationToken = default) =>
         ChangeAsync(kind, member, isOver: false, cancellationToken);
 
-    /// <summary>Ends an alarm, if it is on. The leader raises it again if its cause is still there.</summary>
-    /// <param name="kind">What it is about.</param>
-    /// <param name="member">The member it is for; default null: this one.</param>
-    /// <param name="cancellationToken">Ends the wait; it may still happen.</param>
+    /// <summary>Clears an alarm, if it is active. The leader raises it again if its cause persists.</summary>
+    /// <param name="kind">The kind of alarm.</param>
+    /// <param name="member">The member that it was raised for. Default null, for this member.</param>
+    /// <param name="cancellationToken">Cancels the wait. The alarm may still be cleared.</param>
     public ValueTask EndAsync(AlarmKind kind, NodeId? member = null, CancellationToken cancellationToken = default) =>
         ChangeAsync(kind, member, isOver: true, cancellationToken);
 

@@ -9,8 +9,8 @@ using RaftKv.Raft.Messages;
 namespace RaftKv.Testing.Network;
 
 /// <summary>
-/// What an <see cref="ITransport"/> must do, as cases that any test framework can run: one test for each of <see cref="Names"/>, which
-/// calls <see cref="RunAsync"/>. Each case opens members 1 to 3 anew, and fails with a <see cref="TransportFaultException"/>.
+/// Conformance tests for an <see cref="ITransport"/>, for any test framework. Write one test for each of <see cref="Names"/>, and call
+/// <see cref="RunAsync"/> from it. Each case opens new members 1 to 3, and reports a failure with <see cref="TransportFaultException"/>.
 /// </summary>
 public sealed class TransportConformance
 {
@@ -51,13 +51,13 @@ public sealed class TransportConformance
 
     private TransportConformance(ITransportHarness harness) => _harness = harness;
 
-    /// <summary>The cases, each a sentence.</summary>
+    /// <summary>The names of the test cases.</summary>
     public static IReadOnlyList<string> Names { get; } = [.. Cases.Keys];
 
     /// <summary>Runs one case.</summary>
     /// <param name="name">One of <see cref="Names"/>.</param>
-    /// <param name="harness">A fresh one; disposed of afterwards.</param>
-    /// <exception cref="TransportFaultException">The transport did not do as the case says.</exception>
+    /// <param name="harness">A new harness. This method disposes it.</param>
+    /// <exception cref="TransportFaultException">The transport failed the case.</exception>
     public static async Task RunAsync(string name, ITransportHarness harness)
     {
         ArgumentNullException.ThrowIfNull(harness);

@@ -6,19 +6,19 @@ using RaftKv.Raft;
 namespace RaftKv.Testing.Network;
 
 /// <summary>
-/// Connects members of one process without sockets, in real time and on real threads; for virtual time there is
-/// <see cref="SimulatedNetwork"/>. Members find each other by their numbers, whatever address a peer is given.
+/// An in-process network that connects members without sockets, in real time and on real threads. For virtual time, use
+/// <see cref="SimulatedNetwork"/>. Messages are routed by member ID, so addresses are ignored.
 /// </summary>
-/// <param name="time">Where time comes from; default <see cref="TimeProvider.System"/>.</param>
+/// <param name="time">The clock. Default <see cref="TimeProvider.System"/>.</param>
 public sealed class MemoryNetwork(TimeProvider? time = null)
 {
     private readonly ConcurrentDictionary<NodeId, MemoryTransport> _members = new();
     private readonly ConcurrentDictionary<(NodeId From, NodeId To), bool> _cut = new();
 
-    /// <summary>Something to give as a member's address.</summary>
+    /// <summary>A placeholder address for a member.</summary>
     public static EndPoint AddressOf(NodeId member) => new DnsEndPoint($"member{member}.invalid", 1);
 
-    /// <summary>Opens a member's transport, without peers. Its number must not be open.</summary>
+    /// <summary>Opens a member's transport, initially without peers. The member must not already have an open transport.</summary>
     public MemoryTransport Open(NodeId member, ITransportReceiver receiver, ISnapshotSource? snapshots = null)
     {
         ArgumentNullException.ThrowIfNull(receiver);
@@ -28,10 +28,10 @@ public sealed class MemoryNetwork(TimeProvider? time = null)
             : throw new ArgumentException($"Member {member} is open already.", nameof(member));
     }
 
-    /// <summary>Cuts the link from one member to another; the way back stays as it is. States need both ways.</summary>
+    /// <summary>Cuts the link from one member to another, in that direction only. Snapshot transfers need both directions.</summary>
     public void Cut(NodeId from, NodeId to) => _cut[(from, to)] = true;
 
-    /// <summary>Mends every link.</summary>
+    /// <summary>Restores all links.</summary>
     public void Heal() => _cut.Clear();
 
     internal bool IsCut(NodeId from, NodeId to) => _cut.ContainsKey((from, to));
