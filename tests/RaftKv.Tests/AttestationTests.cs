@@ -24,7 +24,7 @@ public sealed class AttestationTests
         if (leads)
             await trio.LeadAsync(odd);
         writes = await RebuiltAsync(trio, odd, writes);
-        Assert.Contains(trio.Log.Lines, line => line.Contains($"Node {odd + 1}, group 0: its state is not what", StringComparison.Ordinal));
+        Assert.Contains(trio.Log.Lines, line => line.Contains($"Node {odd + 1}, group 0: its state differs", StringComparison.Ordinal));
         for (int i = 0; i < writes; i++)
             Assert.Equal($"value {i}", (await ReadAsync(trio.Stores[odd], $"k{i}"))!.ValueText);
         Assert.Equal(trio.Stores[(odd + 1) % 3].Hash(writes), trio.Stores[odd].Hash(writes));
