@@ -27,7 +27,7 @@ public static class EtcdDirectoryWriter
         ArgumentNullException.ThrowIfNull(members);
         string temporary = Path.Combine(dataDirectory, EtcdDirectory.MemberFolder + ".new");
         if (Directory.Exists(temporary))
-            Directory.Delete(temporary, recursive: true);
+            BusyFiles.DeleteDirectory(temporary);
         if (Directory.Exists(dataDirectory) && Directory.EnumerateFileSystemEntries(dataDirectory).Any())
             throw new EtcdFileException(dataDirectory, "is not empty; name a directory that is not there yet.");
         string files = Path.Combine(temporary, "snap");

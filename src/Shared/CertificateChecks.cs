@@ -28,7 +28,7 @@ internal static class CertificateChecks
         }
         try
         {
-            return (FitForTls(X509Certificate2.CreateFromPemFile(certificatePath, keyPath)), [.. chain.Skip(1)]);
+            return (TlsKeys.Usable(X509Certificate2.CreateFromPemFile(certificatePath, keyPath)), [.. chain.Skip(1)]);
         }
         catch (Exception e) when (e is CryptographicException or ArgumentException)
         {
@@ -61,15 +61,6 @@ internal static class CertificateChecks
             return reason is null ? true : throw new AuthenticationException($"The server is not trusted: {reason}.");
         };
         return tls;
-    }
-
-    /// <summary>Windows secures no connection with a key that is in memory alone. The result takes the given one's place.</summary>
-    public static X509Certificate2 FitForTls(X509Certificate2 certificate)
-    {
-        if (!OperatingSystem.IsWindows())
-            return certificate;
-        using (certificate)
-            return X509CertificateLoader.LoadPkcs12(certificate.Export(X509ContentType.Pkcs12), null);
     }
 
     /// <exception cref="CryptographicException">The file holds none.</exception>

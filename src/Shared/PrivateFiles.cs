@@ -38,7 +38,7 @@ internal static class PrivateFiles
     /// <summary>Makes a file to be written, in place of one that is there: that one may have wider rights.</summary>
     public static FileStream Create(string path)
     {
-        File.Delete(path);
+        BusyFiles.Delete(path);
         return Open(path, new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write, BufferSize = BufferBytes });
     }
 
@@ -57,9 +57,9 @@ internal static class PrivateFiles
     public static void Move(string from, string to)
     {
         if (Directory.Exists(from))
-            Directory.Move(from, to);
+            BusyFiles.MoveDirectory(from, to);
         else
-            File.Move(from, to, overwrite: true);
+            BusyFiles.Move(from, to, overwrite: true);
         (string source, string target) = (Path.GetDirectoryName(FullPath(from))!, Path.GetDirectoryName(FullPath(to))!);
         FlushDirectory(target);
         if (source != target)

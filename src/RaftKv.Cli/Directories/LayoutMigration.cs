@@ -24,7 +24,7 @@ internal static class LayoutMigration
         if (DataLayout.OuterIdentity(dataDirectory) is not null && !Directory.Exists(DataLayout.Store(dataDirectory)))
             PrivateFiles.Move(outer + ".new", outer);
         else
-            Directory.Delete(outer + ".new", recursive: true);
+            BusyFiles.DeleteDirectory(outer + ".new");
     }
 
     /// <summary>Moves what is beside <c>member</c>, if anything.</summary>
@@ -84,18 +84,18 @@ internal static class LayoutMigration
     {
         if (new FileInfo(path).LinkTarget == target)
             return;
-        File.Delete(path + ".link");
+        BusyFiles.Delete(path + ".link");
         try
         {
             // By a rename where there is a file, so that a server of the first layout never finds a store without its identity.
             if (File.Exists(path))
-                File.Move(File.CreateSymbolicLink(path + ".link", target).FullName, path, overwrite: true);
+                BusyFiles.Move(File.CreateSymbolicLink(path + ".link", target).FullName, path, overwrite: true);
             else
                 Directory.CreateSymbolicLink(path, target);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            File.Delete(path);
+            BusyFiles.Delete(path);
         }
     }
 }

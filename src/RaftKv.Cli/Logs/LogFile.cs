@@ -73,7 +73,7 @@ internal sealed class LogFile : TextWriter
     {
         _file!.Dispose();
         _file = null;
-        File.Move(_path, Stem + Now.ToString(Stamp, CultureInfo.InvariantCulture) + Path.GetExtension(_path));
+        BusyFiles.Move(_path, Stem + Now.ToString(Stamp, CultureInfo.InvariantCulture) + Path.GetExtension(_path));
         // Packing takes seconds, and who logs may be the thread that sends heartbeats.
         _tidying = _tidying.ContinueWith(_ => Tidy(), default, TaskContinuationOptions.LongRunning, TaskScheduler.Default);
     }
@@ -87,7 +87,7 @@ internal sealed class LogFile : TextWriter
             bool isPacked = path.EndsWith(Packed, StringComparison.Ordinal);
             bool isOld = _rotation!.DaysMax > 0 && (Now - at!.Value).TotalDays > _rotation.DaysMax;
             if (isOld || (_rotation.FilesMax > 0 && ++kept > _rotation.FilesMax))
-                File.Delete(path);
+                BusyFiles.Delete(path);
             else if (_rotation.Compresses && !isPacked)
                 Pack(path);
         }
@@ -109,6 +109,6 @@ internal sealed class LogFile : TextWriter
         using (FileStream plain = File.OpenRead(path))
         using (GZipStream packed = new(PrivateFiles.Create(path + Packed), CompressionLevel.Fastest))
             plain.CopyTo(packed);
-        File.Delete(path);
+        BusyFiles.Delete(path);
     }
 }

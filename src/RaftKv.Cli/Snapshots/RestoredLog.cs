@@ -30,7 +30,7 @@ internal sealed class RestoredLog
         foreach (string file in Directory.GetFiles(inner))
         {
             PrivateFiles.Write(Path.Combine(_place, Path.GetFileName(file)), File.ReadAllBytes(file));
-            File.Delete(file);
+            BusyFiles.Delete(file);
         }
         PrivateFiles.FlushDirectory(inner);
     }

@@ -43,7 +43,7 @@ internal static class CheckEtcdCommand
             }
             finally
             {
-                Directory.Delete(scratch, recursive: true);
+                BusyFiles.DeleteDirectory(scratch);
             }
         });
         return command;

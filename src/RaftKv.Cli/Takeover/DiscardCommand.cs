@@ -74,7 +74,7 @@ internal static class DiscardCommand
     private static void RemoveLog(string folder)
     {
         foreach (string file in Directory.GetFiles(folder, Segments).Concat([Path.Combine(folder, "0.tmp"), Path.Combine(folder, "1.tmp")]))
-            File.Delete(file);
+            BusyFiles.Delete(file);
         PrivateFiles.FlushDirectory(folder);
     }
 
@@ -87,7 +87,7 @@ internal static class DiscardCommand
         {
             // This fails while an etcd runs on it.
             File.OpenRead(database).Dispose();
-            File.Delete(database);
+            BusyFiles.Delete(database);
             PrivateFiles.FlushDirectory(files);
         }
         StoreCopy.Remove(files);

@@ -42,7 +42,7 @@ internal sealed record EtcdOrigin(long DatabaseBytes, DateTime DatabaseTime, str
     {
         if (!File.Exists(Path.Combine(store, FileName)))
             return;
-        File.Delete(Path.Combine(store, FileName));
+        BusyFiles.Delete(Path.Combine(store, FileName));
         PrivateFiles.FlushDirectory(store);
     }
 

@@ -72,7 +72,7 @@ internal static class ExportCommand
         }
         finally
         {
-            File.Delete(snapshot);
+            BusyFiles.Delete(snapshot);
         }
     }
 }

@@ -80,7 +80,7 @@ internal sealed class StoreCopy : IAsyncDisposable
     public static void Remove(string folder)
     {
         if (Directory.Exists(folder))
-            Directory.Delete(folder, recursive: true);
+            BusyFiles.DeleteDirectory(folder);
     }
 
     /// <summary>Copies a folder, if it is there, with those of its files that are wanted. One that goes away meanwhile is left out.</summary>

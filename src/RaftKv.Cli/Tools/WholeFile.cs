@@ -19,7 +19,7 @@ internal static class WholeFile
         }
         finally
         {
-            File.Delete(part);
+            BusyFiles.Delete(part);
         }
     }
 }

@@ -89,7 +89,7 @@ internal sealed class SpillFile(string folder) : IDisposable
         FileStream file = PrivateFiles.Open(path, options);
         // An open file needs no name there.
         if (!OperatingSystem.IsWindows())
-            File.Delete(path);
+            BusyFiles.Delete(path);
         return file;
     }
 }

@@ -16,6 +16,9 @@ internal sealed class DirectoryLock : IDisposable
 {
     private const string FileName = "LOCK";
 
+    // On Windows a virus scanner that reads the file looks like a holder of the lock, but only for a moment.
+    private static readonly TimeSpan ScannerWaitMax = TimeSpan.FromSeconds(1);
+
     // A lock belongs to an open file nearly everywhere, and to the process on some network file systems: this set covers those.
     private static readonly HashSet<string> HeldHere = new(StringComparer.Ordinal);
 
@@ -82,7 +85,7 @@ internal sealed class DirectoryLock : IDisposable
     {
         try
         {
-            return File.OpenHandle(path, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None);
+            return BusyFiles.Open(() => File.OpenHandle(path, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None), ScannerWaitMax);
         }
         catch (Exception error) when (OsErrors.IsFromTheSystem(error))
         {

@@ -107,8 +107,12 @@ public sealed class OsDirectory : IStorageDirectory
         ThrowIfFailed();
         try
         {
-            if (!replaces || !OperatingSystem.IsWindows() || !WindowsRename.TryReplace(Resolve(from), Resolve(to)))
-                File.Move(Resolve(from), Resolve(to), replaces);
+            (string source, string target) = (Resolve(from), Resolve(to));
+            BusyFiles.Retry(() =>
+            {
+                if (!replaces || !OperatingSystem.IsWindows() || !WindowsRename.TryReplace(source, target))
+                    File.Move(source, target, replaces);
+            });
         }
         catch (Exception error) when (OsErrors.IsFromTheSystem(error))
         {
@@ -122,7 +126,7 @@ public sealed class OsDirectory : IStorageDirectory
         ThrowIfFailed();
         try
         {
-            File.Delete(Resolve(name));
+            BusyFiles.Delete(Resolve(name));
         }
         catch (Exception error) when (OsErrors.IsFromTheSystem(error))
         {
@@ -204,7 +208,7 @@ public sealed class OsDirectory : IStorageDirectory
                     throw new IOException(LibC.Describe(refusal), refusal);
                 mode = FileMode.Open;
             }
-            return new OsFile(path, File.OpenHandle(path, mode, FileAccess.ReadWrite, share), lengthMax);
+            return new OsFile(path, BusyFiles.Open(() => File.OpenHandle(path, mode, FileAccess.ReadWrite, share)), lengthMax);
         }
         catch (Exception error) when (OsErrors.IsFromTheSystem(error))
         {

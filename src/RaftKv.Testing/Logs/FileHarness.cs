@@ -55,7 +55,7 @@ internal sealed class FileHarness : LogStoreHarness
     protected override void Dispose(bool disposing)
     {
         if (Directory.Exists(_root))
-            Directory.Delete(_root, recursive: true);
+            BusyFiles.DeleteDirectory(_root);
         base.Dispose(disposing);
     }
 

@@ -33,7 +33,7 @@ internal static class SelfSignedCertificate
         using X509Certificate2 certificate = request.CreateSelfSigned(now.AddHours(-1), now.AddYears((int)years));
         PrivateFiles.CreateDirectory(folder);
         // The certificate comes last, so that a crash leaves none beside another one's key.
-        File.Delete(files.Certificate);
+        BusyFiles.Delete(files.Certificate);
         Write(files.Key, key.ExportECPrivateKeyPem());
         Write(files.Certificate, certificate.ExportCertificatePem());
         return files;

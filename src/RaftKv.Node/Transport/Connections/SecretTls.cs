@@ -52,6 +52,6 @@ internal static class SecretTls
         using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         X509Certificate2 made = new CertificateRequest("CN=raftkv", key, HashAlgorithmName.SHA256)
             .CreateSelfSigned(DateTimeOffset.UnixEpoch, DateTimeOffset.UnixEpoch.AddYears(1000));
-        return SslStreamCertificateContext.Create(CertificateChecks.FitForTls(made), null, offline: true);
+        return SslStreamCertificateContext.Create(TlsKeys.Usable(made), null, offline: true);
     }
 }

@@ -144,7 +144,7 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
             policy.VerificationTime = options.Time.GetUtcNow().LocalDateTime;
             reason = null;
             SslStreamCertificateContext context =
-                SslStreamCertificateContext.Create(certificates.Certificate, certificates.Intermediates, offline: true);
+                SslStreamCertificateContext.Create(TlsKeys.Usable(certificates.Certificate), certificates.Intermediates, offline: true);
             return (context, policy, certificates.AcceptsUnnamed);
         }
         catch (Exception e)

@@ -23,16 +23,30 @@ internal sealed class SegmentFiles(IStorageDirectory directory, WalOptions optio
     /// <summary>Files that hold nothing needed; they become the next segments.</summary>
     public void AddSpare(string name)
     {
+        bool isTrusted;
         lock (_gate)
         {
-            if (!_distrusted.Remove(name) && _spares.Count < options.SpareSegmentsMax)
+            isTrusted = !_distrusted.Remove(name);
+            if (isTrusted && _spares.Count < options.SpareSegmentsMax)
             {
                 _spares.Add(name);
                 return;
             }
         }
 
-        directory.Delete(name);
+        try
+        {
+            directory.Delete(name);
+        }
+        catch (StorageIoException error) when (IsBusy(error))
+        {
+            // The file stays, as it would after a crash at this point. A damaged one is left to the next opening.
+            lock (_gate)
+            {
+                if (isTrusted)
+                    _spares.Insert(0, name);
+            }
+        }
     }
 
     /// <summary>
@@ -130,15 +144,33 @@ internal sealed class SegmentFiles(IStorageDirectory directory, WalOptions optio
             spare = isThere ? name : _spares.LastOrDefault();
         }
 
-        if (spare is null)
-            return directory.Create(name);
-        if (spare != name)
+        if (spare == name)
+            return directory.Open(name);
+        return spare is not null && TryTakeSpare(spare, name) ? directory.Open(name) : directory.Create(name);
+    }
+
+    // Another program may hold a spare file for long, as a backup agent does. A new file serves as well, and the busy one is tried last from now on.
+    private bool TryTakeSpare(string spare, string name)
+    {
+        bool isTaken = true;
+        try
         {
             directory.RenameNew(spare, name);
-            lock (_gate)
-                _spares.Remove(spare);
+        }
+        catch (StorageIoException error) when (IsBusy(error))
+        {
+            isTaken = false;
         }
 
-        return directory.Open(name);
+        lock (_gate)
+        {
+            _spares.Remove(spare);
+            if (!isTaken)
+                _spares.Insert(0, spare);
+        }
+
+        return isTaken;
     }
+
+    private static bool IsBusy(StorageIoException error) => error.InnerException is { } cause && BusyFiles.IsBusy(cause);
 }

@@ -25,7 +25,7 @@ internal sealed class FolderTarget(string folder) : IBackupTarget
         }
         finally
         {
-            File.Delete(path + Partial);
+            BusyFiles.Delete(path + Partial);
         }
         return Task.CompletedTask;
     }
@@ -47,7 +47,7 @@ internal sealed class FolderTarget(string folder) : IBackupTarget
 
     public Task DeleteAsync(string name, CancellationToken cancellationToken)
     {
-        File.Delete(Path.Combine(_folder, name));
+        BusyFiles.Delete(Path.Combine(_folder, name));
         return Task.CompletedTask;
     }
 
