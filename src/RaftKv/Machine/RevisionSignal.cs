@@ -94,7 +94,7 @@ internal sealed class RevisionSignal(bool continuesInline = false)
         lock (_gate)
         {
             Volatile.Write(ref _revision, revision);
-            _restarts++;
+            Volatile.Write(ref _restarts, _restarts + 1);
             waiters = TakeWaiters();
         }
         Restarted?.Invoke(revision);

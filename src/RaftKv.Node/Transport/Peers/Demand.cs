@@ -39,6 +39,8 @@ internal sealed class Demand(TimeSpan idleMax, TimeProvider time, Action start)
     public void Note()
     {
         _isNoted = true;
+        // End writes the other flag and then reads this one. Without a full fence, each could miss the other's write.
+        Interlocked.MemoryBarrier();
         if (!_isRunning)
             StartIfNeeded();
     }

@@ -12,9 +12,10 @@ internal sealed unsafe class FrameSupply : IDisposable
 {
     private const int EvictionBatch = 64;
     private const int SpinsBeforeSleep = 256;
-    private const int WaitsMax = SpinsBeforeSleep + 30_000;     // of a millisecond each
 
     private const string InHand = "is in the hand of operations under way";
+
+    private static readonly TimeSpan WaitMax = TimeSpan.FromSeconds(30);
 
     private readonly Lock _lock;
     private readonly string _fileName;
@@ -49,6 +50,7 @@ internal sealed unsafe class FrameSupply : IDisposable
     /// </remarks>
     public long Take(ReaderSlot reader)
     {
+        long? since = null;
         for (SpinWait wait = default; ; wait.SpinOnce(SpinsBeforeSleep))
         {
             lock (_lock)
@@ -56,7 +58,9 @@ internal sealed unsafe class FrameSupply : IDisposable
                 if (TryTake(reader, out long frame))
                     return frame;
             }
-            if (wait.Count >= WaitsMax)
+            // Measured and not counted: the shortest sleep lasts 15.6 ms on Windows.
+            since ??= TimeProvider.System.GetTimestamp();
+            if (TimeProvider.System.GetElapsedTime(since.Value) >= WaitMax)
                 throw NoMemory("was held by operations that take more than half a minute");
         }
     }

@@ -46,12 +46,13 @@ internal sealed unsafe class PageSeals(Lock cacheLock, PageTable table, FrameSup
         lock (cacheLock)
         {
             PageEntry* entry = table.Find(page);
+            // NeedsWriting and ChecksumOf read these without the lock, so each flag is released after what it vouches for.
             entry->Checksum = checksum;
-            entry->Unsealed = (byte)(isSealed ? 0 : 1);
+            Volatile.Write(ref entry->Unsealed, (byte)(isSealed ? 0 : 1));
             Volatile.Write(ref entry->Written, WrittenNow);
             if (entry->Dirty == 0)
                 return;
-            entry->Dirty = 0;
+            Volatile.Write(ref entry->Dirty, 0);
             dirty.Remove();
         }
     }
