@@ -1,0 +1,108 @@
+using System.Text;
+using RaftKv.Backups;
+using RaftKv.Commands;
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv.Tests.Backups;
+
+/// <summary>Whose state a restore gets when drills, copies and restored clusters have saved to one target.</summary>
+public sealed class LineageTests
+{
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_drill_is_never_taken_for_the_successor_of_an_idle_cluster(bool hasSameName)
+    {
+        await using Site site = new();
+        KeyValueStore production = await site.OpenAsync(site.Backup);
+        await Site.PutAsync(production, "who", "production");
+        await Site.SavedAsync(production);
+        string history = RestorePoint.Find(site.Newest).History;
+        KeyValueStore drill = await site.OpenAsync(new KeyValueStoreOptions
+        {
+            DataDirectory = site.NewDirectory(),
+            ClusterId = hasSameName ? new KeyValueStoreOptions().ClusterId : "drill",
+            Backup = site.Backup,
+            Restore = site.Newest,
+        });
+        await Site.PutAsync(drill, "who", "drill");
+        await Site.SavedAsync(drill);
+
+        // Under the same name only production can tell that it is still in use, which it does at the latest when it stops.
+        if (hasSameName)
+            await production.DisposeAsync();
+
+        string refusal = Refusal(site.Newest);
+        Assert.All(BackupReport.Examine(site.Newest).Ranges, range => Assert.Contains(range.History, refusal, StringComparison.Ordinal));
+        Assert.Equal("production", (await (await site.RestoreAsync(site.Newest with { History = history })).GetAsync("who"))!.ValueText);
+    }
+
+    [Theory]
+    [InlineData(1, 3, 1)]
+    [InlineData(3, 1, 1)]
+    [InlineData(1, 2, 5)]
+    [InlineData(1, 1, 0)]
+    public async Task After_a_directory_was_put_back_the_live_branch_is_restored(int abandonedFiles, int writesPerFile, int liveWrites)
+    {
+        await using Site site = new();
+        (string directory, string copy) = (site.NewDirectory(), site.NewDirectory());
+        KeyValueStore store = await site.OpenAsync(site.Backup, directory: directory);
+        await Site.PutAsync(store, "key", "common");
+        await Site.SavedAsync(store);
+        await store.DisposeAsync();
+        Site.CopyDirectory(directory, copy);
+        for (int file = 0; file < abandonedFiles; file++)
+            await WriteAndSaveAsync(site, directory, "abandoned", writesPerFile);
+
+        string[] live = await WriteAndSaveAsync(site, copy, "live", liveWrites);
+
+        Assert.Equal(live, await Site.ContentAsync(await site.RestoreAsync(site.Newest)));
+        Assert.Equal("common", (await (await site.RestoreAsync(site.Newest with { Revision = 2 })).GetAsync("key"))!.ValueText);
+        if (liveWrites != 1)
+            Assert.Contains("abandoned history", Refusal(site.Newest with { Revision = 3 }), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Two_branches_that_an_earlier_build_wrote_into_one_history_are_refused_by_name()
+    {
+        MemoryTarget target = new();
+        Add(target, new(1, DateTimeOffset.UnixEpoch, 0, 1, 1, 0), "");
+        Add(target, new(1, DateTimeOffset.UnixEpoch, 1, 2, 1, 0), "common");
+        BackupName abandoned = Add(target, new(1, DateTimeOffset.UnixEpoch.AddSeconds(1), 2, 5, 3, 1), "abandoned");
+        BackupName live = Add(target, new(1, DateTimeOffset.UnixEpoch.AddSeconds(2), 2, 3, 5, 1), "live");
+
+        string refusal = Refusal(new RestoreOptions { Target = target });
+
+        Assert.All([abandoned, live], file => Assert.Contains(file, refusal, StringComparison.Ordinal));
+        Assert.Equal(2, RestorePoint.Find(new RestoreOptions { Target = target, Revision = 2 }).Revision);
+    }
+
+    private static string Refusal(RestoreOptions options) => Assert.Throws<RaftKvException>(() => RestorePoint.Find(options)).Message;
+
+    private static BackupName Add(MemoryTarget target, BackupName name, string value)
+    {
+        BackupEntryWriter entries = new();
+        for (long revision = name.From + 1; revision <= name.Revision; revision++)
+        {
+            entries.Version(new StoredVersion
+            {
+                Key = "key"u8, Value = Encoding.UTF8.GetBytes(value), Revision = revision, Order = 0, CreateRevision = 1, Version = revision,
+            });
+        }
+        entries.End(name.Revision);
+        target.Files[name] = [.. BackupFrames.Write(name, [entries.Written]).SelectMany(piece => piece.ToArray())];
+        return name;
+    }
+
+    private static async Task<string[]> WriteAndSaveAsync(Site site, string directory, string value, int writes)
+    {
+        await using (KeyValueStore unsaved = await site.OpenAsync(null, directory: directory))
+        {
+            for (int write = 0; write < writes; write++)
+                await Site.PutAsync(unsaved, "key", value);
+        }
+        await using KeyValueStore store = await site.OpenAsync(site.Backup, directory: directory);
+        await Site.SavedAsync(store);
+        return await Site.ContentAsync(store);
+    }
+}
