@@ -111,7 +111,7 @@ public sealed class OsDirectory : IStorageDirectory
             BusyFiles.Retry(() =>
             {
                 if (!replaces || !OperatingSystem.IsWindows() || !WindowsRename.TryReplace(source, target))
-                    BusyFiles.Move(source, target, replaces);
+                    File.Move(source, target, replaces);
             });
         }
         catch (Exception error) when (OsErrors.IsFromTheSystem(error))
