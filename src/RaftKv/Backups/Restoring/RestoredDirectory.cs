@@ -75,9 +75,9 @@ internal static class RestoredDirectory
         try
         {
             foreach (string folder in ((string[])["store", "wal"]).Select(name => Path.Combine(root.FullName, name)).Where(Directory.Exists))
-                Directory.Delete(folder, recursive: true);
-            File.Delete(Path.Combine(root.FullName, "founding"));
-            File.Delete(Path.Combine(root.FullName, "LOCK"));
+                BusyFiles.DeleteDirectory(folder);
+            BusyFiles.Delete(Path.Combine(root.FullName, "founding"));
+            BusyFiles.Delete(Path.Combine(root.FullName, "LOCK"));
             foreach (DirectoryInfo folder in absent.TakeWhile(static folder => !Directory.EnumerateFileSystemEntries(folder.FullName).Any()))
                 folder.Delete();
         }
