@@ -50,6 +50,7 @@ internal sealed class RecoveryStory(BackupSite lost, SplittableRandom random, bo
             Check.CheckNewest(_hasRival);
         }
         Check.CheckAll(samples: 2);
+        Check.CheckWindow(share: 0.7);
         if (!Live.HasDrawnId && Live.Store.History.ReadBound() == 0)
             throw new SimulationException("Restore: the restored cluster has lost the history bound that Peers gives it.");
     }

@@ -33,7 +33,8 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
         CheckNewest(mayBeAmbiguous: true);
         BackupRange[] ranges = [.. BackupReport.Examine(own).Ranges.Where(range => range.History == own.History)];
         SavedFile[] files = [.. Changes.Where(file => file.Name!.History == Newest!.Name!.History).OrderBy(static file => file.Index)];
-        CheckWindow(files);
+        // Monotonic clocks may run twice as fast, and every failover counts as an interval.
+        CheckWindow(share: 0.25);
         for (int sample = 0; sample < samples && ranges.Length > 0; sample++)
         {
             BackupRange range = ranges[random.Next(ranges.Length)];
@@ -62,6 +63,14 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
                 && refusal.Message.Contains(Own!.History!, StringComparison.Ordinal);
             Require((mayBeAmbiguous && listsBoth) || IsOfFile(refusal), $"The newest state is refused: {refusal.Message}");
         }
+    }
+
+    /// <summary>Retention keeps every state for at least the given share of the restore window.</summary>
+    public void CheckWindow(double share)
+    {
+        TimeSpan least = share * (BackupSite.Keep - 1) * BackupSite.FullInterval;
+        SavedFile? gone = Target.Written.Find(file => file.DeletedAt - file.Time < least && IsRecorded(file));
+        Require(gone is null, $"{gone?.Name} was deleted {(gone?.DeletedAt - gone?.Time)?.TotalSeconds} s after it was saved.");
     }
 
     public RestorePoint Find(RestoreOptions options) => RestorePoint.Find(options, site.Now, default);
@@ -166,14 +175,5 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
                 && (options.Time < site.Now || files.Any(file => !file.IsClockRight && file.Name!.Time < site.Now));
             Require(last is null || isOfClock || IsOfFile(refusal), $"{BackupName.Describe(options.Time!.Value)} is refused: {refusal.Message}");
         }
-    }
-
-    // Retention never deletes a recent state. The margin is for monotonic clocks that run twice as fast and for frequent failovers.
-    private void CheckWindow(SavedFile[] files)
-    {
-        DateTimeOffset start = site.Now - ((BackupSite.Keep - 1) * BackupSite.FullInterval / 4);
-        SavedFile? gone = Target.Written.Find(file => IsRecorded(file) && !file.Name!.IsFull && file.Time > start && !files.Contains(file)
-            && file.Name!.History == Newest!.Name!.History);
-        Require(Target.IsDamaged || gone is null, $"{gone?.Name} was deleted {(site.Now - gone?.Time)?.TotalSeconds} s after it was saved.");
     }
 }

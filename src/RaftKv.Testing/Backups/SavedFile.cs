@@ -22,6 +22,9 @@ internal sealed class SavedFile
     /// <summary>The process and the term in which it was written.</summary>
     public required (object Process, long Term) Writer { get; init; }
 
+    /// <summary>The true time at which a member deleted it.</summary>
+    public DateTimeOffset? DeletedAt { get; set; }
+
     public bool IsGarbled { get; set; }
 
     public byte[] Bytes { get; set; } = [];

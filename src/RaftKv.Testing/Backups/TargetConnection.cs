@@ -41,7 +41,9 @@ internal sealed class TargetConnection(BackupSite site, SimulatedNode node, Spli
     public Task DeleteAsync(string name, CancellationToken cancellationToken) => RequestAsync(() =>
     {
         site.Cluster.Note(node.Id, $"deletes {name}");
-        return Target.Files.Remove(name);
+        if (Target.Files.Remove(name, out SavedFile? file))
+            file.DeletedAt = site.Now;
+        return true;
     });
 
     public override string ToString() => Target.ToString();

@@ -14,6 +14,10 @@ internal sealed class BackupKeeper : IDisposable
 
     private static readonly TimeSpan PassMax = TimeSpan.FromMilliseconds(250);
 
+    // A new cluster takes writes a moment before it activates the format that backups need.
+    private static readonly TimeSpan FormatTime = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan FormatPause = TimeSpan.FromMilliseconds(20);
+
     // Closing waits so long for the threads, so that files are closed; one that hangs in the target is left behind.
     private static readonly TimeSpan StopPatience = TimeSpan.FromSeconds(2);
 
@@ -88,6 +92,10 @@ internal sealed class BackupKeeper : IDisposable
     /// <param name="timeout">How long to wait for that.</param>
     public async Task SaveLastAsync(TimeSpan timeout)
     {
+        long start = _node.Time.GetTimestamp();
+        TimeSpan formatTime = FormatTime < timeout / 2 ? FormatTime : timeout / 2;
+        while (_node.Status is { StopReason: null, Raft.Role: Role.Leader } early && !Leads(early) && _node.Time.GetElapsedTime(start) < formatTime)
+            await Task.Delay(FormatPause, _node.Time).InPlace();
         RaftNodeStatus status = _node.Status;
         lock (_lock)
         {
@@ -101,7 +109,8 @@ internal sealed class BackupKeeper : IDisposable
         }
         try
         {
-            await (_lastRound?.Running ?? Task.CompletedTask).WaitAsync(timeout, _node.Time).InPlace();
+            TimeSpan left = TimeSpan.FromTicks(Math.Max(0, (timeout - _node.Time.GetElapsedTime(start)).Ticks));
+            await (_lastRound?.Running ?? Task.CompletedTask).WaitAsync(left, _node.Time).InPlace();
         }
         catch (TimeoutException)
         {
