@@ -10,7 +10,7 @@ namespace RaftKv.Testing.Backups;
 internal sealed class RecoveryStory(BackupSite lost, SplittableRandom random, bool areObjectsSound) : IDisposable
 {
     private const int Steps = 5;
-    private const int RepairRoundsMax = 40;
+    private const int RepairSavesMax = 4;
 
     private static readonly string Name = new KeyValueStoreOptions().ClusterId;
 
@@ -50,7 +50,7 @@ internal sealed class RecoveryStory(BackupSite lost, SplittableRandom random, bo
             Check.CheckNewest(_hasRival);
         }
         Check.CheckAll(samples: 2);
-        Check.CheckWindow(share: 0.7);
+        Check.CheckWindow(share: 0.5);
         if (!Live.HasDrawnId && Live.Store.History.ReadBound() == 0)
             throw new SimulationException("Restore: the restored cluster has lost the history bound that Peers gives it.");
     }
@@ -166,10 +166,10 @@ internal sealed class RecoveryStory(BackupSite lost, SplittableRandom random, bo
         int written = target.Written.Count;
         for (int round = 0; !target.Written.Skip(written).Any(static file => file.Name is { Parent: 0, IsFull: false }); round++)
         {
-            // A planned full backup repairs it too, but much later.
+            // A planned full backup may come first, and repairs it too.
             if (target.Written.Skip(written).Any(static file => file.Name is { IsFull: true }))
                 return;
-            if (round == RepairRoundsMax)
+            if (round == RepairSavesMax)
                 throw new SimulationException($"Restore: the damage to {name} goes unnoticed.");
             Put();
             Live.Save();
