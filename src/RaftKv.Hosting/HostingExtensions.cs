@@ -100,8 +100,12 @@ public static class HostingExtensions
     {
         RaftKvOptions options = provider.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(name);
         ILoggerFactory? logs = provider.GetService<ILoggerFactory>();
-        KeyValueStore store =
-            KeyValueStore.Prepare(OptionsValidation.SetupOf(options, provider.GetService<IHostEnvironment>()).Make(logs), opensOnDemand: true);
+        StoreSetup setup = OptionsValidation.SetupOf(options, provider.GetService<IHostEnvironment>());
+        DirectorySlot? slot = DirectorySlot.Count(options) is > 1 and var count ? DirectorySlot.Take(setup.Make(null).DataDirectory!, count) : null;
+        options.DataDirectory ??= slot?.Path;
+        KeyValueStore store = KeyValueStore.Prepare(setup.Make(logs), opensOnDemand: true);
+        if (slot is not null)
+            _ = store.Completion.ContinueWith(_ => slot.Dispose(), default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
         if (logs is not null)
             StoreLoggers.Add(store, logs.CreateLogger<KeyValueStore>());
         return store;

@@ -18,7 +18,7 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
     protected IKeyValueStore Store { get; } = store;
 
     /// <summary>The name of the election: instances of one name take turns.</summary>
-    /// <value>Default <c>services/</c> and the type's full name.</value>
+    /// <value>Default <c>services/</c> and the type's full name. The assembly versions in the name of a generic type are ignored.</value>
     protected virtual string ElectionName => $"services/{GetType().FullName}";
 
     /// <summary>How long an instance that is silent keeps the others out.</summary>
@@ -42,12 +42,12 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
     protected sealed override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
         byte[] instance = System.Text.Encoding.UTF8.GetBytes($"{Environment.MachineName}/{Environment.ProcessId}");
-        HoldOptions options = new() { TimeToLive = TimeToLive };
+        VersionedElection election = new(Store, ElectionName, instance, new HoldOptions { TimeToLive = TimeToLive });
         while (!stoppingToken.IsCancellationRequested)
         {
             try
             {
-                await foreach (Leadership turn in Store.Elections.LeadAsync(ElectionName, instance, options, stoppingToken).ConfigureAwait(false))
+                await foreach (Leadership turn in election.LeadAsync(stoppingToken).ConfigureAwait(false))
                     await TakeTurnAsync(turn).ConfigureAwait(false);
             }
             catch (Exception failed) when (Outages.IsPassing(Store, failed))

@@ -176,6 +176,24 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
         _parts.Publisher.Leaders.AfterAsync(known, cancellationToken);
 
     /// <summary>
+    /// Announces that the process is shutting down. The node hands over its leadership and, with <see cref="RaftNodeOptions.Peers"/>, its vote. It
+    /// is no longer ready, but serves requests until it is disposed. Call this on SIGTERM, before the application drains its requests.
+    /// </summary>
+    /// <param name="gracePeriod">
+    /// How long the process may still run, or <see cref="Timeout.InfiniteTimeSpan"/>. If the node's exit would end the quorum and a learner
+    /// exists, <see cref="DisposeAsync"/> waits this long from now, even beyond <see cref="RaftNodeOptions.StopTimeout"/>. The first call decides.
+    /// </param>
+    /// <returns>Completes when the vote has moved or cannot move, and at the latest when the grace period ends.</returns>
+    /// <exception cref="ArgumentOutOfRangeException"><paramref name="gracePeriod"/> is negative.</exception>
+    public Task PrepareStopAsync(TimeSpan gracePeriod)
+    {
+        if (gracePeriod == Timeout.InfiniteTimeSpan)
+            gracePeriod = TimeSpan.MaxValue;
+        ArgumentOutOfRangeException.ThrowIfLessThan(gracePeriod, TimeSpan.Zero);
+        return _parts.DrainAsync((long)Math.Ceiling(gracePeriod / _options.TickInterval));
+    }
+
+    /// <summary>
     /// Stops the node: new requests are refused as <see cref="RaftKvError.Stopped"/>, those under way end, a leader hands over to
     /// another member; then what is queued for the disk is written, and connections and files are closed.
     /// </summary>

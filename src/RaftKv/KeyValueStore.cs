@@ -667,6 +667,11 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         remove => _leaderEvents.Remove(value);
     }
 
+    /// <inheritdoc cref="RaftNode.PrepareStopAsync"/>
+    /// <remarks>A store that was added with <c>AddRaftKv</c> calls this automatically. It does nothing while the store is not open.</remarks>
+    public Task PrepareStopAsync(TimeSpan gracePeriod) =>
+        ((_node as OpeningNode)?.Member ?? _node as RaftNode)?.PrepareStopAsync(gracePeriod) ?? Task.CompletedTask;
+
     /// <summary>
     /// Stops the member: new requests are refused, those under way end, a leader hands over to another member, watches end, what is
     /// queued for the disk is written, files are closed. Then the directory can be opened again.

@@ -37,6 +37,9 @@ internal sealed class TestHost : IDisposable
     /// <inheritdoc cref="Start(ProcessStartInfo)"/>
     public HostProcess Start(string program, params IEnumerable<string> arguments) => Start(new ProcessStartInfo(program, arguments));
 
+    /// <summary>Runs lines of the shell on it, which must succeed.</summary>
+    public void Run(string script) => _own.Run(script);
+
     /// <summary>Takes its link down. Its connections stay as they are, on both sides.</summary>
     public void Unplug() => _switch.Run($"ip link set dev {Port} down");
 

@@ -10,8 +10,8 @@ namespace RaftKv.Hosting.HttpPort;
 /// <summary>Kestrel, whose stop the application waits for only until its own requests have ended.</summary>
 /// <remarks>
 /// Kestrel is the first service to stop, and waits for all connections. The store is the last, and needs the members' connections until then: for
-/// the requests and services that still use it, and to hand leadership and votes over. So Kestrel stops listening as always, and ends its stop
-/// beside the others, when the store has closed those connections.
+/// the requests and services that still use it. So Kestrel listens until votes and leadership have moved, because new voters must connect, and
+/// it ends its stop beside the other services, when the store has closed those connections.
 /// </remarks>
 internal sealed class DeferredStopServer(IServer kestrel, PeerEndpoint endpoint, IOptions<HostOptions> host) : IServer
 {
@@ -38,9 +38,17 @@ internal sealed class DeferredStopServer(IServer kestrel, PeerEndpoint endpoint,
         endpoint.NoteListening();
     }
 
-    public Task StopAsync(CancellationToken cancellationToken) => endpoint.HasMembers
-        ? Task.WhenAny(StopInTimeAsync(cancellationToken), endpoint.DrainAsync()).Unwrap()
-        : kestrel.StopAsync(cancellationToken);
+    public async Task StopAsync(CancellationToken cancellationToken)
+    {
+        if (!endpoint.HasMembers)
+        {
+            await kestrel.StopAsync(cancellationToken).ConfigureAwait(false);
+            return;
+        }
+
+        await endpoint.HandOverAsync(host.Value.ShutdownTimeout).WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Task.WhenAny(StopInTimeAsync(cancellationToken), endpoint.DrainAsync()).Unwrap().ConfigureAwait(false);
+    }
 
     // The services dispose of Kestrel, which waits for the end of its stop.
     public void Dispose()

@@ -8,9 +8,9 @@ namespace RaftKv.Hosting.HttpPort;
 
 /// <summary>A member's connections over HTTP: it dials the ports of the others, and is handed what arrives at its application's port.</summary>
 /// <param name="options">The store's, which are complete only after this was made.</param>
-/// <param name="ownPorts">Waits until the application listens, and says where.</param>
+/// <param name="bound">Waits until the application listens, and says where.</param>
 [SuppressMessage("Usage", "CA2213", Justification = "The source has no timer, and requests that come late ask for its token.")]
-internal sealed class HttpConnections(RaftKvOptions options, Func<CancellationToken, Task<int[]>> ownPorts) : IConnectionProvider, IDisposable
+internal sealed class HttpConnections(RaftKvOptions options, Func<CancellationToken, Task<IPEndPoint[]>> bound) : IConnectionProvider, IDisposable
 {
     private const int BacklogMax = 128;
 
@@ -31,10 +31,10 @@ internal sealed class HttpConnections(RaftKvOptions options, Func<CancellationTo
     public async ValueTask<MemberConnection> DialAsync(EndPoint address, CancellationToken cancellationToken)
     {
         // Answers come on connections that the others dial, so there is no use in speaking earlier.
-        int[] ports = await ownPorts(cancellationToken).ConfigureAwait(false);
+        IPEndPoint[] places = await bound(cancellationToken).ConfigureAwait(false);
         _dialer ??= new HttpDialer(ClusterId);
         (Stream stream, IPAddress local) = await _dialer.DialAsync(address, cancellationToken).ConfigureAwait(false);
-        return new MemberConnection(stream) { OwnAddress = ports is [] ? null : At(local, ChoosePort(ports, address)) };
+        return new MemberConnection(stream) { OwnAddress = places is [] ? null : OwnAddress(places, address, local) };
     }
 
     public ValueTask<MemberConnection> AcceptAsync(CancellationToken cancellationToken) => _backlog.Reader.ReadAsync(cancellationToken);
@@ -51,6 +51,17 @@ internal sealed class HttpConnections(RaftKvOptions options, Func<CancellationTo
 
     /// <summary>The store has stopped: ends the requests that it has not ended itself.</summary>
     public void Dispose() => _closed.Cancel();
+
+    // The system chooses the local address of a connection, and the server need not listen there.
+    private IPEndPoint OwnAddress(IPEndPoint[] places, EndPoint dialed, IPAddress local)
+    {
+        IPEndPoint own = At(local, ChoosePort([.. places.Select(static place => place.Port)], dialed));
+        IPEndPoint[] atPort = [.. places.Where(place => place.Port == own.Port)];
+        return atPort.Any(place => place.Equals(own) || place.Address.Equals(IPAddress.Any) || place.Address.Equals(IPAddress.IPv6Any))
+            ? own
+            : atPort.OrderBy(place => IPAddress.IsLoopback(place.Address) != IPAddress.IsLoopback(own.Address))
+                .ThenBy(place => place.AddressFamily != own.AddressFamily).First();
+    }
 
     // Of an application with several ports, the one at which the replicas look for each other.
     private int ChoosePort(int[] ports, EndPoint dialed) => (options.Peers ?? "").Split([',', ';'], StringSplitOptions.TrimEntries)

@@ -1,6 +1,7 @@
 using Microsoft.AspNetCore.Hosting.Server;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Options;
 
 namespace RaftKv.Hosting.HttpPort;
 
@@ -18,7 +19,7 @@ internal sealed class HttpPortService(KeyValueStore store, RaftKvOptions options
             ?? throw new InvalidOperationException("UseHttpPort needs a web application, and this one has no server: leave it out, and use TCP.");
         _closesFirst = server is not DeferredStopServer;
         PeerEndpoint endpoint = services.GetRequiredService<PeerEndpoint>();
-        endpoint.Add(connections);
+        endpoint.Add(connections, store);
         services.GetRequiredService<IHostApplicationLifetime>().ApplicationStarted.Register(endpoint.NoteListening);
         _ = store.Completion.ContinueWith(_ => connections.Dispose(), CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
         return Task.CompletedTask;
@@ -26,7 +27,13 @@ internal sealed class HttpPortService(KeyValueStore store, RaftKvOptions options
 
     /// <inheritdoc/>
     /// <remarks>A server that was set after <c>UseHttpPort</c> would wait for the members' connections, and leave none to hand over by.</remarks>
-    public Task StoppingAsync(CancellationToken cancellationToken) => _closesFirst ? store.DisposeAsync().AsTask() : Task.CompletedTask;
+    public async Task StoppingAsync(CancellationToken cancellationToken)
+    {
+        if (!_closesFirst)
+            return;
+        await store.PrepareStopAsync(services.GetRequiredService<IOptions<HostOptions>>().Value.ShutdownTimeout).ConfigureAwait(false);
+        await store.DisposeAsync().ConfigureAwait(false);
+    }
 
     public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 

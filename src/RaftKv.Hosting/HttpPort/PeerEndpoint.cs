@@ -20,7 +20,8 @@ internal sealed class PeerEndpoint(IServiceProvider services) : IStartupFilter
     private readonly TaskCompletionSource _drained = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Lock _lock = new();
     private volatile HttpConnections[] _members = [];
-    private volatile int[] _ports = [];
+    private volatile KeyValueStore[] _stores = [];
+    private volatile IPEndPoint[] _bound = [];
 
     // The application's requests under way, and one more until it stops.
     private int _requests = 1;
@@ -31,24 +32,28 @@ internal sealed class PeerEndpoint(IServiceProvider services) : IStartupFilter
     public void NoteListening()
     {
         ICollection<string> urls = services.GetRequiredService<IServer>().Features.Get<IServerAddressesFeature>()?.Addresses ?? [];
-        _ports = [.. urls.Select(static url => BindingAddress.Parse(url).Port).Where(static port => port > 0)];
+        _bound = [.. urls.Select(BindingAddress.Parse).Where(static url => url.Port > 0)
+            .Select(static url => new IPEndPoint(IPAddress.TryParse(url.Host, out IPAddress? host) ? host : IPAddress.Any, url.Port))];
         _listening.TrySetResult();
     }
 
-    /// <summary>Waits a moment until the server listens, and says on which ports.</summary>
-    public async Task<int[]> PortsAsync(CancellationToken token)
+    /// <summary>Waits a moment until the server listens, and says where. A host name counts as any address.</summary>
+    public async Task<IPEndPoint[]> BoundAsync(CancellationToken token)
     {
         await _listening.Task.WaitAsync(StartPatience, token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (!_listening.Task.IsCompleted)
             throw new IOException("this application does not listen yet, and with UseHttpPort its start must not wait for the other members");
-        return _ports;
+        return _bound;
     }
 
-    public void Add(HttpConnections member)
+    public void Add(HttpConnections member, KeyValueStore store)
     {
         lock (_lock)
-            _members = [.. _members, member];
+            (_members, _stores) = ([.. _members, member], [.. _stores, store]);
     }
+
+    /// <summary>Completes when no other member needs to connect to the stores any more.</summary>
+    public Task HandOverAsync(TimeSpan gracePeriod) => Task.WhenAll(_stores.Select(store => store.PrepareStopAsync(gracePeriod)));
 
     /// <summary>Completes when none of the application's own requests is under way.</summary>
     public Task DrainAsync()

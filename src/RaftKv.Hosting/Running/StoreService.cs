@@ -28,9 +28,18 @@ internal sealed class StoreService(
         return base.StartAsync(cancellationToken);
     }
 
-    public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+    public Task StartedAsync(CancellationToken cancellationToken)
+    {
+        // Callbacks run one after the other, the newest first. Registering late puts this one before those that block.
+        lifetime?.ApplicationStopping.Register(PrepareStop);
+        return Task.CompletedTask;
+    }
 
-    public Task StoppingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+    public Task StoppingAsync(CancellationToken cancellationToken)
+    {
+        PrepareStop();
+        return Task.CompletedTask;
+    }
 
     public override async Task StopAsync(CancellationToken cancellationToken)
     {
@@ -70,6 +79,9 @@ internal sealed class StoreService(
         }
     }
 
+    // The web server drains its requests first, which may take until the process is killed. The handover runs meanwhile.
+    private void PrepareStop() => _ = store.PrepareStopAsync(host.Value.ShutdownTimeout);
+
     private void Begin()
     {
         if (_opening is not null)
@@ -77,7 +89,7 @@ internal sealed class StoreService(
         if (options.InMemory)
             HostingLog.InMemory(logger, options.Section);
         _opening = OpenAsync();
-        // Services may stop at the same time, in their last step too; only this comes after all of them. StopTimeout bounds the wait.
+        // Services may stop at the same time, in their last step too; only this comes after all of them. The store bounds the wait.
         lifetime?.ApplicationStopped.Register(() => store.DisposeAsync().AsTask().GetAwaiter().GetResult());
     }
 

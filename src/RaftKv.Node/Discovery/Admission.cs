@@ -14,7 +14,7 @@ internal sealed class Admission(NodeId self, IPeerPort port, PeerConnections con
     private bool _isChanging;
     private long _failedAt = Contact.Never;
 
-    /// <summary>A node that is no member asks to be one.</summary>
+    /// <summary>A node that is no member, and that was reached at its address, asks to be one.</summary>
     public void Apply(PeerReport applicant, long now)
     {
         if (applicant.Address.Length > 0 && _applicants.Count < Contacts.CountMax)

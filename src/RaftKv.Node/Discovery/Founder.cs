@@ -39,6 +39,8 @@ internal sealed class Founder(PeerFinderOptions options, IPeerPort port, Contact
         if (others.FirstOrDefault(static contact => contact.Answer!.Objection.Length > 0) is { } objector)
             return $"It founds no cluster, for the replica at {objector.Address} objects: {objector.Answer!.Objection}.";
 
+        if (others.FirstOrDefault(contact => !contacts.Reaches(contact.Answer!)) is { } hidden)
+            return $"It founds no cluster yet. {Obstacles.Unreachable(hidden.Answer!)}";
         PeerReport[] nodes = [.. others.Select(static contact => contact.Answer!).Prepend(own).DistinctBy(static node => node.Node)];
         if (FoundingRule.Best(nodes) is not { } best)
             return Propose(own, nodes, now);

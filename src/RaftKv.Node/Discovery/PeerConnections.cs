@@ -6,7 +6,8 @@ namespace RaftKv.Node.Discovery;
 /// <summary>With whom a node is connected, and at which addresses: a voter with all members, a learner with the voters.</summary>
 /// <remarks>
 /// The list of members changes only with a majority, so its addresses are hints as well. Where a member spoke a moment ago counts before them,
-/// and a connection that stands before both: so a copy of a member's directory does not take its place.
+/// and a connection that stands before both: so a copy of a member's directory does not take its place. An address that was already in the
+/// data directory at the start is used only once it is verified, because the directory may be a copy from another deployment.
 /// </remarks>
 internal sealed class PeerConnections(NodeId self, IPeerPort port)
 {
@@ -23,8 +24,34 @@ internal sealed class PeerConnections(NodeId self, IPeerPort port)
 
     // Those that are no peers by the list of members, and until when they are kept.
     private readonly SortedList<NodeId, long> _guests = [];
+    private readonly SortedList<NodeId, string> _unverified =
+        new(port.Status.Configuration.Addresses.ToArray().Where(one => one.Node != self).ToDictionary(one => one.Node, one => one.Address));
+
     private SortedList<NodeId, string> _present = [];
     private NodeId[] _listed = [];
+
+    /// <summary>The peers that are not contacted, because their recorded addresses are not verified and no others are known.</summary>
+    public IEnumerable<KeyValuePair<NodeId, string>> Withheld =>
+        _unverified.Where(peer => _listed.Contains(peer.Key) && !_present.ContainsKey(peer.Key));
+
+    /// <summary>The recorded addresses that date from before the start and are not verified.</summary>
+    public IReadOnlyCollection<KeyValuePair<NodeId, string>> Unverified => _unverified;
+
+    /// <summary>Whether a member's recorded address dates from before the start and is not verified.</summary>
+    public bool IsUnverified(NodeId member) => _unverified.ContainsKey(member);
+
+    /// <summary>Whether a peer is looked for at an address.</summary>
+    public bool HasPeerAt(string address) => _present.Any(peer => peer.Value == address && peer.Key != self);
+
+    /// <summary>Verifies the recorded addresses that meet a condition.</summary>
+    public void Verify(Func<NodeId, string, bool> isVerified)
+    {
+        for (int at = _unverified.Count - 1; at >= 0; at--)
+        {
+            if (isVerified(_unverified.GetKeyAtIndex(at), _unverified.GetValueAtIndex(at)))
+                _unverified.RemoveAt(at);
+        }
+    }
 
     /// <summary>Where a peer is looked for; null when it is none.</summary>
     public string? AddressOf(NodeId peer) => _present.GetValueOrDefault(peer);
@@ -32,7 +59,7 @@ internal sealed class PeerConnections(NodeId self, IPeerPort port)
     /// <summary>Whether a connection to an address stands.</summary>
     public bool IsConnectedAt(string address) => _present.Any(peer => peer.Value == address && port.IsConnected(peer.Key));
 
-    /// <summary>A node that may be of this cluster said where it is.</summary>
+    /// <summary>A probe has reached a node of this deployment at an address.</summary>
     public void See(NodeId node, string address, long now)
     {
         if (node != self && address.Length > 0 && (_seen.Count < Contacts.CountMax || _seen.ContainsKey(node)))
@@ -42,7 +69,8 @@ internal sealed class PeerConnections(NodeId self, IPeerPort port)
     /// <summary>A node that is no peer wants to be heard: it may lead, or campaign, by a list that is newer than the one known here.</summary>
     public void Invite(NodeId node, string address, long now)
     {
-        See(node, address, now);
+        if (!_seen.ContainsKey(node))
+            See(node, address, now);
         if (node != self && (_guests.Count < GuestsMax || _guests.ContainsKey(node)))
             _guests[node] = now + SeenTicks;
     }
@@ -58,6 +86,7 @@ internal sealed class PeerConnections(NodeId self, IPeerPort port)
         _listed = listed;
         if (status.Leader != NodeId.None && status.Leader != self && !listed.Contains(status.Leader))
             _guests[status.Leader] = now + SeenTicks;
+        Verify((node, address) => members.AddressOf(node) != address || _seen.GetValueOrDefault(node).Address == address);
         Drop(_guests, until => until <= now);
         Drop(_seen, seen => now - seen.At >= SeenTicks);
 
@@ -67,6 +96,7 @@ internal sealed class PeerConnections(NodeId self, IPeerPort port)
             string? present = AddressOf(peer);
             string? address = present is not null && port.IsConnected(peer) ? present
                 : _seen.TryGetValue(peer, out (string Address, long At) seen) ? seen.Address
+                : _unverified.ContainsKey(peer) ? present
                 : members.AddressOf(peer) ?? present;
             if (address is not null)
                 next.Add(peer, address);

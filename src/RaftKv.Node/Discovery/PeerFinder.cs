@@ -9,7 +9,8 @@ namespace RaftKv.Node.Discovery;
 /// </summary>
 /// <remarks>
 /// A node without a leader probes every address that it knows. The leader probes those at which no member is, so that empty replicas hear of it
-/// and two clusters meet. The others do nothing but answer.
+/// and two clusters meet. The others only answer, once they have verified their peers' addresses. An address is used only after a probe has
+/// reached the node there, and only between replicas of one deployment (<see cref="DeploymentView"/>).
 /// </remarks>
 internal sealed class PeerFinder
 {
@@ -17,6 +18,7 @@ internal sealed class PeerFinder
     private const int AskTicks = 10;
     private const int LeaderTicks = 20;
     private const int ConnectedTicks = 50;
+    private const int SelfStreakMin = 3;
 
     // A leader that was lost is mostly replaced by then, without anybody's address being new.
     private const int ElectionTicks = 15;
@@ -28,13 +30,12 @@ internal sealed class PeerFinder
     private readonly PeerConnections _connections;
     private readonly Admission _admission;
     private readonly Obstacles _obstacles;
-    private readonly SortedSet<string> _ownAddresses = new(StringComparer.Ordinal);
-    private string _address;
+    private readonly DeploymentView _deployment;
+    private readonly OwnAddress _address;
     private long _now;
     private long _ledAt = Contact.Never;
-    private long _lookedUpAt = Contact.Never;
-    private bool _isLookingUp;
-    private string _lookUpFailure = "discovery has not answered yet";
+    private long? _firstReleasedProbeAt;
+    private bool _hasToldWithheld;
 
     // The first node of a cluster that this one met while it was empty: from then on it founds none, and joins no other.
     private PeerReport? _met;
@@ -43,7 +44,8 @@ internal sealed class PeerFinder
 
     public PeerFinder(PeerFinderOptions options, IPeerPort port, SplittableRandom random)
     {
-        (_options, _port, _address) = (options, port, options.Address);
+        (_options, _port, _address) = (options, port, new OwnAddress(options));
+        _deployment = new DeploymentView(options.Run, port, _contacts);
         _founder = new Founder(options, port, _contacts, random);
         _connections = new PeerConnections(options.Self, port);
         _admission = new Admission(options.Self, port, _connections);
@@ -76,10 +78,7 @@ internal sealed class PeerFinder
     /// <param name="failure">Why that may not be all, in words; empty when nothing failed.</param>
     public void Found(IReadOnlyList<string> addresses, string failure)
     {
-        _isLookingUp = false;
-        _lookUpFailure = failure.Length > 0 ? failure : addresses.Count == 0 ? "discovery shows no address" : "";
-        foreach (string address in addresses)
-            _contacts.Know(address, _now);
+        _deployment.Found(addresses, failure, _now);
         Work();
     }
 
@@ -89,15 +88,13 @@ internal sealed class PeerFinder
     /// <returns>The answer.</returns>
     public PeerReport Answer(PeerReport question, string own)
     {
-        Hear(question, own);
-        if (question.Run != _options.Run && _contacts.Find(question.Address) is { } contact && IsNews(question, contact.Answer))
-            contact.IsDue = true;
-        RaftStatus status = _port.Status;
-        bool fits = !question.HasCluster || question.Cluster == ClusterOf(status);
-        if (question.Joins == _options.Self && fits && !status.Configuration.IsMember(question.Node))
-            _admission.Apply(question, _now);
+        if (question.Run == _options.Run)
+            _address.Used(own, isToSelf: true);
+        else
+            HearQuestion(question, own);
         Work();
-        return Report(_port.Status);
+        bool isDiscovered = _deployment.LeadsTo(question, _now) || IsPeerDuringOutage(question.Address);
+        return Report(_port.Status) with { Route = new ProbeRoute(isDiscovered) { IsUnlisted = _deployment.IsUnlisted(_now) } };
     }
 
     /// <summary>A probe has its answer.</summary>
@@ -106,23 +103,28 @@ internal sealed class PeerFinder
     /// <param name="own">This node's address on that connection.</param>
     public void Answered(string address, PeerReport answer, string own)
     {
-        Contact contact = _contacts.Know(address, _now)!;
-        (contact.IsAsked, contact.Answer, contact.AnsweredBindings) = (false, answer, contact.AskedBindings);
-        Hear(answer, own);
+        Contact contact = _contacts.Find(address)!;
+        contact.Answered(answer);
+        contact.IsDiscovered = _deployment.LeadsTo(answer.Node, address, _now) || IsPeerDuringOutage(address);
+        _address.Used(own, isToSelf: answer.Run == _options.Run);
+        if (answer.Run != _options.Run)
+            HearAnswer(contact, answer);
         Work();
     }
 
     /// <summary>A probe has no answer.</summary>
-    public void Unanswered(string address, string reason)
-    {
-        Contact contact = _contacts.Find(address)!;
-        (contact.IsAsked, contact.Answer, contact.Failure) = (false, null, reason.TrimEnd('.'));
-    }
+    public void Unanswered(string address, string reason) => _contacts.Find(address)!.Failed(reason);
 
     /// <summary>A node that is no peer has connected to send messages. With a leader there is nothing to learn from it.</summary>
     public void Knocked(NodeId node, string address)
     {
-        if (_port.Status.Leader != NodeId.None)
+        RaftStatus status = _port.Status;
+        if (status.Leader != NodeId.None)
+            return;
+
+        // Whoever has a member's number may be a copy of it, unless it is where that member is known to be.
+        bool isWithheld = _connections.IsUnverified(node) || status.Configuration.AddressOf(node) != address;
+        if (status.Configuration.IsMember(node) && isWithheld && !_deployment.LeadsTo(node, address, _now))
             return;
         _connections.Invite(node, address, _now);
         Work();
@@ -142,12 +144,17 @@ internal sealed class PeerFinder
         // To hear a leader is not enough: the answers may go to an address that it has left.
         if (status.Role == Role.Leader || _port.IsConnected(status.Leader))
             (_ledAt, _joins) = (_now, NodeId.None);
-        _connections.Update(status, _address, _now);
-        _admission.Work(status, _address, _now);
+
+        // A copy of a directory does not run at the original's address, so a member that has not moved needs no discovery.
+        bool isAtHome = _contacts.Find(status.Configuration.AddressOf(_options.Self) ?? "")?.Answer?.Run == _options.Run;
+        _connections.Verify((node, address) => _deployment.LeadsTo(node, address, _now) || (isAtHome && _deployment.IsDown(_now)));
+        _connections.Update(status, _address.Best, _now);
+        _admission.Work(status, status.Peers.Count == 0 ? _address.Best : _address.Confirmed, _now);
+        TellWithheld();
         bool seeks = _now - _ledAt >= ElectionTicks;
         _obstacles.Wait(seeks && !_isStopping ? Seek(status) : "", _now);
-        if (!_isStopping && (seeks || status.Role == Role.Leader))
-            Probe(status);
+        if (!_isStopping && (seeks || status.Role == Role.Leader || _connections.Withheld.Any()))
+            Probe(status, seeks);
         else
             Rest();
     }
@@ -164,8 +171,7 @@ internal sealed class PeerFinder
     private bool MayLoseIdentity(RaftStatus status) =>
         status.Commit > LogIndex.Zero && status.ConfigurationIndex > status.Commit && !_port.HasCommittedIdentity;
 
-    private bool IsForeign(PeerReport other, RaftStatus status) =>
-        other.Cluster != 0 && ClusterOf(status) is not 0 and var own && own != other.Cluster;
+    private bool IsForeign(PeerReport other, RaftStatus status) => Belonging.AreTwoClusters(ClusterOf(status), other.Cluster);
 
     // Where either side knows no identity, as with formats that were never activated, the list of members must tell.
     private bool IsOwn(PeerReport other, RaftStatus status) => other.HasCluster && !IsForeign(other, status)
@@ -188,7 +194,7 @@ internal sealed class PeerFinder
             Disk = _port.Disk,
             Run = _options.Run,
             Formats = _options.Formats,
-            Address = _options.Address,
+            Address = _address.Advertised,
             HasCluster = hasCluster,
             Cluster = cluster,
             Last = status.Last,
@@ -199,66 +205,138 @@ internal sealed class PeerFinder
             Objection = hasCluster ? "" : Objection(),
             Founding = begun ?? (!hasCluster || _founder.Bound?.Identity == cluster ? _founder.Bound : null),
             HasSeenBegun = begun is not null,
-            Known = hasCluster ? [] : _contacts.Known(_now),
+            Known = hasCluster ? [] : _contacts.Known(_now, _options.Run),
         };
     }
 
     private string Objection() => _met is not null ? $"it has met one, at {_met.Address}, and waits for that until it is started again"
         : _contacts.IsFull ? $"it knows more than {Contacts.CountMax} addresses"
-        : _lookUpFailure;
+        : _contacts.All.FirstOrDefault(static contact => contact.Answer is { HasCluster: true }) is { } stranger
+            ? $"there is one at {stranger.Address}, which it does not join because its own discovery (Peers) does not lead there"
+        : _deployment.Failure;
 
-    private void Hear(PeerReport other, string own)
+    // A cluster that exists survives an outage of discovery.
+    private bool IsPeerDuringOutage(string address) => _connections.HasPeerAt(address) && _deployment.IsDown(_now);
+
+    // A request can only make this node probe the sender, and delay a bootstrap until that has responded.
+    private void HearQuestion(PeerReport question, string own)
     {
-        // The latest of a machine's addresses, so that one with several does not move back and forth.
-        if (_ownAddresses.Count < Contacts.CountMax && _ownAddresses.Add(own))
-            _address = own;
-        if (other.Run == _options.Run)
-            return;
+        _address.Probed(question.Route, own);
+        RaftStatus status = _port.Status;
+        (bool isEmpty, bool isDiscovered) = (!HasCluster(status), _deployment.LeadsTo(question, _now));
+        bool isWanted = isDiscovered || (isEmpty && !question.HasCluster) || (question.Route?.IsDiscovered ?? (!isEmpty || IsReleasedProbeNew()));
+        if ((isWanted ? _contacts.Advertise(question, _now) : _contacts.Find(question.Address)) is { } contact)
+        {
+            bool applies = question.Joins == _options.Self && !status.Configuration.IsMember(question.Node);
+            contact.IsDue |= applies || IsNews(question, contact.Answer);
+            if (question.HasCluster && contact.Answer?.Run == question.Run && !contact.Answer.HasCluster)
+                contact.Answer = null;
+        }
 
+        if (isEmpty)
+            HearWhileEmpty(question, isDiscovered: false, status);
+        if (isDiscovered || question.Route is { IsDiscovered: true })
+            ReportConflict(question, status);
+    }
+
+    // Release 4ad1ca47 does not say why it probes, and goes on probing any address that once responded. That must not delay a bootstrap forever.
+    private bool IsReleasedProbeNew() => _now - (_firstReleasedProbeAt ??= _now) < Contacts.MemoryTicks;
+
+    private void HearAnswer(Contact contact, PeerReport answer)
+    {
         RaftStatus status = _port.Status;
         bool isEmpty = !HasCluster(status);
-        _contacts.Know(other.Address, _now);
-        foreach (string address in isEmpty ? other.Known : [])
+        _address.Refuted(contact.Address);
+        if (contact.IsDiscovered || (isEmpty && !answer.HasCluster))
+        {
+            // The advertised address is probed too. If this node reaches itself there, the response of long ago will do.
+            contact.KnownAt = isEmpty ? _now : contact.KnownAt;
+            Contact? advertised = isEmpty || answer.Address != contact.Address ? _contacts.Advertise(answer, _now) : null;
+            advertised?.IsDue |= advertised.Answer is { } former && former.Run != answer.Run && former.Run != _options.Run && contact.Streak == 1;
+        }
+
+        if (isEmpty)
+            HearWhileEmpty(answer, contact.IsDiscovered, status);
+        if (IsForeign(answer, status) || answer.Node == _options.Self)
+        {
+            if (contact.IsDiscovered)
+                ReportConflict(answer, status);
+            return;
+        }
+
+        if (answer.Address == contact.Address)
+            Reached(contact, answer, status);
+        else if (contact.IsDiscovered)
+            _deployment.Refer(answer.Node, answer.Address, _now);
+        if (contact.IsDiscovered && answer.HasCluster)
+            _deployment.Refer(answer.Leader, answer.LeaderAddress, _now);
+    }
+
+    private void HearWhileEmpty(PeerReport other, bool isDiscovered, RaftStatus status)
+    {
+        foreach (string address in other.Known)
             _contacts.Name(address, _now);
-        if (isEmpty && other.HasCluster && _met is not { Cluster: not 0 })
+        if (other.HasCluster && (isDiscovered || other.Cluster == _founder.Bound?.Identity) && _met is not { Cluster: not 0 })
             _met = other;
-        if (isEmpty && (other.HasCluster || other.HasSeenBegun) && other.Founding is { } begun
+        if ((other.HasCluster || other.HasSeenBegun) && other.Founding is { } begun
             && (ClusterOf(status) == 0 || ClusterOf(status) == begun.Identity))
         {
             _founder.Follow(Report(status), begun);
         }
+    }
 
-        if (IsForeign(other, status))
-        {
-            _obstacles.Meet(Obstacles.TwoClusters(isEmpty ? _met! : Report(status) with { Address = _address }, other), _now);
-        }
-        else if (other.Node == _options.Self)
-        {
-            _obstacles.Meet($"The replica at {other.Address} is member {other.Node} as well: a data directory was copied, or two stores that "
-                + "ran alone have met. Stop the one that is not to stay, and start it with an empty directory.", _now);
-        }
-        else
-        {
+    // A node takes a member's place only if its own discovery leads to the cluster, so the leader goes by the other's word and needs no discovery.
+    // Without a leader this node may be the copy itself, and goes by its own.
+    private void Reached(Contact contact, PeerReport other, RaftStatus status)
+    {
+        bool leads = status.Role == Role.Leader;
+        bool isOurs = leads
+            ? other.Leader != other.Node && (other.Route?.IsDiscovered ?? contact.IsDiscovered)
+            : contact.IsDiscovered || other.Route is { IsDiscovered: true, IsUnlisted: true };
+        if (isOurs)
             _connections.See(other.Node, other.Address, _now);
-            if (other.HasCluster)
-                _contacts.Name(other.LeaderAddress, _now);
-        }
+        bool fits = !other.HasCluster || other.Cluster == ClusterOf(status);
+        if (leads && other.Joins == _options.Self && fits && !status.Configuration.IsMember(other.Node))
+            _admission.Apply(other, _now);
+    }
+
+    private void ReportConflict(PeerReport other, RaftStatus status)
+    {
+        if (IsForeign(other, status))
+            _obstacles.Meet(Obstacles.TwoClusters(HasCluster(status) ? Report(status) with { Address = _address.Best } : _met!, other), _now);
+        else if (Belonging.AreDuplicates((other.Node, other.Run), (_options.Self, _options.Run)))
+            _obstacles.Meet(Obstacles.Duplicate(other), _now);
+    }
+
+    // Once, when discovery has responded and the addresses that it shows have had the time to.
+    private void TellWithheld()
+    {
+        if (_hasToldWithheld || _deployment.Failure.Length > 0 || _now < LookUpTicks)
+            return;
+        _hasToldWithheld = true;
+        if (_connections.Unverified.Count > 0)
+            _port.Tell(DiscoveryEvent.Decided, Obstacles.Withheld(_connections.Unverified));
     }
 
     // Returns what is waited for.
     private string Seek(RaftStatus status)
     {
-        PeerReport own = Report(status) with { Address = _address };
+        PeerReport own = Report(status) with { Address = _address.Best };
         if (!own.HasCluster && _met is null)
             return _founder.Work(own, _now);
 
         foreach (NodeId member in status.Configuration.Members())
         {
-            if (member != _options.Self && status.Configuration.IsVoter(member))
+            if (member == _options.Self ? _deployment.IsDown(_now) : status.Configuration.IsVoter(member) && !_connections.IsUnverified(member))
                 _contacts.Name(status.Configuration.AddressOf(member) ?? "", _now);
         }
 
-        PeerReport[] answers = [.. _contacts.All.Select(static contact => contact.Answer).OfType<PeerReport>()];
+        PeerReport[] answers =
+        [
+            .. _contacts.All.Where(contact => contact.Answer is { } answer
+                && (contact.IsDiscovered || (own.HasCluster && _connections.AddressOf(answer.Node) == contact.Address)))
+                .Select(static contact => contact.Answer!),
+        ];
         PeerReport[] nodes = [.. answers.Where(answer => answer.Node != own.Node && IsOwn(answer, status))];
         if (!own.HasCluster && answers.Any(answer => IsForeign(answer, status)))
         {
@@ -271,10 +349,20 @@ internal sealed class PeerFinder
         if (leader is not null && !leader.Formats.Overlaps(_options.Formats))
             return $"The leader at {leader.Address} speaks log format {leader.Formats}, and this build {_options.Formats}.";
         if (own.HasCluster)
-            return Obstacles.NoLeader(status.Configuration, [own, .. nodes]);
-        return leader is not null ? $"It waits to be added by the leader, {Words.Member(leader.Node, leader.Address)}."
+            return string.Join(' ', Hints(nodes).Prepend(_obstacles.NoLeader(status.Configuration, [own, .. nodes], _now)));
+        return leader is not null ? $"It waits to be added by the leader, {Words.Member(leader.Node, leader.Address)}. {Obstacles.AddressAdvice(own)}"
             : nodes.Length > 0 ? $"It waits for the cluster at {Words.List(nodes, static node => node.Address)} to have a leader."
             : $"It founds no cluster: {own.Objection}.";
+    }
+
+    private IEnumerable<string> Hints(PeerReport[] nodes)
+    {
+        if (nodes.FirstOrDefault(node => !_contacts.Reaches(node)) is { } hidden)
+            yield return Obstacles.Unreachable(hidden);
+        if (_connections.Withheld.Any())
+            yield return Obstacles.Withheld([.. _connections.Withheld]);
+        if (_deployment.Failure.Length > 0)
+            yield return $"Discovery is incomplete: {_deployment.Failure}.";
     }
 
     private void Join(PeerReport? leader, RaftStatus status)
@@ -288,39 +376,47 @@ internal sealed class PeerFinder
             _port.Tell(DiscoveryEvent.Decided, $"It asks to join, for {Words.Member(leader.Node, leader.Address)} leads a cluster.");
     }
 
-    private void Probe(RaftStatus status)
+    private void Probe(RaftStatus status, bool seeks)
     {
-        bool leads = status.Role == Role.Leader;
-        if (!_isLookingUp && _now - _lookedUpAt >= (leads ? LeaderTicks : LookUpTicks))
-        {
-            (_isLookingUp, _lookedUpAt) = (true, _now);
-            _port.LookUp();
-        }
-
+        _deployment.LookUp(_now, seeks ? LookUpTicks : LeaderTicks);
         PeerReport? question = null;
         foreach (Contact contact in _contacts.All)
         {
-            if (contact.IsAsked || !(leads ? IsDueForLeader(contact) : IsDue(contact)))
+            if (contact.IsAsked || !(seeks ? IsDue(contact) : IsDueWithLeader(contact, status)))
                 continue;
             (contact.IsAsked, contact.IsDue, contact.AskedAt, contact.AskedBindings) = (true, false, _now, _founder.Bindings);
-            _port.Ask(contact.Address, question ??= Report(status));
+            ProbeRoute route = new(_deployment.LeadsTo(null, contact.Address, _now) || IsPeerDuringOutage(contact.Address))
+            {
+                Dialed = contact.Address,
+                TranslatedRun = _contacts.TranslatedRun(contact),
+            };
+            _port.Ask(contact.Address, (question ??= Report(status)) with { Route = route });
         }
     }
 
+    // Behind a load balancer this node responds now and then, and the next probe may find another.
+    private bool IsSelf(Contact contact) => contact is { IsShared: false, Streak: >= SelfStreakMin } && contact.Answer?.Run == _options.Run;
+
     private bool IsDue(Contact contact)
     {
-        bool isKnown = contact.Answer?.Run == _options.Run || _connections.IsConnectedAt(contact.Address);
+        bool isKnown = IsSelf(contact) || _connections.IsConnectedAt(contact.Address);
         return contact.IsDue || _now - contact.AskedAt >= (isKnown ? ConnectedTicks : AskTicks);
     }
 
-    private bool IsDueForLeader(Contact contact) =>
-        _now - contact.AskedAt >= (contact.Answer?.Run == _options.Run ? Contacts.MemoryTicks : LeaderTicks)
-        && _now - contact.KnownAt <= LeaderTicks && !_connections.IsConnectedAt(contact.Address);
+    // A follower looks only behind addresses that are no member's, such as a load balancer's.
+    private bool IsDueWithLeader(Contact contact, RaftStatus status)
+    {
+        if (status.Role != Role.Leader && status.Configuration.Addresses.ToArray().Any(member => member.Address == contact.Address))
+            return false;
+        int interval = IsSelf(contact) ? Contacts.MemoryTicks : LeaderTicks;
+        return contact.IsDue
+            || (_now - contact.AskedAt >= interval && _now - contact.KnownAt <= LeaderTicks && !_connections.IsConnectedAt(contact.Address));
+    }
 
     // What was answered before this node had its leader says nothing once that is lost.
     private void Rest()
     {
         foreach (Contact contact in _contacts.All)
-            (contact.Answer, contact.AskedAt) = (null, Contact.Never);
+            contact.Reset();
     }
 }

@@ -23,6 +23,9 @@ internal sealed class PeerFinderOptions
     /// <summary>Where the node listens; empty when that is on all addresses of its machine.</summary>
     public string Address { get; init; } = "";
 
+    /// <summary>Whether <see cref="Address"/> is the setting of that name, which nothing overrides.</summary>
+    public bool IsAddressConfigured { get; init; }
+
     /// <summary>What <see cref="IPeerPort.Bind"/> was last given, in any run; null when nothing.</summary>
     public PeerReport? Bound { get; init; }
 }

@@ -50,6 +50,9 @@ internal sealed record PeerReport
     /// <summary>Of an empty node, the addresses that it knows at first hand.</summary>
     public IReadOnlyList<string> Known { get; init; } = [];
 
+    /// <inheritdoc cref="ProbeRoute"/>
+    public ProbeRoute? Route { get; init; }
+
     /// <summary>Whether a configuration has this node, with this very disk, as a voter.</summary>
     public bool VotesIn(Configuration configuration) => configuration.IsVoter(Node) && configuration.IncarnationOf(Node) == Disk;
 }

@@ -13,6 +13,8 @@ internal static class PeerReportCodec
     private const byte HasCluster = 1;
     private const byte MayFound = 2;
     private const byte HasSeenBegun = 4;
+    private const byte IsDiscovered = 1;
+    private const byte IsUnlisted = 2;
 
     public static byte[] Encode(PeerReport report)
     {
@@ -39,6 +41,13 @@ internal static class PeerReportCodec
         writer.Write((ushort)report.Known.Count);
         foreach (string address in report.Known)
             Write(writer, Encoding.UTF8.GetBytes(address));
+        if (report.Route is { } route)
+        {
+            writer.Write((byte)((route.IsDiscovered ? IsDiscovered : 0) | (route.IsUnlisted ? IsUnlisted : 0)));
+            writer.Write(route.TranslatedRun);
+            Write(writer, Encoding.UTF8.GetBytes(route.Dialed));
+        }
+
         return bytes.ToArray();
     }
 
@@ -86,12 +95,25 @@ internal static class PeerReportCodec
             LeaderAddress = ReadText(reader),
             Objection = ReadText(reader),
             Known = [.. Enumerable.Range(0, reader.ReadUInt16()).Select(_ => ReadText(reader))],
+            Route = reader.BaseStream.Position < reader.BaseStream.Length ? ReadRoute(reader) : null,
+        };
+    }
+
+    private static ProbeRoute ReadRoute(BinaryReader reader)
+    {
+        byte flags = reader.ReadByte();
+        return new ProbeRoute((flags & IsDiscovered) != 0)
+        {
+            IsUnlisted = (flags & IsUnlisted) != 0,
+            TranslatedRun = reader.ReadInt64(),
+            Dialed = ReadText(reader),
         };
     }
 
     private static bool IsValid(PeerReport report) =>
         report.Node.Value > 0 && report.Formats.IsValid && report.Founding is not { Identity: 0 } && report.Known.All(IsAddress)
-        && (report.Address.Length == 0 || IsAddress(report.Address)) && (report.LeaderAddress.Length == 0 || IsAddress(report.LeaderAddress));
+        && (report.Address.Length == 0 || IsAddress(report.Address)) && (report.LeaderAddress.Length == 0 || IsAddress(report.LeaderAddress))
+        && (report.Route is not { Dialed.Length: > 0 } route || IsAddress(route.Dialed));
 
     private static bool IsAddress(string text) => MemberAddress.IsValid(text) && MemberEndPoint.TryParse(text, out _);
 

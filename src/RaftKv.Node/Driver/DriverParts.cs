@@ -21,7 +21,7 @@ internal sealed class DriverParts(DriverContext context, RaftStatus start)
     public OpenRequests Requests { get; } = new(context);
 
     /// <summary>How the cluster is, and who votes where that is automatic.</summary>
-    public Autopilot Autopilot => field ??= new Autopilot(context, Requests.HandOver);
+    public Autopilot Autopilot => field ??= new Autopilot(context, Requests.HandOver, Membership);
 
     /// <summary>What must be mended before anything else is done; null while nothing must.</summary>
     public RepairTask? Repair { get; set; }

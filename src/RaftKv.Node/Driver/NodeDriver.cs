@@ -81,6 +81,9 @@ public sealed class NodeDriver
     /// <summary>How the cluster is, by its leader's word; null while there is none.</summary>
     public ClusterHealth? Health => StopReason is null && _parts.Repair is null ? _parts.Autopilot.Health : null;
 
+    /// <inheritdoc cref="Stopping.IsHandedOver"/>
+    internal bool IsHandedOver => StopReason is not null || _stopping.IsHandedOver;
+
     /// <inheritdoc cref="Readiness.Impasse"/>
     internal string? Impasse => _readiness.Impasse;
 
@@ -120,7 +123,7 @@ public sealed class NodeDriver
     /// </summary>
     public bool IsAtRest =>
         _state.IsResting && StopReason is null && !_stopping.IsAsked && _unreachable.Count == 0 && !_parts.Transfer.IsUnderWay
-        && !IsRebuilding && _parts.Requests.Count + _parts.Membership.Count == 0;
+        && !_stopping.IsDraining && !IsRebuilding && _parts.Requests.Count + _parts.Membership.Count == 0;
 
     /// <inheritdoc cref="RaftCore.UnwrittenBytes"/>
     public long UnwrittenBytes => _core.UnwrittenBytes;
@@ -144,6 +147,8 @@ public sealed class NodeDriver
             _stopping.Refuse(input, reason);
         else if (input is FaultInput fault)
             Stop(fault.Reason);
+        else if (input is DrainInput drain)
+            _stopping.Drain(drain.GraceTicks);
         else if (_parts.Repair is { } repair)
             _repairs.Handle(input, repair);
         else if (_parts.Attestation.Diverged is not null && input is RequestInput or StateOpenedInput)

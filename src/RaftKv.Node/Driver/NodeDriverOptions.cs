@@ -55,6 +55,9 @@ public sealed class NodeDriverOptions
     /// <inheritdoc cref="RaftNodeOptions.Zone"/>
     public string? Zone { get; init; }
 
+    /// <summary>The number at the end of the host's name, as the pods of a StatefulSet have one; null for none. Votes prefer low ones.</summary>
+    internal int? Ordinal { get; init; }
+
     /// <summary>This run of the member; the same as the core's.</summary>
     public required long Session { get; init; }
 

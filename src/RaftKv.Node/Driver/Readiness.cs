@@ -28,7 +28,7 @@ internal sealed class Readiness(DriverContext context, DriverParts parts, Stoppi
     {
         if (stopping.Reason is { } reason)
             return reason.Message;
-        if (stopping.IsAsked)
+        if (stopping.IsAsked || stopping.IsDraining)
             return "The member is stopping.";
         if (parts.Repair is LogRepair)
             return "The member's damaged log is being mended.";

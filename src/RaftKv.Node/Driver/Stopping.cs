@@ -9,12 +9,32 @@ internal sealed class Stopping(DriverContext context, DriverParts parts)
     private readonly OpenRequests _requests = parts.Requests;
     private readonly DriverState _state = context.State;
     private long? _atTick;
+    private long? _drainingSince;
+    private long _graceEndsAt;
 
     /// <summary>Why the member stopped; null while it works.</summary>
     public RaftKvException? Reason { get; private set; }
 
     /// <summary>Whether a stop was asked for.</summary>
     public bool IsAsked => _atTick is not null;
+
+    /// <summary>Whether the application has begun to shut down.</summary>
+    public bool IsDraining => _drainingSince is not null;
+
+    /// <summary>Whether a draining member has handed over what it can, so that no other member needs to connect to it any more.</summary>
+    public bool IsHandedOver => _drainingSince is { } since && (_state.Tick >= _graceEndsAt || parts.Repair is not null
+        || (!parts.Autopilot.HoldsQuorum
+            && (parts.Autopilot.IsSettled || _requests.CatchUp.IsCutOff || _state.Tick - since >= context.Options.StopTicks)));
+
+    /// <inheritdoc cref="DrainInput"/>
+    public void Drain(long graceTicks)
+    {
+        if (IsDraining)
+            return;
+        (_drainingSince, _graceEndsAt) = (_state.Tick, _state.Tick + graceTicks);
+        if (parts.Repair is null)
+            parts.Autopilot.Draining();
+    }
 
     /// <summary>The member is to stop once nothing is under way, or after a while.</summary>
     public void Ask()
@@ -64,8 +84,10 @@ internal sealed class Stopping(DriverContext context, DriverParts parts)
         _requests.Proposals.RefuseUnsent(refusal);
         _requests.Reads.RefuseUnasked(refusal);
         bool isReleased = parts.Autopilot.IsReleased || _requests.CatchUp.IsCutOff || !parts.Membership.Configuration.IsMember(context.Options.Self);
-        bool isReady = _requests.Proposals.Count == 0 && _requests.Reads.Count == 0 && isReleased && _requests.HandOver.IsDone(context.Core);
-        if (isReady || _state.Tick >= _atTick)
+        bool holdsQuorum = parts.Autopilot.HoldsQuorum;
+        bool isReady = _requests.Proposals.Count == 0 && _requests.Reads.Count == 0 && isReleased && !holdsQuorum
+            && _requests.HandOver.IsDone(context.Core);
+        if (isReady || (_state.Tick >= _atTick && (!holdsQuorum || _state.Tick >= _graceEndsAt)))
             Stop(StopReasons.Stopped());
         else
             _requests.MustAskAgain |= context.Core.HasReady;

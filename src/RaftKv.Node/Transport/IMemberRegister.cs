@@ -23,8 +23,8 @@ internal interface IMemberRegister
     /// <summary>A member has answered this one's hello, which may show that it has a cluster.</summary>
     /// <param name="member">Who was asked.</param>
     /// <param name="statement">What its welcome said; null without one.</param>
-    /// <param name="refusal">What it refused the hello with; null when it did not.</param>
-    void Answered(NodeId member, MemberStatement? statement, string? refusal);
+    /// <param name="holdsCluster">Whether it refused the hello because it has a cluster.</param>
+    void Answered(NodeId member, MemberStatement? statement, bool holdsCluster);
 
     /// <summary>Called, on any thread, when what was judged before may be judged otherwise now.</summary>
     Action Changed { set; }

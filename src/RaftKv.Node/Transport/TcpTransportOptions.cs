@@ -92,6 +92,9 @@ public sealed class TcpTransportOptions
     /// <value>Default null: nothing is said, and nothing compared.</value>
     internal IMemberRegister? Register { get; init; }
 
+    /// <inheritdoc cref="Transport.PlainProofs"/>
+    internal PlainProofs PlainProofs => LazyInitializer.EnsureInitialized(ref field, () => new PlainProofs(Clock));
+
     /// <summary>How many bytes of messages may wait for the connections of all peers, an equal part of it for each.</summary>
     /// <value>
     /// Bytes; default 64 MiB. Beyond its part messages to a peer are dropped, which the protocol repeats later; a longer one finds room in

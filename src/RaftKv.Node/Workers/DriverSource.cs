@@ -48,6 +48,7 @@ internal sealed class DriverSource(
             IsRemoved = !options.FindsPeers && store.Repair.IsRemoved(options.NodeId, machine.Applied),
             Voters = options.FindsPeers ? options.Voters : 0,
             Zone = options.Zone,
+            Ordinal = options.FindsPeers ? HostOrdinal.Of(Environment.MachineName) : null,
             MembersChanged = configuration => host.Follow(id, configuration),
             MembersCommitted = configuration => host.Register.Commit(id, configuration, incarnation),
             Outages = () => publisher.Explain(host.Outages()),

@@ -117,6 +117,14 @@ internal sealed class GroupParts : ICarriedGroup, IAsyncDisposable
 
     public Task<ISnapshotReader?> OpenSnapshotAsync(LogPosition atLeast) => _machine.OpenSnapshotAsync(atLeast);
 
+    /// <inheritdoc cref="RaftNode.PrepareStopAsync"/>
+    public Task DrainAsync(long graceTicks)
+    {
+        if (!_runner.HandedOver.IsCompleted)
+            Post(new DrainInput(graceTicks));
+        return _runner.HandedOver;
+    }
+
     public ValueTask DisposeAsync()
     {
         lock (_lock)

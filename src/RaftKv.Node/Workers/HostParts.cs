@@ -73,6 +73,7 @@ internal sealed class HostParts : IObservedHost
         Metrics.Observe(this);
         if (options.AlsoListen.Prepend(ListenEndPoint).FirstOrDefault(place => Listener.IsOpenToAnybody(place, options)) is { } open)
             NodeLog.OpenToAnybody(Logger, options.NodeId, open);
+        SecretCheck.Warn(Logger, options);
         if (log.Recovery.TornTail is { } cut)
             NodeLog.LogCut(Logger, options.NodeId, cut.File, cut.Offset, cut.Bytes);
         foreach (WalDamage damage in log.Recovery.Damage)

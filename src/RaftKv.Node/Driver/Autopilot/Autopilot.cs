@@ -1,4 +1,5 @@
 using RaftKv.Raft;
+using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Driver;
 
@@ -6,35 +7,75 @@ namespace RaftKv.Node.Driver;
 /// A member's part in the cluster's health and in automatic membership: it reports to its leader and keeps the answer. While it leads, it has a
 /// <see cref="LeaderAutopilot"/>.
 /// </summary>
-internal sealed class Autopilot(DriverContext context, HandOver handOver)
+internal sealed class Autopilot(DriverContext context, HandOver handOver, Membership membership)
 {
     private readonly NodeDriverOptions _options = context.Options;
-    private MemberReport _own = new(context.Options.Session, IsStopping: false, context.Options.Zone);
     private LeaderAutopilot? _leading;
     private LeaderReport? _heard;
+    private bool _isDraining;
+    private bool _isStopping;
     private bool _isReleased;
+
+    // The learners at the time when a leader last reported that none of them can take a vote. Kept when that leader is gone: after a shutdown
+    // of the whole cluster, the last voter must not wait for learners that have exited.
+    private NodeId[]? _leavingLearners;
 
     /// <summary>How the cluster is; null while no leader has said it.</summary>
     public ClusterHealth? Health => Present?.Health;
 
     /// <summary>Whether no vote waits for this member.</summary>
-    public bool IsSpare => !IsAutomatic || Present is { IsSpare: true } report && report.Session == _options.Session;
+    public bool IsSpare => !IsAutomatic || AboutThisRun is { IsSpare: true };
 
-    /// <summary>Whether this member may stop as far as its vote goes: it has none any more, or nobody can take it.</summary>
+    /// <summary>Whether a leader has told this member that it may stop: it has no vote any more, or nobody can take it.</summary>
     public bool IsReleased => !IsAutomatic || _isReleased;
+
+    /// <summary>Whether this member's exit may end the quorum, and waiting could prevent that.</summary>
+    /// <remarks>Judged here and not only by the leader, which may be missing, newly elected or of an earlier release.</remarks>
+    public bool HoldsQuorum => CanHandOverVote && AboutThisRun is not { IsDispensable: true };
+
+    /// <summary>Whether neither this member's vote nor the leadership is about to move.</summary>
+    public bool IsSettled => !IsAutomatic || (!CanHandOverVote && Present is { IsLeaderLeaving: false });
 
     private bool IsAutomatic => _options.Voters > 0;
 
     private LeaderReport? Present => _heard?.Term == context.Core.Term && context.Core.Leader != NodeId.None ? _heard : null;
 
+    private LeaderReport? AboutThisRun => Present?.Session == _options.Session ? Present : null;
+
+    private Configuration Latest => membership.Configuration;
+
+    private bool CanHandOverVote
+    {
+        get
+        {
+            (Configuration latest, Configuration committed) = (Latest, context.Core.ConfigurationAt(context.Core.Commit));
+            if (!IsAutomatic || !(latest.IsVoter(_options.Self) || committed.IsVoter(_options.Self)))
+                return false;
+            return latest.IsJoint || !latest.Voters.SequenceEqual(committed.Voters) || committed.IsJoint || latest.Voters.Length > _options.Voters
+                || latest.Learners.ToArray().Except(_leavingLearners ?? []).Any();
+        }
+    }
+
+    private MemberReport Own => new(_options.Session, _isStopping || (_isDraining && Latest.IsVoter(_options.Self)), _options.Zone)
+    {
+        IsDraining = _isDraining && !_isStopping,
+        Ordinal = _options.Ordinal,
+    };
+
+    /// <summary>The application has begun to shut down, and still uses the member. The leader is told at once.</summary>
+    public void Draining()
+    {
+        if (!IsAutomatic)
+            handOver.Attempt(context.Core);
+        else if (!_isDraining)
+            Announce(ref _isDraining);
+    }
+
     /// <summary>A stop was asked for. The leader is told at once, before it gives this member a vote.</summary>
     public void Stopping()
     {
-        if (!IsAutomatic || _own.IsStopping)
-            return;
-        _own = _own with { IsStopping = true };
-        context.Core.Wake();
-        Tell();
+        if (IsAutomatic && !_isStopping)
+            Announce(ref _isStopping);
     }
 
     public void Heard(NodeId from, ReadOnlySpan<byte> bytes)
@@ -51,12 +92,13 @@ internal sealed class Autopilot(DriverContext context, HandOver handOver)
             return;
         if (Leading() is { } leading)
         {
-            leading.Tick(_own);
+            leading.Tick(Own);
             Take(leading.Own);
             return;
         }
+
         // The policy waits for a first report and for a stop; a zone may be told late. By hand only the answer is of interest.
-        bool isUrgent = IsAutomatic && (Present?.Session != _options.Session || _own.IsStopping);
+        bool isUrgent = IsAutomatic && (AboutThisRun is null || _isStopping || _isDraining);
         if (isUrgent || (context.State.Tick % _options.ElectionTicks == 0 && (IsAutomatic || Health is null)))
             Tell();
     }
@@ -65,15 +107,24 @@ internal sealed class Autopilot(DriverContext context, HandOver handOver)
         : _leading?.Term == context.Core.Term ? _leading
         : new LeaderAutopilot(context, handOver);
 
+    private void Announce(ref bool phase)
+    {
+        phase = true;
+        context.Core.Wake();
+        Tell();
+    }
+
     private void Take(LeaderReport? report)
     {
         _heard = report;
-        _isReleased |= _own.IsStopping && report is { IsReleased: true } && report.Session == _options.Session;
+        _isReleased |= _isStopping && report is { IsReleased: true } && report.Session == _options.Session;
+        if (IsAutomatic && report is not null)
+            _leavingLearners = report.HasNoSuccessor ? Latest.Learners.ToArray() : null;
     }
 
     private void Tell()
     {
         if (context.Core.Leader != NodeId.None && context.Core.Leader != _options.Self)
-            context.Transport.SendDatagram(context.Core.Leader, ReportHeardInput.ChannelOf(_options.Group), _own.Encode());
+            context.Transport.SendDatagram(context.Core.Leader, ReportHeardInput.ChannelOf(_options.Group), Own.Encode());
     }
 }

@@ -10,6 +10,7 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
 {
     private readonly Dictionary<NodeId, MemberReport> _reports = [];
     private readonly Dictionary<NodeId, long> _fitSince = [];
+    private readonly Dictionary<NodeId, long> _stoppingSince = [];
     private readonly HashSet<NodeId> _released = [];
 
     // What was committed one to two election timeouts ago, and what takes its place next.
@@ -24,7 +25,7 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
     {
         if (ReportOf(member) is { } known && known.Session != report.Session)
             Forget(member);
-        if (ReportOf(member) is not { IsStopping: true })
+        if (Phase(report) >= Phase(ReportOf(member)))
             _reports[member] = report;
     }
 
@@ -50,29 +51,37 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
         MemberReport? report = ReportOf(peer.Peer);
         bool isBehind = peer.HasAnswered && (peer.State == PeerState.Snapshot || peer.Match < _due);
         bool isSteady = peer.HasAnswered && peer.SilentTicks < options.ElectionTicks && !isBehind && peer.Match > LogIndex.Zero
-            && report is { IsStopping: false } && configuration.IncarnationOf(peer.Peer) != 0 && peer.Formats?.Covers(configuration.Format) == true;
+            && report is { IsShuttingDown: false } && configuration.IncarnationOf(peer.Peer) != 0 && peer.Formats?.Covers(configuration.Format) == true;
         if (isSteady)
             _fitSince.TryAdd(peer.Peer, nowTick);
         else
             _fitSince.Remove(peer.Peer);
+        if (report is { IsShuttingDown: true })
+            _stoppingSince.TryAdd(peer.Peer, nowTick);
         return new MemberView(peer.Peer, MemberKinds.Of(peer.Peer, configuration))
         {
             IsLeader = peer.Peer == options.Self,
             SilentTicks = peer.SilentTicks,
             IsAbsent = peer.SilentTicks >= (peer.HasAnswered ? 2 : 1) * options.ElectionTicks,
             IsBehind = isBehind,
-            IsStopping = report is { IsStopping: true },
+            IsStopping = report is { IsShuttingDown: true },
+            IsDraining = report is { IsDraining: true },
+            StoppingTicks = nowTick - _stoppingSince.GetValueOrDefault(peer.Peer, nowTick),
             IsReleased = _released.Contains(peer.Peer),
             // A vote goes only to one that answers right now.
             FitTicks = isSteady && peer.SilentTicks <= 2 * options.HeartbeatTicks ? nowTick - _fitSince[peer.Peer] : null,
             Zone = report?.Zone,
+            Ordinal = report?.Ordinal,
         };
     }
+
+    private static int Phase(MemberReport? report) => report is { IsDraining: true } ? 1 : report is { IsStopping: true } ? 2 : 0;
 
     private void Forget(NodeId member)
     {
         _reports.Remove(member);
         _fitSince.Remove(member);
+        _stoppingSince.Remove(member);
         _released.Remove(member);
     }
 }

@@ -28,7 +28,7 @@ internal sealed class LeaderAutopilot(DriverContext context, HandOver handOver)
     {
         _detector.Heard(member, report);
         _sent.Remove(member);
-        if (report.IsStopping)
+        if (report.IsShuttingDown)
             context.Core.Wake();
     }
 
@@ -67,14 +67,23 @@ internal sealed class LeaderAutopilot(DriverContext context, HandOver handOver)
         foreach (NodeId gone in _sent.Keys.Where(member => !configuration.IsMember(member)).ToArray())
             _sent.Remove(gone);
         bool hasVacancy = _rules is not null && (configuration.IsJoint || MembershipPolicy.HasVacancy(members, _rules));
-        bool keepsVotes = _rules is null || (isSettled && !MembershipPolicy.MayRelieve(members, _rules));
+        bool hasNoSuccessor = _rules is not null && !configuration.IsJoint && !MembershipPolicy.HasSuccessor(members, _rules);
+        bool isQuorumSafe = _rules is not null && isSettled && MembershipPolicy.HasQuorumOfFitVoters(members);
+        bool keepsVotes = _rules is null || (isSettled && (hasNoSuccessor || (isQuorumSafe && !MembershipPolicy.MayRelieve(members, _rules))));
+        bool isLeaderLeaving = members.Any(member => member is { IsLeader: true, IsStopping: true })
+            && members.Any(member => member.FitTicks is not null);
         Configuration committed = context.Core.ConfigurationAt(context.Core.Commit);
         foreach (MemberView member in members)
         {
-            bool isReleased = member.IsStopping && (keepsVotes || (!member.Votes && !committed.IsVoter(member.Id)));
+            bool isReleased = member is { IsStopping: true, IsDraining: false } && (keepsVotes || (!member.Votes && !committed.IsVoter(member.Id)));
             isReleased &= !member.IsLeader || _rules is null || !MembershipPolicy.HasStoppingLearner(members);
             bool isSpare = _rules is null || (member is { Votes: false, FitTicks: not null } && !hasVacancy);
-            LeaderReport report = new(Term, _detector.ReportOf(member.Id)?.Session ?? 0, isReleased, isSpare, _health);
+            LeaderReport report = new(Term, _detector.ReportOf(member.Id)?.Session ?? 0, isReleased, isSpare, _health)
+            {
+                IsDispensable = member.IsStopping && isQuorumSafe,
+                HasNoSuccessor = hasNoSuccessor,
+                IsLeaderLeaving = isLeaderLeaving,
+            };
             if (member.IsLeader)
                 Own = report;
             else

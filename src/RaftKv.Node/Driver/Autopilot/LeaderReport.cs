@@ -19,10 +19,22 @@ internal sealed record LeaderReport(Term Term, long Session, bool IsReleased, bo
     private const int Spare = 2;
     private const int Known = 4;
     private const int Degraded = 8;
+    private const int Dispensable = 16;
+    private const int NoSuccessor = 32;
+    private const int LeaderLeaving = 64;
 
     // So that it fits a datagram, however many members are gone.
     private const int AbsentMax = 1024;
     private const int ActivityBytesMax = 16 * 1024;
+
+    /// <summary>Whether the member is shutting down and the healthy voters are a quorum without it.</summary>
+    public bool IsDispensable { get; init; }
+
+    /// <summary>Whether no vote can move, because every learner is shutting down or there is none.</summary>
+    public bool HasNoSuccessor { get; init; }
+
+    /// <summary>Whether the leader is shutting down and is about to be replaced.</summary>
+    public bool IsLeaderLeaving { get; init; }
 
     public byte[] Encode()
     {
@@ -32,7 +44,8 @@ internal sealed record LeaderReport(Term Term, long Session, bool IsReleased, bo
         byte[] bytes = new byte[FixedBytes + absent.Length * sizeof(long) + activityBytes];
         bytes[0] = Kind;
         bytes[1] = (byte)((IsReleased ? Released : 0) | (IsSpare ? Spare : 0)
-            | (Health is null ? 0 : Known) | (Health?.IsDegraded == true ? Degraded : 0));
+            | (Health is null ? 0 : Known) | (Health?.IsDegraded == true ? Degraded : 0)
+            | (IsDispensable ? Dispensable : 0) | (HasNoSuccessor ? NoSuccessor : 0) | (IsLeaderLeaving ? LeaderLeaving : 0));
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(2), Term.Value);
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(10), Session);
         BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(18), (ushort)(Health?.FailuresTolerated ?? 0));
@@ -67,6 +80,11 @@ internal sealed record LeaderReport(Term Term, long Session, bool IsReleased, bo
         };
         return new LeaderReport(
             new Term(BinaryPrimitives.ReadInt64LittleEndian(bytes[2..])), BinaryPrimitives.ReadInt64LittleEndian(bytes[10..]),
-            (bytes[1] & Released) != 0, (bytes[1] & Spare) != 0, health);
+            (bytes[1] & Released) != 0, (bytes[1] & Spare) != 0, health)
+        {
+            IsDispensable = (bytes[1] & Dispensable) != 0,
+            HasNoSuccessor = (bytes[1] & NoSuccessor) != 0,
+            IsLeaderLeaving = (bytes[1] & LeaderLeaving) != 0,
+        };
     }
 }

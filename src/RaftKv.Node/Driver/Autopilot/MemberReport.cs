@@ -5,21 +5,37 @@ namespace RaftKv.Node.Driver;
 
 /// <summary>What a member tells its leader of itself. The leader answers with a <see cref="LeaderReport"/>.</summary>
 /// <param name="Session">The run of the member.</param>
-/// <param name="IsStopping">Whether a stop was asked for.</param>
+/// <param name="IsStopping">Whether it is shutting down, so that its vote must move.</param>
 /// <param name="Zone">Its zone; null for none.</param>
-/// <remarks><code>1, flags: 1 byte (1: stopping), session: 8, length of the zone: 1, the zone in ASCII</code> What follows is passed over.</remarks>
+/// <remarks>The bytes are in docs/internals/wire.md. What follows them is ignored.</remarks>
 internal sealed record MemberReport(long Session, bool IsStopping, string? Zone)
 {
     private const byte Kind = 1;
     private const int FixedBytes = 11;
+    private const int Stopping = 1;
+    private const int Draining = 2;
+
+    /// <summary>Whether it is shutting down but still serves its application's requests, so that it must remain a member.</summary>
+    /// <remarks>
+    /// Release 4ad1ca47 does not know this flag and removes every learner that is stopping. A draining member therefore sets
+    /// <see cref="IsStopping"/> only while it has a vote.
+    /// </remarks>
+    public bool IsDraining { get; init; }
+
+    /// <inheritdoc cref="NodeDriverOptions.Ordinal"/>
+    public int? Ordinal { get; init; }
+
+    public bool IsShuttingDown => IsStopping || IsDraining;
 
     public byte[] Encode()
     {
         int zoneBytes = Math.Min(Zone?.Length ?? 0, byte.MaxValue);
-        byte[] bytes = new byte[FixedBytes + zoneBytes];
-        (bytes[0], bytes[1], bytes[10]) = (Kind, IsStopping ? (byte)1 : (byte)0, (byte)zoneBytes);
+        byte[] bytes = new byte[FixedBytes + zoneBytes + (Ordinal is null ? 0 : sizeof(int))];
+        (bytes[0], bytes[1], bytes[10]) = (Kind, (byte)((IsStopping ? Stopping : 0) | (IsDraining ? Draining : 0)), (byte)zoneBytes);
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(2), Session);
         Encoding.ASCII.GetBytes(Zone.AsSpan(0, zoneBytes), bytes.AsSpan(FixedBytes));
+        if (Ordinal is { } ordinal)
+            BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(FixedBytes + zoneBytes), ordinal);
         return bytes;
     }
 
@@ -29,6 +45,10 @@ internal sealed record MemberReport(long Session, bool IsStopping, string? Zone)
         if (bytes.Length < FixedBytes || bytes[0] != Kind || bytes.Length < FixedBytes + bytes[10])
             return null;
         string? zone = bytes[10] == 0 ? null : Encoding.ASCII.GetString(bytes.Slice(FixedBytes, bytes[10]));
-        return new MemberReport(BinaryPrimitives.ReadInt64LittleEndian(bytes[2..]), IsStopping: (bytes[1] & 1) != 0, zone);
+        return new MemberReport(BinaryPrimitives.ReadInt64LittleEndian(bytes[2..]), IsStopping: (bytes[1] & Stopping) != 0, zone)
+        {
+            IsDraining = (bytes[1] & Draining) != 0,
+            Ordinal = BinaryPrimitives.TryReadInt32LittleEndian(bytes[(FixedBytes + bytes[10])..], out int ordinal) ? ordinal : null,
+        };
     }
 }

@@ -21,6 +21,15 @@ internal sealed record MemberView(NodeId Id, MemberKind Kind)
     /// <summary>Whether it has said that it stops.</summary>
     public bool IsStopping { get; init; }
 
+    /// <summary>Whether it is stopping, but still serves requests.</summary>
+    public bool IsDraining { get; init; }
+
+    /// <summary>For how many ticks this leader has known that it is stopping.</summary>
+    public long StoppingTicks { get; init; }
+
+    /// <inheritdoc cref="NodeDriverOptions.Ordinal"/>
+    public int? Ordinal { get; init; }
+
     /// <summary>Whether it stops and was told that it need not wait any longer.</summary>
     public bool IsReleased { get; init; }
 

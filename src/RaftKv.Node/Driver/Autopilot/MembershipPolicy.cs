@@ -17,7 +17,8 @@ internal static class MembershipPolicy
         // What cannot be committed would only stand in the way of a recovery.
         if (2 * members.Count(member => member is { Votes: true, IsAbsent: false }) <= members.Count(member => member.Votes))
             return null;
-        return Relieve(members, rules) ?? Grow(members, rules) ?? Shrink(members, rules) ?? Prune(members, rules) ?? Spread(members, rules);
+        return Relieve(members, rules) ?? Grow(members, rules) ?? Shrink(members, rules) ?? Prune(members, rules) ?? StepDown(members)
+            ?? Spread(members, rules) ?? PreferLowOrdinals(members, rules);
     }
 
     /// <summary>Whether a learner will be given a vote that the cluster lacks, once it is steady and an absent voter has been waited for.</summary>
@@ -33,8 +34,17 @@ internal static class MembershipPolicy
         members.Count(member => member.Votes) > rules.Voters
         || members.Any(member => member is { Kind: MemberKind.Learner, IsAbsent: false, IsStopping: false });
 
+    /// <summary>Whether a vote could move at some time: there is one too many, or a learner that is not stopping, however slow or silent.</summary>
+    public static bool HasSuccessor(IReadOnlyList<MemberView> members, PolicyRules rules) =>
+        members.Count(member => member.Votes) > rules.Voters || members.Any(member => member is { Votes: false, IsStopping: false });
+
+    /// <summary>Whether the voters that respond, have caught up and are not stopping are a quorum.</summary>
+    public static bool HasQuorumOfFitVoters(IReadOnlyList<MemberView> members) =>
+        2 * members.Count(member => member is { Votes: true, FitTicks: not null }) > members.Count(member => member.Votes);
+
     /// <summary>Whether a learner stops. A leader that stops removes it first, for the next one would not know that it has gone for good.</summary>
-    public static bool HasStoppingLearner(IReadOnlyList<MemberView> members) => members.Any(member => member is { Votes: false, IsStopping: true });
+    public static bool HasStoppingLearner(IReadOnlyList<MemberView> members) =>
+        members.Any(member => member is { Votes: false, IsStopping: true, IsDraining: false });
 
     // A voter that is dead or stops counts as failed already. The dead go first, for one that stops may be back soon; the leader goes last.
     private static MembershipDecision? Relieve(IReadOnlyList<MemberView> members, PolicyRules rules)
@@ -48,7 +58,11 @@ internal static class MembershipPolicy
             MemberView? heir = isSurplus ? null : Heirs(members, voter.IsStopping ? 0 : rules.SteadyTicks, without: voter).FirstOrDefault();
             if ((heir is null && !isSurplus) || (voter.IsLeader && HasStoppingLearner(members)))
                 continue;
-            if (voter.IsLeader && members.FirstOrDefault(member => member is { Kind: MemberKind.Voter, FitTicks: not null }) is { } next)
+
+            // The pods of a StatefulSet that is scaled to zero get their signals moments apart. Their votes must stay with the first volumes.
+            if (voter.IsStopping && heir?.Ordinal > voter.Ordinal && voter.StoppingTicks < rules.SteadyTicks)
+                continue;
+            if (voter.IsLeader && NextLeader(members) is { } next)
                 return new($"Member {next.Id} is to lead, because leader {voter.Id} is stopping and gives up its vote.") { NextLeader = next.Id };
             string reason = voter.IsStopping ? "it is stopping" : "it has been silent for longer than ReplaceVoterAfter";
             return heir is null
@@ -89,7 +103,8 @@ internal static class MembershipPolicy
 
     private static MembershipDecision? Prune(IReadOnlyList<MemberView> members, PolicyRules rules)
     {
-        NodeId[] stopped = [.. members.Where(member => member is { Votes: false, IsReleased: true }).Select(member => member.Id)];
+        NodeId[] stopped = [.. members.Where(member => member is { Votes: false, IsReleased: true } or
+            { Votes: false, IsStopping: true, IsAbsent: true }).Select(member => member.Id)];
         if (stopped.Length > 0)
             return new($"The cluster goes on without {MemberWords.Of(stopped)}, because of a stop in good order.") { Removed = stopped };
         NodeId[] dead = [.. members.Where(member => !member.Votes && member.SilentTicks >= rules.RemoveTicks).Select(member => member.Id)];
@@ -97,6 +112,12 @@ internal static class MembershipPolicy
             ? new($"The cluster goes on without {MemberWords.Of(dead)}, because of silence for longer than RemoveMemberAfter.") { Removed = dead }
             : null;
     }
+
+    // A draining leader may be killed at any moment, so it does not wait for its stop even when it has to keep its vote.
+    private static MembershipDecision? StepDown(IReadOnlyList<MemberView> members) =>
+        members.FirstOrDefault(member => member is { IsLeader: true, IsDraining: true }) is { } leader && NextLeader(members) is { } next
+            ? new($"Member {next.Id} is to lead, because leader {leader.Id} is shutting down.") { NextLeader = next.Id }
+            : null;
 
     // Only while all is well, and only to a zone with two votes fewer, so that no vote moves back.
     private static MembershipDecision? Spread(IReadOnlyList<MemberView> members, PolicyRules rules)
@@ -112,11 +133,34 @@ internal static class MembershipPolicy
         return crowded - sparse < 2 ? null : Swap(voter, heir, $"zone {voter.Zone} has {crowded} voters and zone {heir.Zone} has {sparse}");
     }
 
-    // The learners that may vote, the best first: in the zone with the fewest voters, then the longest fit.
+    // A StatefulSet removes its highest ordinals first and starts its lowest first. The votes never become less evenly spread over the zones.
+    private static MembershipDecision? PreferLowOrdinals(IReadOnlyList<MemberView> members, PolicyRules rules)
+    {
+        if (members.Any(member => member is { Votes: true, FitTicks: null }))
+            return null;
+        foreach (MemberView voter in members.Where(member => member.Kind == MemberKind.Voter).OrderByDescending(member => member.Ordinal))
+        {
+            MemberView? heir = Heirs(members, rules.SteadyTicks, without: voter).FirstOrDefault(learner => learner.Ordinal < voter.Ordinal
+                && (learner.Zone == voter.Zone || VotersIn(members, learner.Zone) < VotersIn(members, voter.Zone)));
+            if (heir is null)
+                continue;
+            string reason = $"ordinal {heir.Ordinal} is preferred to ordinal {voter.Ordinal}";
+            return voter.IsLeader && NextLeader(members) is { } next
+                ? new($"Member {next.Id} is to lead, because leader {voter.Id} gives up its vote: {reason}.") { NextLeader = next.Id }
+                : Swap(voter, heir, reason);
+        }
+
+        return null;
+    }
+
+    private static MemberView? NextLeader(IReadOnlyList<MemberView> members) => members
+        .Where(member => member is { Kind: MemberKind.Voter, IsLeader: false, FitTicks: not null }).MinBy(member => member.Ordinal ?? int.MaxValue);
+
+    // The learners that may vote, the best first: in the zone with the fewest voters, then the lowest ordinal, then the longest fit.
     private static IEnumerable<MemberView> Heirs(IReadOnlyList<MemberView> members, long steadyTicks, MemberView? without = null) => members
         .Where(member => member.Kind == MemberKind.Learner && member.FitTicks >= steadyTicks)
         .OrderBy(member => VotersIn(members, member.Zone) - (without is not null && without.Zone == member.Zone ? 1 : 0))
-        .ThenByDescending(member => member.FitTicks);
+        .ThenBy(member => member.Ordinal ?? int.MaxValue).ThenByDescending(member => member.FitTicks);
 
     private static int VotersIn(IReadOnlyList<MemberView> members, string? zone) => members.Count(member => member.Votes && member.Zone == zone);
 

@@ -1,3 +1,4 @@
+using RaftKv.Diagnostics;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
@@ -27,8 +28,8 @@ internal sealed class EmptiedVoters
             return null;
         NodeId[] left = [.. members.Voters.ToArray().Where(voter => !_emptied.Contains(voter))];
         string survivor = left is [var only] ? $"member {only}" : "the survivor with the newest log";
-        return 2 * left.Length > members.Voters.Length
+        return !QuorumLoss.IsLost(members.Voters.Length, left.Length)
             ? null
-            : $"The data of {MemberWords.Of(_emptied)} is gone, and no majority is left. Put it back, or {MemberWords.Recovery(survivor)}";
+            : $"The data of {MemberWords.Of(_emptied)} is gone, and no majority is left. Put it back, or {QuorumLoss.Recovery(survivor)}";
     }
 }

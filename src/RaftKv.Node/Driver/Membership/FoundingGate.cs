@@ -1,3 +1,4 @@
+using RaftKv.Diagnostics;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
@@ -94,6 +95,6 @@ internal sealed class FoundingGate
         (string have, string survivor) = _holders.Count == 1 ? ("has", holders) : ("have", "the one of them with the newest log");
         return $"Member {_context.Options.Self} began with an empty data directory and founds no cluster, because {holders} {have} one. It waits for "
             + "a leader of that cluster; if that has gone on without it, add it as a new member. If a majority has lost its data there will be no "
-            + $"leader: {MemberWords.Recovery(survivor)}";
+            + $"leader: {QuorumLoss.Recovery(survivor)}";
     }
 }

@@ -41,6 +41,12 @@ internal sealed class Connection(ConnectionStream plain, EndPoint? remote, EndPo
     /// <summary>Why this side or its stream broke the connection, in words; null when they did not.</summary>
     public string? CloseReason => _closeReason ?? _plain.Failure;
 
+    /// <summary>Whether the shared secret was proved with its unstretched key, as earlier releases do.</summary>
+    public bool HasPlainProof { get; set; }
+
+    /// <summary>Whether this side has sent a refusal.</summary>
+    public bool HasRefused { get; set; }
+
     /// <summary>What has come and was not taken.</summary>
     public ArrivedBytes Arrived => _arrived;
 
@@ -139,6 +145,9 @@ internal sealed class Connection(ConnectionStream plain, EndPoint? remote, EndPo
             throw new IOException(reason, e);
         }
     }
+
+    /// <inheritdoc cref="ConnectionStream.Linger"/>
+    public void Linger() => _plain.Linger();
 
     /// <summary>Breaks the connection; whoever uses it notices. May be called from any thread.</summary>
     public void Close(string reason)

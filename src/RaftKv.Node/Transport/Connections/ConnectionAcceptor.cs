@@ -133,21 +133,42 @@ internal sealed class ConnectionAcceptor(
             // What the network or the other side does, mostly; a bug ends one connection and not the process.
             refused = connection.CloseReason ?? e.Message;
         }
+        try
+        {
+            if (stopping.IsCancellationRequested || refused.Length == 0)
+                return;
+            options.Journal.ConnectionRefused(remote, refused);
+            receiver.ConnectionRefused();
+        }
+        finally
+        {
+            Close(connection);
+        }
+    }
+
+    // While it lingers it counts as half open, so that refused connections are bounded too.
+    private void Close(Connection connection)
+    {
+        if (connection.HasRefused)
+        {
+            LinkedListNode<Connection> place = AddHalfOpen(connection);
+            connection.Linger();
+            RemoveHalfOpen(place);
+        }
+
         connection.Dispose();
-        if (stopping.IsCancellationRequested || refused.Length == 0)
-            return;
-        options.Journal.ConnectionRefused(remote, refused);
-        receiver.ConnectionRefused();
     }
 
     // Returns why the connection was refused, in words; empty when it ended as connections do.
-    private string Serve(Connection connection, (Handshake?, string?) heard, string remote, CancellationToken stopping)
+    private string Serve(Connection connection, (Handshake?, Refusal?) heard, string remote, CancellationToken stopping)
     {
-        (Handshake? hello, string? refused) = heard;
+        (Handshake? hello, Refusal? refused) = heard;
+        if (connection.HasPlainProof && hello?.Purpose != ConnectionPurpose.Operator)
+            options.PlainProofs.EarlierMemberSeen();
         string? misnamed = hello is null
             ? null
             : TlsHandshake.JudgeNames(connection, options, hello.Purpose == ConnectionPurpose.Operator ? NodeId.None : hello.From);
-        refused ??= misnamed ?? HelloReader.Judge(hello!, options, isPeer);
+        refused ??= Refusal.Of(misnamed) ?? HelloReader.Judge(hello!, options, isPeer);
         refused ??= twins.Judge(hello!, remote, stopping);
         if (connection.CanSend)
             Answer(connection, hello, refused);
@@ -155,7 +176,7 @@ internal sealed class ConnectionAcceptor(
             receiver.Knocked(hello.From, address);
         // With Peers that is how a replica that joins first meets the others. Whoever stays refused says so in its own log.
         if (refused is not null)
-            return options.Discovery is not null && hello is not null && refused == HelloReader.NoMember(hello.From) ? "" : refused;
+            return options.Discovery is not null && refused.Code == RefusalCode.NotAPeer ? "" : refused.Text;
         NodeId peer = hello!.From;
         if (hello.Purpose == ConnectionPurpose.Presence)
         {
@@ -177,38 +198,47 @@ internal sealed class ConnectionAcceptor(
         }
     }
 
-    private (Handshake? Hello, string? Refused) ReadHello(LinkedListNode<Connection> place, EndPoint listener)
+    private (Handshake? Hello, Refusal? Refused) ReadHello(LinkedListNode<Connection> place, EndPoint listener)
     {
         Connection connection = place.Value;
         try
         {
             using Deadline patience = new(options.Clock, connection, options.HandshakeTimeout, "it did not introduce itself in time");
             patience.Start();
-            string? refused = _tls.Accept(connection, listener) ?? _secret.Accept(connection);
-            return refused is null ? HelloReader.Read(connection, _handshake) : (null, refused);
+            if (_tls.Accept(connection, listener) is { } insecure)
+                return (null, new Refusal(insecure, insecure == TlsHandshake.Missing ? RefusalCode.TlsRequired : RefusalCode.Other));
+            if (_secret.Accept(connection) is { } refused)
+                return (null, refused);
+            (Handshake? hello, string? unreadable) = HelloReader.Read(connection, _handshake);
+            return (hello, Refusal.Of(unreadable));
         }
         finally
         {
-            lock (_lock)
-            {
-                if (place.List is not null)
-                    _halfOpen.Remove(place);
-            }
+            RemoveHalfOpen(place);
         }
     }
 
-    private void Answer(Connection connection, Handshake? hello, string? refused)
+    private void RemoveHalfOpen(LinkedListNode<Connection> place)
+    {
+        lock (_lock)
+        {
+            if (place.List is not null)
+                _halfOpen.Remove(place);
+        }
+    }
+
+    private void Answer(Connection connection, Handshake? hello, Refusal? refused)
     {
         // In the other cluster's own frame, or it could not read it. An empty member of that name then founds nothing: this may be its survivor.
-        if (refused == FrameReader.Describe(FrameStatus.WrongCluster) && options.Register?.Holding is { } holding
+        if (refused?.Text == FrameReader.Describe(FrameStatus.WrongCluster) && options.Register?.Holding is { } holding
             && HelloReader.FormatOfForeignPeer(connection, _handshake, options.Self) is { } theirs)
         {
-            Refusal.Send(connection, theirs, $"{refused}: {holding}");
+            Refusal.Send(connection, theirs, $"{refused.Text}: {holding}", RefusalCode.HasCluster);
             return;
         }
         if (refused is not null)
         {
-            Refusal.Send(connection, _handshake, refused);
+            Refusal.Send(connection, _handshake, refused.Text, refused.Code);
             return;
         }
         Welcome welcome = new(

@@ -53,6 +53,11 @@ internal abstract class ConnectionStream : Stream
     {
     }
 
+    /// <summary>Waits a moment for the other side to close, so that it receives the last bytes that were sent.</summary>
+    public virtual void Linger()
+    {
+    }
+
     /// <summary>Ends the connection; whoever waits for it notices. May be called from any thread, and again.</summary>
     public abstract void Break();
 

@@ -26,17 +26,27 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
     public (Connection? Connection, string Reason) Connect(
         NodeId peer, EndPoint address, ConnectionPurpose purpose, CancellationToken token, string? about = null)
     {
+        (Connection? connection, Refusal? refusal) = TryConnect(peer, address, purpose, token, about);
+        return (connection, refusal?.Text ?? "");
+    }
+
+    /// <summary>As <see cref="Connect"/>, for a caller that acts on the kind of failure.</summary>
+    public (Connection? Connection, Refusal? Refusal) TryConnect(
+        NodeId peer, EndPoint address, ConnectionPurpose purpose, CancellationToken token, string? about = null)
+    {
         Greeting greeting = new(peer, purpose, about);
+
         // Each refusal that can be met is met once: by TLS, or by the previous secret. Nothing that the other side says turns TLS off.
         while (true)
         {
-            (Connection? connection, string reason) = Attempt(address, greeting, token);
-            if (reason == Refusal.Beginning + TlsHandshake.Missing && _tls.IsPossible && !greeting.UsesTls)
+            _secret.Prepare(greeting.UsesPreviousSecret);
+            (Connection? connection, Refusal? refusal) = Attempt(address, greeting, token);
+            if (refusal?.Code == RefusalCode.TlsRequired && _tls.IsPossible && !greeting.UsesTls)
                 greeting = greeting with { UsesTls = true };
-            else if (reason == Refusal.Beginning + SecretHandshake.Another && _secret.HasPrevious && !greeting.UsesPreviousSecret)
+            else if (refusal?.Code == RefusalCode.WrongSecret && _secret.HasPrevious && !greeting.UsesPreviousSecret)
                 greeting = greeting with { UsesPreviousSecret = true };
             else
-                return (connection, reason);
+                return (connection, refusal);
         }
     }
 
@@ -48,9 +58,9 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
         using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(patience.Token, token);
         try
         {
-            (Connection? connection, string reason) = Connect(peer, address, ConnectionPurpose.Presence, either.Token);
+            (Connection? connection, Refusal? refusal) = TryConnect(peer, address, ConnectionPurpose.Presence, either.Token);
             connection?.Dispose();
-            return connection is not null || reason.StartsWith(Refusal.Beginning, StringComparison.Ordinal);
+            return connection is not null || refusal!.IsRemote;
         }
         catch (OperationCanceledException) when (!token.IsCancellationRequested)
         {
@@ -58,7 +68,7 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
         }
     }
 
-    private (Connection? Connection, string Reason) Attempt(EndPoint address, Greeting greeting, CancellationToken token)
+    private (Connection? Connection, Refusal? Refusal) Attempt(EndPoint address, Greeting greeting, CancellationToken token)
     {
         Connection? connection = null;
         try
@@ -67,24 +77,31 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
             using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(patience.Token, token);
             (connection, EndPoint dialed) = Dial(address, either.Token);
             using CancellationTokenRegistration end = either.Token.UnsafeRegister(static late => ((Connection)late!).Close(Silent), connection);
-            string? refused = Secure(connection, dialed, greeting) ?? _secret.Connect(connection, greeting.UsesPreviousSecret)
+            Refusal? refused = Refusal.Of(Secure(connection, dialed, greeting))
+                ?? _secret.Connect(connection, greeting.Purpose, greeting.UsesPreviousSecret)
                 ?? Introduce(connection, greeting.Peer, greeting.Purpose, greeting.About);
             if (refused is not null)
             {
+                if (connection.HasRefused)
+                    connection.Linger();
                 connection.Dispose();
                 return (null, refused);
             }
             // Where something is asked, one probe that is lost must not break the connection.
             if (greeting.Purpose != ConnectionPurpose.Messages)
                 connection.ProbeByKernel(2 * options.SilenceTimeout);
-            return (connection, "");
+            if (connection.HasPlainProof)
+                options.PlainProofs.EarlierMemberSeen();
+            else if (greeting.Purpose == ConnectionPurpose.Messages)
+                options.PlainProofs.CurrentMemberSeen();
+            return (connection, null);
         }
         catch (Exception e)
         {
             // Whatever it is, the platform's refusal of a family of addresses too: it ends the attempt and not whoever makes attempts.
             connection?.Dispose();
             token.ThrowIfCancellationRequested();
-            return (null, connection?.CloseReason ?? (e is OperationCanceledException ? Silent : e.GetBaseException().Message));
+            return (null, new Refusal(connection?.CloseReason ?? (e is OperationCanceledException ? Silent : e.GetBaseException().Message)));
         }
     }
 
@@ -107,7 +124,7 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
     }
 
     // Null when the peer welcomed us.
-    private string? Introduce(Connection connection, NodeId peer, ConnectionPurpose purpose, string? about)
+    private Refusal? Introduce(Connection connection, NodeId peer, ConnectionPurpose purpose, string? about)
     {
         FrameBuffer hello = new(_handshake);
         hello.Add(FrameKind.Hello, new Handshake
@@ -126,21 +143,21 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
         switch (status, kind)
         {
             case (FrameStatus.Done, FrameKind.Refusal):
-                string refusal = Refusal.Read(body);
-                if (refusal.StartsWith(Refusal.Beginning + TwinCheck.BeginningFor(options.Self), StringComparison.Ordinal))
+                Refusal refusal = Refusal.Receive(connection, _handshake, body, options.Self, peer);
+                if (refusal.Code == RefusalCode.DuplicateMember)
                     options.Journal.SameNodeId($"as member {peer} at {connection.Remote} found");
-                options.Register?.Answered(peer, statement: null, refusal[Refusal.Beginning.Length..]);
+                options.Register?.Answered(peer, statement: null, holdsCluster: refusal.Code == RefusalCode.HasCluster);
                 return refusal;
             case (FrameStatus.Done, FrameKind.Welcome) when Welcome.Decode(body) is { } welcome:
                 connection.Format = _handshake with { Version = welcome.Version, Features = welcome.Features };
                 connection.PeerFormats = welcome.Formats;
                 connection.PeerStatement = welcome.Statement;
-                options.Register?.Answered(peer, welcome.Statement, refusal: null);
-                return peer == NodeId.None ? null : options.Register?.Judge(peer, welcome.Statement);
+                options.Register?.Answered(peer, welcome.Statement, holdsCluster: false);
+                return peer == NodeId.None ? null : Refusal.Of(options.Register?.Judge(peer, welcome.Statement));
             case (FrameStatus.Done, _):
-                return "it answered the introduction with something else";
+                return new Refusal("it answered the introduction with something else");
             default:
-                return FrameReader.Describe(status);
+                return new Refusal(FrameReader.Describe(status));
         }
     }
 

@@ -44,30 +44,39 @@ internal static class HelloReader
         return knocks && MemberEndPoint.TryParse(hello.Address, out EndPoint? address) ? address : null;
     }
 
-    /// <summary>What speaks against letting it in, in words; null when nothing does.</summary>
-    public static string? Judge(Handshake hello, TcpTransportOptions options, Func<NodeId, bool> isPeer)
+    /// <summary>What speaks against letting it in; null when nothing does.</summary>
+    public static Refusal? Judge(Handshake hello, TcpTransportOptions options, Func<NodeId, bool> isPeer)
     {
         if (hello.ClusterId != options.ClusterId)
-            return $"it belongs to cluster {hello.ClusterId}, this is {options.ClusterId}";
+            return new($"it belongs to cluster {hello.ClusterId}, this is {options.ClusterId}");
         if (hello.VersionMin > WireFormat.VersionMax || hello.VersionMax < WireFormat.VersionMin)
         {
-            return $"it speaks versions {hello.VersionMin} to {hello.VersionMax} of this protocol, "
-                + $"this member {WireFormat.VersionMin} to {WireFormat.VersionMax}";
+            return new($"it speaks versions {hello.VersionMin} to {hello.VersionMax} of this protocol, "
+                + $"this member {WireFormat.VersionMin} to {WireFormat.VersionMax}");
         }
+
         if (hello.Purpose == ConnectionPurpose.Discovery)
-            return options.Discovery is null ? "it looks for peers, and this member is set up without Peers" : null;
+            return options.Discovery is null ? new("it looks for peers, and this member is set up without Peers") : null;
+
         // An operator is no member. Whether he is let in depends on how the connection is secured, and is told after the welcome.
         if (hello.Purpose == ConnectionPurpose.Operator)
             return null;
         if (!hello.Formats.Overlaps(options.Formats))
-            return $"its build speaks log format {hello.Formats}, this member's {options.Formats}";
+            return new($"its build speaks log format {hello.Formats}, this member's {options.Formats}");
         bool asksForMembership = hello.Purpose == ConnectionPurpose.Membership;
-        if (hello.From != options.Self && options.Register?.Judge(hello.From, hello.Statement, mayBeNew: asksForMembership) is { } foreign)
-            return foreign;
-        if (hello.To != options.Self && !(asksForMembership && hello.To == NodeId.None))
-            return $"it looks for member {hello.To}, this is member {options.Self}";
+        bool isMisdialed = hello.To != options.Self && !(asksForMembership && hello.To == NodeId.None);
+
+        // With Peers, another deployment dials the addresses that its members once had. That is no conflict between two clusters.
+        if (hello.From != options.Self && !(isMisdialed && options.Discovery is not null)
+            && options.Register?.Judge(hello.From, hello.Statement, mayBeNew: asksForMembership) is { } foreign)
+        {
+            return new(foreign, hello.Statement is { Groups.Count: 0 } ? RefusalCode.HasCluster : RefusalCode.Other);
+        }
+
+        if (isMisdialed)
+            return new($"it looks for member {hello.To}, this is member {options.Self}");
         if (!isPeer(hello.From) && !(asksForMembership && hello.From != options.Self))
-            return NoMember(hello.From);
-        return Enum.IsDefined(hello.Purpose) ? null : $"it connects for purpose {(int)hello.Purpose}, which is unknown here";
+            return new(NoMember(hello.From), RefusalCode.NotAPeer);
+        return Enum.IsDefined(hello.Purpose) ? null : new($"it connects for purpose {(int)hello.Purpose}, which is unknown here");
     }
 }

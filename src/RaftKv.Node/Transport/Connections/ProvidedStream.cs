@@ -14,7 +14,7 @@ internal sealed class ProvidedStream(Stream stream) : ConnectionStream
     private const int ReadBytes = 64 * 1024;
     private const int WaitingBytesMax = 256 * 1024;
 
-    private static readonly TimeSpan Linger = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan LingerMax = TimeSpan.FromSeconds(2);
 
     private readonly CancellationTokenSource _broken = new();
     private readonly CancellationTokenSource _released = new();
@@ -151,7 +151,7 @@ internal sealed class ProvidedStream(Stream stream) : ConnectionStream
 
     private async Task ReleaseAsync(Task writing)
     {
-        await writing.WaitAsync(Linger, ThreadTime.Instance).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await writing.WaitAsync(LingerMax, ThreadTime.Instance).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await _released.CancelAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         // The connection has ended, and why was told. A stream that fails once more adds nothing to that.
         await Task.Run(() => stream.DisposeAsync().AsTask()).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

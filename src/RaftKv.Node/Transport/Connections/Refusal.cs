@@ -1,23 +1,36 @@
 using System.Net.Sockets;
 using System.Text;
+using RaftKv.Raft;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>The frame that tells the other side why a connection ends.</summary>
-internal static class Refusal
+/// <summary>Why a connection was not established: a text for people, and a code for decisions.</summary>
+/// <param name="Text">The reason, for the log.</param>
+/// <param name="Code">Its kind.</param>
+/// <remarks>The code travels in a frame of its own after the text, because earlier releases compare the whole text and read nothing more.</remarks>
+internal sealed record Refusal(string Text, RefusalCode Code = RefusalCode.Other)
 {
     /// <summary>How a reason begins that the other side gave.</summary>
     public const string Beginning = "it refused us: ";
 
-    /// <summary>Tells the other side, if that still listens. The caller closes the connection.</summary>
-    public static void Send(Connection connection, WireFormat format, string reason)
+    /// <summary>Whether the other side sent it.</summary>
+    public bool IsRemote { get; private init; }
+
+    /// <summary>A refusal without a code; null for no reason.</summary>
+    public static Refusal? Of(string? reason) => reason is null ? null : new Refusal(reason);
+
+    /// <summary>Tells the other side, if that still listens. The caller closes the connection, after <see cref="Connection.Linger"/>.</summary>
+    public static void Send(Connection connection, WireFormat format, string reason, RefusalCode? code = null)
     {
         FrameBuffer frames = new(format);
         byte[] text = Encoding.UTF8.GetBytes(reason);
         frames.Add(FrameKind.Refusal, text.AsSpan(0, Math.Min(text.Length, Handshake.BytesMax)));
+        if (code is { } known)
+            frames.Add(FrameKind.RefusalCode, [(byte)known]);
         try
         {
             connection.Send(frames.Written.Span);
+            connection.HasRefused = true;
         }
         catch (Exception e) when (e is IOException or SocketException or ObjectDisposedException)
         {
@@ -28,4 +41,40 @@ internal static class Refusal
     /// <summary>Its words, for the log. They may be a stranger's, who is not to begin a line there.</summary>
     public static string Read(byte[] body) =>
         Beginning + string.Concat(Encoding.UTF8.GetString(body).Select(letter => char.IsControl(letter) ? ' ' : letter));
+
+    /// <summary>Reads the rest of a handshake's refusal, whose first frame has arrived.</summary>
+    /// <param name="connection">The connection.</param>
+    /// <param name="format">The format of the handshake.</param>
+    /// <param name="body">The body of the first frame.</param>
+    /// <param name="self">This member.</param>
+    /// <param name="peer">The member that was dialed, or nobody.</param>
+    public static Refusal Receive(Connection connection, WireFormat format, byte[] body, NodeId self, NodeId peer)
+    {
+        string text = Read(body);
+        return new Refusal(text, ReadCode(connection, format) ?? CodeOfRelease(text[Beginning.Length..], self, peer)) { IsRemote = true };
+    }
+
+    /// <summary>The code of a text that release 4ad1ca47 or an earlier one sent. These texts are frozen, whatever this build says.</summary>
+    public static RefusalCode CodeOfRelease(string text, NodeId self, NodeId peer) =>
+        text == "it does not speak TLS" ? RefusalCode.TlsRequired
+        : text == "it has another shared secret" ? RefusalCode.WrongSecret
+        : text == $"it says it is member {self}, which is no other member here" ? RefusalCode.NotAPeer
+        : text.StartsWith($"two processes say that they are member {self}, ", StringComparison.Ordinal) ? RefusalCode.DuplicateMember
+        : text.Contains("has an empty data directory and does not belong to the cluster", StringComparison.Ordinal)
+            || text.Contains($"member {peer} holds the data of the cluster", StringComparison.Ordinal) ? RefusalCode.HasCluster
+        : RefusalCode.Other;
+
+    private static RefusalCode? ReadCode(Connection connection, WireFormat format)
+    {
+        try
+        {
+            FrameStatus status = FrameReader.Read(connection, format, Handshake.BytesMax, out FrameKind kind, out byte[] body);
+            return (status, kind) == (FrameStatus.Done, FrameKind.RefusalCode) && body is [var code, ..] ? (RefusalCode)code : null;
+        }
+        catch (Exception e) when (e is IOException or SocketException or ObjectDisposedException)
+        {
+            // Earlier releases may reset the connection after the text.
+            return null;
+        }
+    }
 }

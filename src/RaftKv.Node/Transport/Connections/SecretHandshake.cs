@@ -1,5 +1,5 @@
 using System.Security.Cryptography;
-using System.Text;
+using RaftKv.Raft;
 
 namespace RaftKv.Node.Transport;
 
@@ -9,7 +9,7 @@ namespace RaftKv.Node.Transport;
 /// </summary>
 /// <remarks>
 /// The side that connected proves it first, so a stranger that connects learns nothing to try secrets against. Each proof is over the random
-/// numbers of both sides and names its own side: none can be sent back, or used again.
+/// numbers of both sides and names its own side: none can be sent back, or used again. A marker in both numbers selects the stretched key.
 /// </remarks>
 internal sealed class SecretHandshake(TcpTransportOptions options)
 {
@@ -19,61 +19,82 @@ internal sealed class SecretHandshake(TcpTransportOptions options)
     public const string NotShown = "it did not show that it knows the shared secret";
     public const string NotAsked = "it does not ask for the shared secret";
 
+    public const string Withheld = "it claims to run an earlier release, and gets that release's weaker proof of the shared secret only after "
+        + "such a member has connected to this one";
+
     private const int PartBytes = 32;
 
     // The present one first.
-    private readonly byte[][] _keys = options.SharedSecret is null
+    private readonly SecretKey[] _keys = options.SharedSecret is null
         ? []
-        : [.. new[] { options.SharedSecret, options.PreviousSharedSecret }.OfType<string>().Select(Encoding.UTF8.GetBytes)];
+        : [.. new[] { options.SharedSecret, options.PreviousSharedSecret }.OfType<string>().Select(static secret => new SecretKey(secret))];
 
     public bool HasPrevious => _keys.Length > 1;
 
     private static ReadOnlySpan<byte> Magic => "RKS1"u8;
 
+    private static ReadOnlySpan<byte> Stretches => "pbkdf2v1"u8;
+
     private static ReadOnlySpan<byte> Connecting => "raftkv connects"u8;
 
     private static ReadOnlySpan<byte> Accepting => "raftkv accepts"u8;
 
-    /// <summary>Examines the side that connected; returns why it is refused, in words, or null.</summary>
-    public string? Accept(Connection connection)
+    /// <summary>Derives the key before a connection's deadline runs.</summary>
+    public void Prepare(bool byPrevious) => _ = _keys.ElementAtOrDefault(byPrevious ? 1 : 0)?.Stretched;
+
+    /// <summary>Examines the side that connected; returns why it is refused, or null.</summary>
+    public Refusal? Accept(Connection connection)
     {
         if (_keys.Length == 0)
             return null;
         if (!TryTake(connection, out byte[] theirs))
             return RefusalOr(connection, NotShown, waits: false);
-        byte[] own = RandomNumberGenerator.GetBytes(PartBytes);
+        byte[] own = Nonce();
         Send(connection, own);
         byte[] covered = [.. theirs, .. own, .. connection.ChannelBinding];
-        if (!TryTake(connection, out byte[] proof) || Array.Find(_keys, key => Proves(proof, key, Connecting, covered)) is not { } known)
-            return Another;
+        bool isStretched = theirs.AsSpan().EndsWith(Stretches);
+        IEnumerable<byte[]> keys = _keys.Select(key => isStretched ? key.Stretched : key.Plain);
+        if (!TryTake(connection, out byte[] proof))
+            return new Refusal(NotShown);
+        if (keys.FirstOrDefault(key => Proves(proof, key, Connecting, covered)) is not { } known)
+            return new Refusal(Another, RefusalCode.WrongSecret);
+        connection.HasPlainProof = !isStretched;
         Send(connection, Prove(known, Accepting, covered));
         return null;
     }
 
-    /// <summary>Introduces this side to the one that accepts; returns why not, in words, or null.</summary>
-    public string? Connect(Connection connection, bool byPrevious)
+    /// <summary>Introduces this side to the one that accepts; returns why not, or null.</summary>
+    public Refusal? Connect(Connection connection, ConnectionPurpose purpose, bool byPrevious)
     {
         if (_keys.Length == 0)
             return null;
-        byte[] key = _keys[byPrevious ? 1 : 0];
-        byte[] own = RandomNumberGenerator.GetBytes(PartBytes);
+        byte[] own = Nonce();
         Send(connection, own);
         if (!TryTake(connection, out byte[] theirs))
             return RefusalOr(connection, NotAsked, waits: true);
+        bool isStretched = theirs.AsSpan().EndsWith(Stretches);
+        if (!isStretched && !options.PlainProofs.AreAllowed(purpose))
+            return new Refusal(Withheld);
+        byte[] key = isStretched ? _keys[byPrevious ? 1 : 0].Stretched : _keys[byPrevious ? 1 : 0].Plain;
         byte[] covered = [.. own, .. theirs, .. connection.ChannelBinding];
         Send(connection, Prove(key, Connecting, covered));
         if (!TryTake(connection, out byte[] proof))
             return RefusalOr(connection, NotShown, waits: true);
-        return Proves(proof, key, Accepting, covered) ? null : Another;
+        connection.HasPlainProof = !isStretched;
+        return Proves(proof, key, Accepting, covered) ? null : new Refusal(Another);
     }
 
-    private string RefusalOr(Connection connection, string otherwise, bool waits)
+    private static byte[] Nonce() => [.. RandomNumberGenerator.GetBytes(PartBytes - Stretches.Length), .. Stretches];
+
+    private Refusal RefusalOr(Connection connection, string otherwise, bool waits)
     {
         if (!waits && connection.Arrived.All.Length < Frame.HeaderBytes)
-            return otherwise;
+            return new Refusal(otherwise);
         WireFormat handshake = WireFormat.OfHandshake(options.ClusterId);
         FrameStatus status = FrameReader.Read(connection, handshake, Handshake.BytesMax, out FrameKind kind, out byte[] body);
-        return status == FrameStatus.Done && kind == FrameKind.Refusal ? Refusal.Read(body) : otherwise;
+        return status != FrameStatus.Done || kind != FrameKind.Refusal ? new Refusal(otherwise)
+            : waits ? Refusal.Receive(connection, handshake, body, options.Self, NodeId.None)
+            : new Refusal(Refusal.Read(body));
     }
 
     private static void Send(Connection connection, ReadOnlySpan<byte> part) => connection.Send([.. Magic, .. part]);

@@ -5,6 +5,9 @@ namespace RaftKv.Node.Transport;
 /// <summary>The bytes of a connection over a socket, which is used synchronously: asynchronous sockets need the process's pool.</summary>
 internal sealed class SocketStream : ConnectionStream
 {
+    private const int LingerWaitsMax = 2;
+    private const int LingerReadsMax = 64;
+
     private readonly Socket _socket;
 
     public SocketStream(Socket socket)
@@ -21,6 +24,27 @@ internal sealed class SocketStream : ConnectionStream
     }
 
     public override void ProbeByKernel(TimeSpan silenceMax) => TcpKeepalive.Enable(_socket, silenceMax);
+
+    // Closing a socket with unread bytes sends a reset, and Windows then discards what its reader has not taken yet (RFC 9112, 9.6).
+    public override void Linger()
+    {
+        Span<byte> discarded = stackalloc byte[4096];
+        try
+        {
+            _socket.Shutdown(SocketShutdown.Send);
+            for ((int waits, int reads) = (0, 0); waits < LingerWaitsMax && reads < LingerReadsMax; reads++)
+            {
+                int? count = TryReceive(discarded, peeks: false);
+                if (count == 0)
+                    return;
+                waits += count is null ? 1 : 0;
+            }
+        }
+        catch (Exception e) when (e is SocketException or ObjectDisposedException)
+        {
+            // The connection has ended, which is what was waited for.
+        }
+    }
 
     public override void Break() => _socket.Dispose();
 

@@ -11,24 +11,27 @@ namespace RaftKv.Node.Transport;
 /// <remarks>
 /// Each process draws a number of its own (<see cref="MemberStatement.Run"/>). A process that takes a member's place after a restart has
 /// another one too: so the address is asked, and who answers nowhere else is let in. Earlier builds do not say who they are and are let in.
+/// With <c>Peers</c> a process must be at the known address, because a copy from another deployment may dial while the member restarts.
 /// </remarks>
 /// <param name="options">How the transport is set up.</param>
 /// <param name="connector">Asks.</param>
 /// <param name="known">Where a peer is on record, and which process answered there on the connection that stands; 0 when none does.</param>
 internal sealed class TwinCheck(TcpTransportOptions options, Connector connector, Func<NodeId, (EndPoint Address, long Run)?> known)
 {
-    /// <summary>How a refusal begins that is for this reason; refusals carry no number.</summary>
-    public static string BeginningFor(NodeId member) => $"two processes say that they are member {member}, ";
-
-    /// <summary>Why a node that introduced itself is not the member whose number it uses, in words; null when it may be.</summary>
-    public string? Judge(Handshake hello, string remote, CancellationToken stopping)
+    /// <summary>Why a node that introduced itself is not the member whose number it uses; null when it may be.</summary>
+    public Refusal? Judge(Handshake hello, string remote, CancellationToken stopping)
     {
         bool isInQuestion = hello.Purpose is ConnectionPurpose.Messages or ConnectionPurpose.Snapshot;
-        if (!isInQuestion || hello.Statement is not { } statement || known(hello.From) is not ({ } address, not 0 and var run)
-            || run == statement.Run)
-        {
+        if (!isInQuestion || hello.Statement is not { } statement || known(hello.From) is not ({ } address, var run) || run == statement.Run)
             return null;
-        }
+        bool isElsewhere = options.Discovery is not null && hello.Address != MemberEndPoint.Format(address);
+        if (run == 0 && !isElsewhere)
+            return null;
+        Refusal? unconfirmed = isElsewhere
+            ? new($"member {hello.From} is known at {address}, and this process does not respond there; it is accepted at another address once "
+                + "its own discovery (Peers) leads to this cluster", RefusalCode.NotAPeer)
+            : null;
+
         // The other side waits for an answer meanwhile.
         using CancellationTokenSource patience = new(options.HandshakeTimeout / 2, options.Clock);
         using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(patience.Token, stopping);
@@ -36,17 +39,21 @@ internal sealed class TwinCheck(TcpTransportOptions options, Connector connector
         {
             (Connection? connection, _) = connector.Connect(hello.From, address, ConnectionPurpose.Presence, either.Token, about: remote);
             using Connection? owned = connection;
-            if (connection?.PeerStatement is not { } there || there.Run == statement.Run)
+            if (connection?.PeerStatement is not { } there)
+                return unconfirmed;
+            if (!Belonging.AreDuplicates((hello.From, there.Run), (hello.From, statement.Run)))
                 return null;
             FrameBuffer other = new(connection.Format);
             MemberStatement.Add(other, statement);
             connection.Send(other.Written.Span);
-            return $"{BeginningFor(hello.From)}one at {address} and one that connects from {ConnectionJournal.HostOf(remote)}; stop one of them, "
-                + "or give it a NodeId of its own (with Peers: an empty directory)";
+
+            // Release 4ad1ca47 recognizes the beginning of this text.
+            return new($"two processes say that they are member {hello.From}, one at {address} and one that connects from "
+                + $"{ConnectionJournal.HostOf(remote)}; {Belonging.DuplicateAdvice}", RefusalCode.DuplicateMember);
         }
         catch (Exception e) when (e is IOException or SocketException or OperationCanceledException && !stopping.IsCancellationRequested)
         {
-            return null;
+            return unconfirmed;
         }
     }
 

@@ -1,6 +1,5 @@
 using System.Net;
 using System.Net.Sockets;
-using System.Text;
 using RaftKv.Node.Discovery;
 using RaftKv.Raft;
 
@@ -47,7 +46,7 @@ internal sealed class Probes(TcpTransportOptions options, Connector connector)
     {
         string own = OwnAddress(connection);
         FrameBuffer frames = new(connection.Format);
-        frames.Add(FrameKind.PeerReport, PeerReportCodec.Encode(report with { Address = own }));
+        frames.Add(FrameKind.PeerReport, PeerReportCodec.Encode(report with { Address = report.Address.Length > 0 ? report.Address : own }));
         connection.Send(frames.Written.Span);
         return own;
     }
@@ -59,7 +58,7 @@ internal sealed class Probes(TcpTransportOptions options, Connector connector)
         return (status, kind) switch
         {
             (FrameStatus.Done, FrameKind.PeerReport) when PeerReportCodec.Decode(body) is { Address.Length: > 0 } said => (said, ""),
-            (FrameStatus.Done, FrameKind.Refusal) => (null, "it refused us: " + Encoding.UTF8.GetString(body)),
+            (FrameStatus.Done, FrameKind.Refusal) => (null, Refusal.Read(body)),
             (FrameStatus.Done, _) => (null, FrameReader.Describe(FrameStatus.Malformed)),
             _ => (null, FrameReader.Describe(status)),
         };

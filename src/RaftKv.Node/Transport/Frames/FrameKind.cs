@@ -62,4 +62,7 @@ internal enum FrameKind : byte
 
     /// <summary>A message between an operator and the layer above a node. The first one is the node's, is empty, and admits the operator.</summary>
     Operation = 25,
+
+    /// <summary>Follows the <see cref="Refusal"/> of a handshake. Its body is one byte, a <see cref="Transport.RefusalCode"/>.</summary>
+    RefusalCode = 26,
 }

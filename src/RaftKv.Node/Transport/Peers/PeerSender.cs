@@ -38,6 +38,7 @@ internal sealed class PeerSender : IPoolWork, IDisposable
     private long _outageSince;
     private bool _isOutageTold;
     private bool _wasConnected;
+    private RefusalCode? _refusedAs;
     private readonly Demand _demand;
 
     // Held by whoever sends inside Flush; guards the five below, of which the first is also read without it. While a thread drains the queue,
@@ -226,7 +227,7 @@ internal sealed class PeerSender : IPoolWork, IDisposable
         if (reason != _outage)
             (_outageSince, _isOutageTold) = (_options.Clock.GetTimestamp(), false);
         _outage = reason;
-        bool isExpected = _options.Discovery is not null && reason == Refusal.Beginning + HelloReader.NoMember(_options.Self)
+        bool isExpected = _options.Discovery is not null && _refusedAs == RefusalCode.NotAPeer
             && _options.Clock.GetElapsedTime(_outageSince) < _options.HandshakeTimeout;
         if (_isOutageTold || isExpected)
             return;
@@ -239,9 +240,10 @@ internal sealed class PeerSender : IPoolWork, IDisposable
     {
         try
         {
-            (Connection? connection, string reason) = _connector.Connect(_peer, Address, ConnectionPurpose.Messages, _end.Token);
+            (Connection? connection, Refusal? refusal) = _connector.TryConnect(_peer, Address, ConnectionPurpose.Messages, _end.Token);
+            _refusedAs = refusal?.Code;
             if (connection is null)
-                return reason;
+                return refusal!.Text;
             using Connection owned = connection;
             using CancellationTokenRegistration end =
                 _end.Token.UnsafeRegister(static ended => ((Connection)ended!).Close(Unneeded), connection);

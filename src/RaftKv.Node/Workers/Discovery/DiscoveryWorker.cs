@@ -72,6 +72,7 @@ internal sealed class DiscoveryWorker : IPeerPort, IProbeReceiver
             Formats = _options.Formats,
             ActivatesFormats = _options.ActivatesFormats,
             Address = Address,
+            IsAddressConfigured = _options.Address is not null,
             Bound = _bound,
         };
         _node = node;

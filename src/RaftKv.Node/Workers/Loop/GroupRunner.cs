@@ -25,7 +25,9 @@ internal sealed class GroupRunner(
 
     private readonly Recovery _recovery = new();
     private readonly TaskCompletionSource _stopped = new();
+    private readonly TaskCompletionSource _handedOver = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private NodeDriver _driver = open();
+    private DrainInput? _drain;
     private int _ticksSincePublished;
 
     // Whether nothing was handed in since the last pump found the group at rest.
@@ -54,6 +56,9 @@ internal sealed class GroupRunner(
     /// <summary>Completes when the driver has stopped; what is handed in later is refused by it.</summary>
     public Task Stopped => _stopped.Task;
 
+    /// <summary>Completes when a draining member has handed over what it can, or the driver has stopped.</summary>
+    public Task HandedOver => _handedOver.Task;
+
     /// <inheritdoc cref="Recovery.Over"/>
     public Task Recovered => _recovery.Over;
 
@@ -65,6 +70,7 @@ internal sealed class GroupRunner(
             return;
         }
         (HasWork, _isAtRest) = (true, false);
+        _drain ??= input as DrainInput;
         for (; _ticksOwed > 0; _ticksOwed--)
             Give(TickInput.Instance);
         Give(input);
@@ -99,6 +105,8 @@ internal sealed class GroupRunner(
         bool comesToRest = _isAtRest && !last.IsQuiesced;
         if (_mustPublish || publisher.IsOutdated || isTurned || comesToRest || stopped || last.Role != _driver.Role || last.Leader != _driver.Leader)
             Publish();
+        if (!_handedOver.Task.IsCompleted && _driver.IsHandedOver)
+            _handedOver.SetResult();
         if (stopped)
             _stopped.TrySetResult();
     }
@@ -167,6 +175,8 @@ internal sealed class GroupRunner(
     {
         _driver = open();
         _mustPublish = true;
+        if (_drain is not null)
+            _driver.Handle(_drain);
         _driver.Pump();
     }
 

@@ -48,8 +48,7 @@ internal sealed class ClusterConflicts(NodeId self, ILogger logger, TimeProvider
             if (_reports.Count >= ReportsMax)
                 _reports.Clear();
             (string mine, string its) = (Describe(self, history), Describe(member, other));
-            report = $"{finding}: {(self < member ? mine : its)}, {(self < member ? its : mine)}; back up both, decide which cluster holds the data "
-                + "that you need, and start the members of the other one with empty directories";
+            report = $"{finding}: {(self < member ? mine : its)}, {(self < member ? its : mine)}; {Belonging.TwoClustersAdvice}";
             _reports[key] = (time.GetTimestamp(), report);
         }
         NodeLog.ClustersMet(logger, self, report);

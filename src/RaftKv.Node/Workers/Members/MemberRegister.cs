@@ -12,7 +12,7 @@ namespace RaftKv.Node.Workers;
 /// </remarks>
 internal sealed class MemberRegister(NodeId self, string clusterId, long run, ClusterConflicts? conflicts = null) : IMemberRegister
 {
-    // A refusal carries no statement. With these words a member says in one that it has a cluster, of this name or of another.
+    // Release 4ad1ca47 recognizes RefusalCode.HasCluster by these words, so they must not change.
     private const string HoldsAnother = "holds the data of the cluster";
     private const string NotOfThisCluster = "has an empty data directory and does not belong to the cluster";
 
@@ -87,13 +87,11 @@ internal sealed class MemberRegister(NodeId self, string clusterId, long run, Cl
             return _holders.Remove(group, out HashSet<NodeId>? holders) ? holders : [];
     }
 
-    public void Answered(NodeId member, MemberStatement? statement, string? refusal)
+    public void Answered(NodeId member, MemberStatement? statement, bool holdsCluster)
     {
         lock (_lock)
         {
-            bool isRefused = refusal is not null && (refusal.Contains(NotOfThisCluster, StringComparison.Ordinal)
-                || refusal.Contains($"member {member} {HoldsAnother}", StringComparison.Ordinal));
-            foreach (GroupId group in isRefused ? _groups.Keys : statement?.Groups.Select(stated => stated.Group) ?? [])
+            foreach (GroupId group in holdsCluster ? _groups.Keys : statement?.Groups.Select(stated => stated.Group) ?? [])
             {
                 // Only founders ask, and only until they hold something.
                 if (!_groups.TryGetValue(group, out Entry own) || own.Disk != 0 || !own.Has(member))
@@ -136,7 +134,7 @@ internal sealed class MemberRegister(NodeId self, string clusterId, long run, Cl
                 // One group that both have in common shows that the directories belong together, whatever became of another.
                 if (stated.Identity == own.Identity)
                     return null;
-                if (stated.Identity != 0)
+                if (Belonging.AreTwoClusters(stated.Identity, own.Identity))
                     foreign ??= Different(member, stated, own.Identity);
                 else if (!IsOnRecord(own, member, stated))
                     foreign ??= Unknown(member, stated.Group);

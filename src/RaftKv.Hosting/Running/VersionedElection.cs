@@ -1,0 +1,90 @@
+using System.Runtime.CompilerServices;
+using System.Text.RegularExpressions;
+using RaftKv.Coordination;
+using RaftKv.Watch;
+
+namespace RaftKv.Hosting.Running;
+
+/// <summary>An election whose name may contain assembly versions, as the full name of a generic type does. One instance leads across them.</summary>
+/// <remarks>
+/// Instances compete under the name without versions. Release 4ad1ca47 competes under the name with its own versions, so the winner also wins
+/// every such election that exists before it leads, and steps down when another one appears.
+/// </remarks>
+internal sealed partial class VersionedElection(IKeyValueStore store, string name, ReadOnlyMemory<byte> value, HoldOptions options)
+{
+    private readonly string _stable = WithoutVersions(name);
+
+    private KeyRange Related => KeyRange.Prefix(name[..AssemblyVersion().Match(name).Index]);
+
+    /// <inheritdoc cref="Elections.LeadAsync(string, ReadOnlyMemory{byte}, HoldOptions, CancellationToken)"/>
+    public IAsyncEnumerable<Leadership> LeadAsync(CancellationToken stopping) =>
+        _stable == name ? store.Elections.LeadAsync(name, value, options, stopping) : LeadAcrossVersionsAsync(stopping);
+
+    private static string WithoutVersions(string name) => AssemblyVersion().Replace(name, "");
+
+    [GeneratedRegex(@", Version=[\d.]+, Culture=[\w-]+, PublicKeyToken=\w+")]
+    private static partial Regex AssemblyVersion();
+
+    private async IAsyncEnumerable<Leadership> LeadAcrossVersionsAsync([EnumeratorCancellation] CancellationToken stopping)
+    {
+        await foreach (Leadership stable in store.Elections.LeadAsync(_stable, value, options, stopping).ConfigureAwait(false))
+        {
+            RangeResult contenders = await store.RangeAsync(Related, cancellationToken: CancellationToken.None).ConfigureAwait(false);
+            string[] names = [.. contenders.Items.Select(ElectionOf).OfType<string>().Prepend(name).Distinct()];
+            using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(stable.Lost);
+            Task watching = CancelOnNewElectionAsync(names, contenders.Revision, end);
+            try
+            {
+                await foreach (Leadership term in WinAllAsync(names, end.Token).ConfigureAwait(false))
+                    yield return term;
+            }
+            finally
+            {
+                await end.CancelAsync().ConfigureAwait(false);
+                await watching.ConfigureAwait(false);
+            }
+        }
+    }
+
+    // One term at most. Each election is cancelled with the one before it, so the last ends with any of them. It has the highest fencing token.
+    private async IAsyncEnumerable<Leadership> WinAllAsync(string[] names, [EnumeratorCancellation] CancellationToken end)
+    {
+        await foreach (Leadership term in store.Elections.LeadAsync(names[0], value, options, end).ConfigureAwait(false))
+        {
+            if (names.Length == 1)
+            {
+                yield return term;
+                yield break;
+            }
+
+            await foreach (Leadership last in WinAllAsync(names[1..], term.Lost).ConfigureAwait(false))
+                yield return last;
+            yield break;
+        }
+    }
+
+    private async Task CancelOnNewElectionAsync(string[] names, long revision, CancellationTokenSource end)
+    {
+        try
+        {
+            WatchOptions watch = new() { FromRevision = revision + 1, ExcludeDeletes = true };
+            await foreach (WatchBatch batch in store.WatchAsync(Related, watch, end.Token).ConfigureAwait(false))
+            {
+                if (batch.Events.Any(change => ElectionOf(change.Current!) is { } election && !names.Contains(election)))
+                    return;
+            }
+        }
+        catch (Exception e) when (e is CompactedException || (e is OperationCanceledException && end.IsCancellationRequested))
+        {
+            // The term ends, and the next one lists the elections again.
+        }
+        finally
+        {
+            await end.CancelAsync().ConfigureAwait(false);
+        }
+    }
+
+    // The key of a contender is the election's name, a slash and its lease.
+    private string? ElectionOf(KeyValue contender) => contender.Lease != 0 && contender.KeyText.LastIndexOf('/') is > 0 and var slash
+        && contender.KeyText[..slash] is var election && election != _stable && WithoutVersions(election) == _stable ? election : null;
+}

@@ -1,0 +1,64 @@
+using System.Net;
+using RaftKv.Node;
+using RaftKv.Storage;
+using RaftKv.Storage.Disk;
+
+namespace RaftKv.Hosting.Setup;
+
+/// <summary>One of the default data directories of instances that share a machine and a working directory, reserved for one store.</summary>
+/// <remarks>
+/// The store locks its directory only when it opens, and two instances that start together would choose the same one. So the choice takes a lock
+/// of its own, in the folder <c>.slots</c> beside the directories.
+/// </remarks>
+internal sealed class DirectorySlot(string path, IStorageDirectory? folder, IDisposable? held) : IDisposable
+{
+    public string Path => path;
+
+    /// <summary>How many instances may share the default directories: one for each entry of a list of loopback addresses, else 0.</summary>
+    public static int Count(RaftKvOptions options)
+    {
+        string[] peers = (options.Peers ?? "").Split([',', ';'], StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
+        return options is { DataDirectory: null, Storage: null } && peers.All(IsLoopback) ? peers.Length : 0;
+    }
+
+    /// <summary>Reserves the first free one of <c>name-1</c>, <c>name-2</c> and so on; null when there is none.</summary>
+    /// <param name="first">The default directory, whose name ends with <c>-1</c>.</param>
+    /// <param name="count">How many there are.</param>
+    public static DirectorySlot? Take(string first, int count) => Enumerable.Range(1, count)
+        .Select(number => TryTake($"{first[..first.LastIndexOf('-')]}-{number}")).FirstOrDefault(static slot => slot is not null);
+
+    public void Dispose()
+    {
+        held?.Dispose();
+        folder?.Dispose();
+    }
+
+    private static DirectorySlot? TryTake(string path)
+    {
+        (IStorageDirectory? folder, IDisposable? held) = (null, null);
+        try
+        {
+            folder = OsDirectory.Open(System.IO.Path.Combine(System.IO.Path.GetDirectoryName(path)!, ".slots", System.IO.Path.GetFileName(path)));
+            held = folder.Lock();
+
+            // An instance of an earlier release, or a tool, uses a directory without its slot.
+            using IStorageDirectory data = OsDirectory.Open(path);
+            data.Lock().Dispose();
+            return new DirectorySlot(path, folder, held);
+        }
+        catch (StorageException e)
+        {
+            held?.Dispose();
+            folder?.Dispose();
+
+            // A directory that is unusable may hold data, so it is not skipped: the store reports why it cannot open it.
+            return e is StorageLockedException ? null : new DirectorySlot(path, null, null);
+        }
+    }
+
+    private static bool IsLoopback(string entry) => MemberEndPoint.TryParse(entry, out EndPoint? address) && address switch
+    {
+        IPEndPoint ip => IPAddress.IsLoopback(ip.Address),
+        _ => ((DnsEndPoint)address).Host.Equals("localhost", StringComparison.OrdinalIgnoreCase),
+    };
+}

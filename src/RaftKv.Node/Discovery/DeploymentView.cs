@@ -1,0 +1,68 @@
+using RaftKv.Raft;
+
+namespace RaftKv.Node.Discovery;
+
+/// <summary>Where this replica's own discovery leads. That alone decides which other replicas are of the same deployment.</summary>
+/// <remarks>
+/// Another deployment may have the same secret, cluster name and even member numbers, and addresses are recycled. So an incoming probe or an
+/// address in the data directory proves nothing. Discovery leads to the addresses that it shows, and to the nodes that the replicas there
+/// name as themselves or as their leader.
+/// </remarks>
+internal sealed class DeploymentView(long run, IPeerPort port, Contacts contacts)
+{
+    // How long a response of discovery, or a referral, is used.
+    private const int FreshTicks = 100;
+
+    // A name server that has not responded by then is taken to be down.
+    private const int PatienceTicks = 10;
+
+    private long _lookedUpAt = Contact.Never;
+    private bool _isLookingUp;
+    private bool _hasFailed;
+
+    /// <summary>Why discovery may not show every address, in words; empty when nothing failed.</summary>
+    public string Failure { get; private set; } = "discovery has not answered yet";
+
+    /// <summary>Asks discovery, unless that was done less than an interval ago.</summary>
+    public void LookUp(long now, int intervalTicks)
+    {
+        if (_isLookingUp || now - _lookedUpAt < intervalTicks)
+            return;
+        (_isLookingUp, _lookedUpAt) = (true, now);
+        port.LookUp();
+    }
+
+    /// <inheritdoc cref="PeerFinder.Found"/>
+    public void Found(IReadOnlyList<string> addresses, string failure, long now)
+    {
+        Failure = failure.Length > 0 ? failure : addresses.Count == 0 ? "discovery shows no address" : "";
+        (_isLookingUp, _hasFailed) = (false, Failure.Length > 0);
+        foreach (Contact contact in _hasFailed ? [] : contacts.All)
+            contact.ShownAt = Contact.Never;
+        foreach (string address in addresses)
+            contacts.Know(address, now)?.ShownAt = now;
+    }
+
+    /// <summary>Whether discovery fails, hangs, or shows only addresses at which nobody responds.</summary>
+    public bool IsDown(long now) => _hasFailed || (_isLookingUp && now - _lookedUpAt >= PatienceTicks)
+        || (Shown(now).Any() && Shown(now).All(static contact => contact.Failures > 0));
+
+    /// <summary>Whether discovery works and does not show this process.</summary>
+    public bool IsUnlisted(long now) => !_hasFailed && Shown(now).Any()
+        && Shown(now).All(contact => contact.Answer is { } answer ? answer.Run != run : contact.Failures > 0);
+
+    /// <summary>A replica that discovery leads to says where a node is.</summary>
+    public void Refer(NodeId node, string address, long now) => contacts.Name(address, now)?.Referral = (node, now);
+
+    /// <summary>Whether discovery leads to a node at an address; with no node, to whoever is expected there.</summary>
+    public bool LeadsTo(NodeId? node, string address, long now) => contacts.Find(address) is { } contact
+        && (IsShown(contact, now) || (now - contact.Referral.At < FreshTicks && contact.Referral.Node == (node ?? contact.Referral.Node)));
+
+    /// <summary>Whether discovery leads to the sender of a probe, at any of its addresses.</summary>
+    public bool LeadsTo(PeerReport sender, long now) => LeadsTo(sender.Node, sender.Address, now)
+        || contacts.All.Any(contact => contact.IsDiscovered && contact.Answer?.Run == sender.Run);
+
+    private static bool IsShown(Contact contact, long now) => now - contact.ShownAt < FreshTicks;
+
+    private IEnumerable<Contact> Shown(long now) => contacts.All.Where(contact => IsShown(contact, now));
+}

@@ -1,0 +1,17 @@
+namespace RaftKv.Diagnostics;
+
+/// <summary>Decides whether a quorum is lost and what to advise, for the log, failed requests and <c>raftkv doctor</c> alike.</summary>
+internal static class QuorumLoss
+{
+    /// <summary>The advice that is always safe.</summary>
+    public const string StartMissing = "Start the missing replicas with their data directories, or repair the network.";
+
+    public static bool IsLost(int voters, int available) => 2 * available <= voters;
+
+    /// <summary>The advice that discards writes, for a loss that is permanent. It continues a sentence.</summary>
+    /// <param name="survivor">The member with the newest log, in words.</param>
+    public static string Recovery(string survivor) =>
+        $"stop {survivor}, recover the cluster from it (run raftkv force-new-cluster on its directory, or start it once by raftkv serve "
+        + "--force-new-cluster; in a program, StoreRecovery.ForceNewCluster), empty the directories of the others again, also of those that only "
+        + "waited, and add the others anew.";
+}
