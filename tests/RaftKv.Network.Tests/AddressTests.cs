@@ -1,3 +1,5 @@
+using RaftKv.Node.Tests.Support;
+
 namespace RaftKv.Tests.Network;
 
 /// <summary>A member is recorded at an address at which the others reach it.</summary>
@@ -105,10 +107,10 @@ public sealed class AddressTests
 
         HostProcess[] first = Start();
         await Task.WhenAll(first.Select(static instance => instance.SaysAsync("It founds cluster")));
-        await Task.WhenAny(first.Select(static instance => instance.SaysAsync(" leads in term"))).Unwrap();
+        await FollowOneLeaderAsync(first);
         await Task.WhenAll(first.Select(static instance => instance.StopAsync()));
         HostProcess[] second = Start();
-        await Task.WhenAll(second.Select(static instance => instance.SaysAsync(" leads in term")));
+        await FollowOneLeaderAsync(second);
 
         Assert.Equal(
             ["raftkv-1", "raftkv-2", "raftkv-3"],
@@ -117,6 +119,9 @@ public sealed class AddressTests
         Assert.All(first.Concat(second), static instance => Assert.DoesNotMatch(@"127\.0\.0\.1|force-new-cluster|waits for \.", instance.Log));
         Assert.Contains("SharedSecret looks like a placeholder", first[0].Log, StringComparison.Ordinal);
     }
+
+    private static Task FollowOneLeaderAsync(HostProcess[] instances) => Until.True(
+        () => instances.Count(static instance => instance.Log.Contains("follows leader", StringComparison.Ordinal)) >= 2, "two follow a leader");
 
     private static TestHost[] Machines(TestNetwork network) => [network.AddHost("node1"), network.AddHost("node2"), network.AddHost("node3")];
 

@@ -73,6 +73,6 @@ internal sealed class Contact(string address)
         Failures++;
     }
 
-    /// <summary>Forgets the results of earlier probes.</summary>
-    public void Reset() => (Answer, AskedAt, Streak, Failures) = (null, Never, 0, 0);
+    /// <summary>Forgets the results of earlier probes and look-ups.</summary>
+    public void Reset() => (Answer, AskedAt, Streak, Failures, ShownAt, Referral) = (null, Never, 0, 0, Never, (NodeId.None, Never));
 }

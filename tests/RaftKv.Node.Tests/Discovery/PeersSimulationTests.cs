@@ -34,7 +34,7 @@ public sealed class PeersSimulationTests
         int rivals = 0;
         Parallel.For(first, last + 1, new ParallelOptions { MaxDegreeOfParallelism = threads }, seed =>
         {
-            PeersStory story = new((ulong)seed);
+            using PeersStory story = new((ulong)seed);
             try
             {
                 story.Run(steps);

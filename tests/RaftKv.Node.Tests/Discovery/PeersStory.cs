@@ -1,4 +1,4 @@
-using RaftKv.Node.Tests.Support;
+using RaftKv.Node.Driver;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 using RaftKv.Testing.World;
@@ -7,14 +7,17 @@ namespace RaftKv.Node.Tests.Discovery;
 
 /// <summary>
 /// The life of a service as a seed tells it, by starting and stopping replicas alone: a founding under faults, then scaling, rollouts and moves
-/// under writes. It never destroys a majority of the voters, and in the end demands one cluster of all that run, with every acknowledged write.
+/// under writes, and sometimes a second deployment. It destroys a majority of the voters only by orderly shutdowns with a learner for each,
+/// and in the end demands one cluster of all that run, with every acknowledged write.
 /// </summary>
-internal sealed class PeersStory(ulong seed)
+internal sealed class PeersStory(ulong seed) : IDisposable
 {
+    private const int GraceMillis = 30_000;
+
     private readonly PeersWorld _world = new(seed);
     private readonly List<SimulatedNode> _volumes = [];
     private readonly HashSet<NodeId> _destroyed = [];
-    private readonly List<(SimulatedProposal Proposal, long Number)> _writes = [];
+    private readonly List<Task<PutResult>> _writes = [];
     private Configuration? _members;
     private int _interruptions;
 
@@ -29,17 +32,27 @@ internal sealed class PeersStory(ulong seed)
     {
         try
         {
-            _world.Ticked = Ticked;
-            Found();
-            for (int step = 0; step < steps; step++)
-                Live();
-            Settle();
+            Tell(steps);
+            if (steps > 0 && Random.Chance(0.4))
+                AddSecondDeployment(steps);
             Check();
         }
         catch (SimulationException e)
         {
-            throw new SimulationException($"Seed {seed}: {e.Message}\n{_world.Notes}", e);
+            throw new SimulationException($"Seed {seed}: {e.Message}\n{_world.Notes}\n{_world.Neighbor?.Notes}", e);
         }
+    }
+
+    public void Dispose() => _world.Dispose();
+
+    private void Tell(int steps)
+    {
+        _world.Ticked = Ticked;
+        Found();
+        for (int step = 0; step < steps; step++)
+            Live();
+        Settle();
+        UntilAllVotersRun();
     }
 
     private void Found()
@@ -79,7 +92,7 @@ internal sealed class PeersStory(ulong seed)
     private void Live()
     {
         Worsen();
-        int step = Random.Next(6);
+        int step = Random.Next(7);
         _world.Note($"step {step}");
         if (step == 0)
             ScaleUp();
@@ -90,10 +103,12 @@ internal sealed class PeersStory(ulong seed)
         else if (step == 3)
             MoveAll();
         else if (step == 4)
+            ShutDownSlowly();
+        else if (step == 5)
             Partition();
         else if (Any() is { } replica)
             Fail(replica);
-        if (step >= 4 && _members is { Learners: [var learner, ..] } && Random.Chance(0.5))
+        if (step >= 5 && _members is { Learners: [var learner, ..] } && Random.Chance(0.5))
             _world.Cluster.Leader?.Change(MembershipChange.Remove(learner));
         _world.Run(Random.Next(Random.Chance(0.1) ? 40_000 : 4000));
         if (Random.Chance(0.5))
@@ -123,6 +138,89 @@ internal sealed class PeersStory(ulong seed)
         }
     }
 
+    // If a healthy learner for each stopping voter stays reachable, orderly shutdowns never lose the quorum: no volume is kept here.
+    private void ShutDownSlowly()
+    {
+        Settle();
+        UntilAllVotersRun();
+        SimulatedReplica[] voters = [.. _world.Running.Where(replica => _members!.IsVoter(replica.Node.Id)).OrderBy(_ => Random.NextUInt64())];
+        if (voters.Length < _world.Voters)
+            return;
+        voters = voters[..(1 + Random.Next(voters.Length))];
+        SimulatedReplica[] learners = [.. Enumerable.Range(0, voters.Length + Random.Next(2)).Select(_ => _world.Start(null, _world.FreeAddress()))];
+        _world.AnchorNode = _world.Running.Except(voters).First().Node.Id;
+        _world.RunUntil(() => _world.Running.All(static replica => replica.Node.Driver!.NotReadyReason is null), "all are ready");
+        if (Random.Chance(0.3))
+            _world.Cluster.Leader!.TransferLeadership();
+        int pauseMax = Random.Chance(0.5) ? 0 : 9000;
+        foreach (SimulatedReplica learner in _world.Running.Where(replica => !_members!.IsVoter(replica.Node.Id) && pauseMax > 0))
+            learner.Pause(Random.Next(pauseMax));
+
+        SimulatedReplica[] leaving = [.. voters, .. learners[voters.Length..]];
+        int spread = Random.Chance(0.5) ? 1 : 3000;
+        foreach (SimulatedReplica replica in leaving)
+            _world.After(Random.Next(spread), replica, () => Terminate(replica));
+        while (leaving.Any(static replica => !replica.IsOver))
+        {
+            _world.Run(100);
+            foreach (SimulatedReplica exited in leaving.Where(static replica => !replica.IsOver && !replica.Node.IsWorking))
+                Destroy(exited);
+        }
+
+        Settle();
+    }
+
+    // As a kubelet does: SIGTERM, and SIGKILL after the grace period. The application stops its member when its requests have drained.
+    private void Terminate(SimulatedReplica replica)
+    {
+        _world.Note($"{replica.Node.Id} gets SIGTERM");
+        replica.Node.Driver!.Handle(new DrainInput(GraceMillis / 100));
+        _world.After(Random.Chance(0.5) ? 0 : Random.Next(2 * GraceMillis), replica, () =>
+        {
+            if (!replica.Status.Configuration.IsMember(replica.Node.Id))
+                throw new SimulationException($"Member {replica.Node.Id} was removed while it still served requests.");
+            BeginStop(replica);
+        });
+        _world.After(GraceMillis, replica, () => Destroy(replica));
+    }
+
+    private void Destroy(SimulatedReplica replica)
+    {
+        _world.Crash(replica);
+        _destroyed.Add(replica.Node.Id);
+    }
+
+    // Replicas are evicted, and a fresh installation or a restored copy starts, perhaps at their addresses. The same seed makes the copy.
+    private void AddSecondDeployment(int steps)
+    {
+        bool isCopy = Random.Chance(0.5);
+        using PeersStory other = new(isCopy ? seed : ~seed);
+        if (isCopy)
+            other.Tell(steps);
+        foreach (SimulatedReplica replica in other._world.Running.ToArray())
+            other.Down(replica, keepsVolume: true);
+        while (!isCopy && other._world.Cluster.Nodes.Count < _world.Cluster.Nodes.Count)
+            other._world.Cluster.AddNode().Kill();
+        other._world.Run(6000);
+        other._world.AnchorNode = NodeId.None;
+        _world.Note(isCopy ? "a copy is restored" : "another installation starts");
+        _world.ShareNetworkWith(other._world);
+
+        foreach (SimulatedReplica evicted in _world.Running.Where(_ => Random.Chance(0.4)).ToArray())
+            Down(evicted, keepsVolume: true);
+        _world.Run(3000);
+        for (int count = isCopy ? other._volumes.Count : other._world.Voters; count > 0; count--)
+        {
+            other.Start(other._volumes.FirstOrDefault());
+            _world.Run(Random.Next(3000));
+        }
+
+        other.Settle();
+        Settle();
+        _world.Run(5000);
+        other._world.Ticked = null;
+    }
+
     private void MoveAll()
     {
         foreach (SimulatedReplica replica in _world.Running.ToArray())
@@ -137,9 +235,11 @@ internal sealed class PeersStory(ulong seed)
     private void Worsen()
     {
         _world.Discovery.FailureChance = Random.Chance(0.5) ? 0.2 : 0;
-        _world.Discovery.OmissionChance = Random.Chance(0.5) ? Random.NextDouble() : 0;
-        _world.Discovery.IsStale = Random.Chance(0.5);
-        _world.Discovery.Islands = Random.Chance(0.5) ? 2 : 1;
+
+        // Behind published ports a replica cannot be found through the probes that it sends, so discovery must be complete.
+        _world.Discovery.OmissionChance = Random.Chance(0.5) && !_world.IsTranslated ? Random.NextDouble() : 0;
+        _world.Discovery.IsStale = Random.Chance(0.5) && !_world.IsTranslated;
+        _world.Discovery.Islands = Random.Chance(0.5) && !_world.IsTranslated ? 2 : 1;
         _world.ProbeLossChance = Random.Chance(0.3) ? 0.05 : 0;
         _world.ProbeMillisMax = Random.Chance(0.5) ? 20 : 1500;
     }
@@ -171,11 +271,16 @@ internal sealed class PeersStory(ulong seed)
         });
     }
 
-    private void Stop(SimulatedReplica replica, bool keepsVolume)
+    private static void BeginStop(SimulatedReplica replica)
     {
         replica.IsStopping = true;
         replica.Finder.Stop();
         replica.Node.Stop();
+    }
+
+    private void Stop(SimulatedReplica replica, bool keepsVolume)
+    {
+        BeginStop(replica);
         _world.RunUntil(() => !replica.Node.IsWorking, "a replica has stopped");
         Down(replica, keepsVolume);
     }
@@ -221,8 +326,8 @@ internal sealed class PeersStory(ulong seed)
             _members = status.Configuration;
         if (_world.Running.FirstOrDefault(static replica => !replica.Node.IsWorking && !replica.IsStopping) is { } stopped)
             throw new SimulationException($"Member {stopped.Node.Id} stopped: {stopped.Node.Driver!.StopReason}");
-        if (Random.Chance(0.3) && Any() is { } writer)
-            _writes.Add((writer.Node.Propose(BitConverter.GetBytes((long)_writes.Count)), _writes.Count));
+        if (Random.Chance(0.3) && Any() is { IsPaused: false } writer)
+            _writes.Add(writer.Store.PutAsync($"{_writes.Count}", "written").AsTask());
     }
 
     private void Settle()
@@ -240,21 +345,25 @@ internal sealed class PeersStory(ulong seed)
             "all are members at their addresses");
     }
 
+    private void UntilAllVotersRun() => _world.RunUntil(
+        () => _members is { IsJoint: false } members && members.Voters.Length == _world.Voters
+            && _world.Running.Count(replica => members.IsVoter(replica.Node.Id)) == Math.Min(_world.Voters, _world.Running.Count),
+        "as many of those that run vote as are wanted");
+
     private void Check()
     {
-        _world.RunUntil(
-            () => _members is { IsJoint: false } members && members.Voters.Length == _world.Voters
-                && _world.Running.Count(replica => members.IsVoter(replica.Node.Id)) == Math.Min(_world.Voters, _world.Running.Count),
-            "as many of those that run vote as are wanted");
         _world.Ticked = null;
-        long[] acknowledged = [.. _writes.Where(static write => write.Proposal.Result is not null).Select(static write => write.Number)];
+        string[] acknowledged = [.. _writes.Index().Where(static write => write.Item.IsCompletedSuccessfully).Select(static write => $"{write.Index}")];
         foreach (SimulatedReplica replica in _world.Running)
         {
-            SimulatedProposal? last = null;
-            _world.RunUntil(() => (last is { Failure: null } ? last : last = replica.Node.Propose([0])).Result is not null, "each replica writes");
-            long[] applied = [.. ((ListMachine)replica.Node.Machine!).Commands.Where(static command => command.Length > 1)
-                .Select(static command => BitConverter.ToInt64(command))];
-            if (acknowledged.Except(applied).Any() || applied.Distinct().Count() != applied.Length)
+            Task<PutResult>? write = null;
+            _world.RunUntil(
+                () => (write is { IsFaulted: false } ? write : write = replica.Store.PutAsync("last", "").AsTask()).IsCompletedSuccessfully,
+                "each replica writes");
+            Task<RangeResult> read = replica.Store.RangeAsync(KeyRange.Between("0", ":"), new RangeOptions { Serializable = true }).AsTask();
+            _world.RunUntil(() => read.IsCompleted, "each replica reads");
+            IReadOnlyList<KeyValue> stored = read.Result.Items;
+            if (acknowledged.Except(stored.Select(static pair => pair.KeyText)).Any() || stored.Any(static pair => pair.Version != 1))
                 throw new SimulationException($"Member {replica.Node.Id} lacks an acknowledged write, or has one twice.");
         }
     }

@@ -1,24 +1,30 @@
+using RaftKv.Machine;
 using RaftKv.Node.Discovery;
 using RaftKv.Node.Persistence;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
+using RaftKv.Storage.Disk;
+using RaftKv.Storage.Mvcc;
 using RaftKv.Testing.World;
 
 namespace RaftKv.Node.Tests.Discovery;
 
 /// <summary>
 /// A simulated cluster whose members have addresses. A message passes only where the sender looks for the receiver at its true address and the
-/// receiver has the sender as a peer, as over TCP. Probes are lost, late, or answered in vain.
+/// receiver does the same, as over TCP. Probes are lost, late, or answered in vain.
 /// </summary>
-internal sealed class PeersWorld
+internal sealed class PeersWorld : IDisposable
 {
+    private const int MachineFormatMax = 4;
     private const int StepMillis = 20;
     private const int TickMillis = 100;
+
+    private static readonly MvccOptions Files = new() { PageSizeBytes = 1024, CacheBytes = 1 << 20, CheckpointBytes = 2048, ReserveBytes = 0 };
 
     private readonly PriorityQueue<(SimulatedReplica? Of, Action Act), (long Millis, long Number)> _events = new();
     private readonly List<SimulatedReplica> _running = [];
     private readonly Dictionary<NodeId, string> _addresses = [];
+    private readonly Dictionary<NodeId, KeyValueStateMachine> _machines = [];
     private readonly Queue<string> _notes = new();
     private long _planned;
     private long _millis;
@@ -27,14 +33,15 @@ internal sealed class PeersWorld
     {
         Random = new SplittableRandom(seed);
         Voters = Random.Chance(0.2) ? 5 : 3;
+        IsTranslated = Random.Chance(0.15);
         Discovery = new SimulatedDiscovery(this);
         Cluster = new SimulatedCluster(new SimulatedClusterOptions
         {
             Seed = seed,
             Members = 0,
             Voters = Voters,
-            Formats = LibraryFormat.With(1, 1),
-            OpenMachine = static (_, directory) => new TravellingList(directory, commandsPerCheckpoint: 20),
+            Formats = LibraryFormat.With(1, MachineFormatMax),
+            OpenMachine = OpenMachine,
             LogBytesKeptMax = Random.Chance(0.5) ? 0 : 1 << 20,
         });
     }
@@ -42,6 +49,12 @@ internal sealed class PeersWorld
     public SplittableRandom Random { get; }
 
     public int Voters { get; }
+
+    /// <summary>Whether replicas run behind published ports, so that their local addresses are of no use to others.</summary>
+    public bool IsTranslated { get; }
+
+    /// <summary>Another deployment on the same network, with the same secret and cluster name and its own discovery.</summary>
+    public PeersWorld? Neighbor { get; private set; }
 
     public SimulatedCluster Cluster { get; }
 
@@ -76,6 +89,17 @@ internal sealed class PeersWorld
     /// <summary>The last things that happened.</summary>
     public string Notes => string.Join('\n', _notes);
 
+    /// <summary>From now on both advance together, and no replica of one may join or connect to the other.</summary>
+    public void ShareNetworkWith(PeersWorld other) => (Neighbor, other.Neighbor, other._millis) = (other, this, _millis);
+
+    public void Dispose()
+    {
+        foreach (SimulatedReplica replica in _running.ToArray())
+            Crash(replica);
+        foreach (KeyValueStateMachine machine in _machines.Values)
+            machine.Dispose();
+    }
+
     public SimulatedReplica Start(SimulatedNode? node, string address)
     {
         node ??= Cluster.AddNode();
@@ -83,7 +107,7 @@ internal sealed class PeersWorld
         _addresses[node.Id] = address;
         if (AnchorNode == NodeId.None)
             AnchorNode = node.Id;
-        SimulatedReplica replica = new(this, node, address);
+        SimulatedReplica replica = new(this, node, address) { StartedAt = _millis };
         _running.Add(replica);
         Note($"{node.Id} starts at {address}");
         Link();
@@ -96,22 +120,26 @@ internal sealed class PeersWorld
         replica.IsOver = true;
         _running.Remove(replica);
         replica.Node.Crash();
+        _ = replica.Store.DisposeAsync().AsTask();
         Link();
     }
 
     /// <summary>An address that nobody has now; there are few, so that members get each other's.</summary>
     public string FreeAddress()
     {
-        string[] free = [.. Enumerable.Range(1, _running.Count + 4).Select(static host => $"10.0.0.{host}:7001")
-            .Where(address => _running.All(replica => replica.Address != address))
-            .Where(address => _addresses.GetValueOrDefault(AnchorNode) != address)];
+        string[] free = [.. Enumerable.Range(1, Everybody.Count() + 4).Select(static host => $"10.0.0.{host}:7001")
+            .Where(address => Everybody.All(replica => replica.Address != address))
+            .Where(address => _addresses.GetValueOrDefault(AnchorNode) != address && Neighbor?.MayShow(address) != true)];
         return free[Random.Next(free.Length)];
     }
 
     public void Run(int millis)
     {
         for (long end = _millis + millis; _millis < end;)
+        {
             Step();
+            Neighbor?.Step();
+        }
     }
 
     public void RunUntil(Func<bool> condition, string what, int seconds = 120)
@@ -128,12 +156,16 @@ internal sealed class PeersWorld
 
     public void Probe(SimulatedReplica asker, string address, PeerReport question) => After(Random.Next(ProbeMillisMax), null, () =>
     {
-        SimulatedReplica? asked = _running.Find(replica => replica.Address == address && (replica == asker || replica.Node != asker.Node));
+        SimulatedReplica? asked = address == asker.Local && !asker.IsOver
+            ? asker
+            : Everybody.FirstOrDefault(replica => replica.Address == address && (replica == asker || replica.Node != asker.Node));
+        if (asked is not null && question.Joins == asked.Node.Id && !asker.IsOver && !_running.Contains(asked) && !question.HasCluster)
+            throw new SimulationException($"Member {asker.Node.Id} asks to join the other deployment, at {address}.");
         PeerReport? answer = asked is not null && Passes(asker, asked)
-            ? OverTheWire(asked.Finder.Answer(OverTheWire(question, asker.Address), address), address)
+            ? OverTheWire(asked.Finder.Answer(OverTheWire(question, asker.Local), asked.Local), asked.Local)
             : null;
         if (answer is not null && Passes(asked!, asker))
-            After(Random.Next(ProbeMillisMax), asker, () => asker.Finder.Answered(address, answer, asker.Address));
+            After(Random.Next(ProbeMillisMax), asker, () => asker.Finder.Answered(address, answer, asker.Local));
         else
             After(Random.Chance(0.5) ? 0 : 5000, asker, () => asker.Finder.Unanswered(address, "silent"));
     });
@@ -162,9 +194,34 @@ internal sealed class PeersWorld
         $"{replica.Node.Id} at {replica.Address}, leader {replica.Status.Leader}, {replica.Status.Configuration}: {replica.Finder.Waiting}";
 
     private static PeerReport OverTheWire(PeerReport report, string address) =>
-        PeerReportCodec.Decode(PeerReportCodec.Encode(report with { Address = address }))!;
+        PeerReportCodec.Decode(PeerReportCodec.Encode(report.Address.Length > 0 ? report : report with { Address = address }))!;
 
-    private bool Passes(SimulatedReplica from, SimulatedReplica to) => !Cuts.Contains((from.Node.Id, to.Node.Id)) && !Random.Chance(ProbeLossChance);
+    private bool Passes(SimulatedReplica from, SimulatedReplica to) =>
+        !from.IsPaused && !to.IsPaused && !Cuts.Contains((from.Node.Id, to.Node.Id)) && !Random.Chance(ProbeLossChance);
+
+    private IEnumerable<SimulatedReplica> Everybody => _running.Concat(Neighbor?._running ?? []);
+
+    private bool MayShow(string address) => _addresses.GetValueOrDefault(AnchorNode) == address;
+
+    private KeyValueStateMachine OpenMachine(NodeId node, IStorageDirectory directory)
+    {
+        _machines.GetValueOrDefault(node)?.Dispose();
+        return _machines[node] = new KeyValueStateMachine(directory, Files, wakesWatchesInline: true);
+    }
+
+    // A replica that starts with a copied directory must not even dial the other deployment, which may run a release that would let it in.
+    private void RequireSeparate()
+    {
+        foreach ((SimulatedReplica from, SimulatedReplica to) in _running.SelectMany(from => (Neighbor?._running ?? []).Select(to => (from, to))))
+        {
+            if (!Reaches(from, to))
+                continue;
+            if (to.Peers.GetValueOrDefault(from.Node.Id) == from.Address || to.StartedAt < from.StartedAt)
+                throw new SimulationException($"Member {from.Node.Id} at {from.Address} connects to {to.Address}, of the other deployment.");
+            if (!to.Peers.ContainsKey(from.Node.Id))
+                to.Finder.Knocked(from.Node.Id, from.Peers.GetValueOrDefault(from.Node.Id, from.Local));
+        }
+    }
 
     private void Step()
     {
@@ -173,9 +230,10 @@ internal sealed class PeersWorld
         if (_millis % TickMillis == 0)
         {
             Discovery.Tick();
-            foreach (SimulatedReplica replica in _running)
+            foreach (SimulatedReplica replica in _running.Where(static replica => !replica.IsPaused))
                 replica.Tick();
             Ticked?.Invoke();
+            RequireSeparate();
             Knock();
             Link();
         }
@@ -199,7 +257,7 @@ internal sealed class PeersWorld
             {
                 // A transport lets in nobody who is empty and unknown.
                 if (from.Status.Last.Index > LogIndex.Zero)
-                    to.Finder.Knocked(from.Node.Id, from.Address);
+                    to.Finder.Knocked(from.Node.Id, from.Peers.GetValueOrDefault(from.Node.Id, from.Local));
             }
         }
     }
@@ -212,7 +270,7 @@ internal sealed class PeersWorld
             from.Connected.Clear();
             foreach (SimulatedReplica to in _running)
             {
-                if (Reaches(from, to) && to.Peers.ContainsKey(from.Node.Id))
+                if (Reaches(from, to) && to.Peers.GetValueOrDefault(from.Node.Id) == from.Address)
                     from.Connected.Add(to.Node.Id);
                 else
                     Cluster.Network.Cut(from.Node.Id, to.Node.Id);

@@ -1,3 +1,4 @@
+using RaftKv.Machine;
 using RaftKv.Node.Discovery;
 using RaftKv.Node.Driver;
 using RaftKv.Node.Start;
@@ -17,6 +18,8 @@ internal sealed class SimulatedReplica : IPeerPort
     public SimulatedReplica(PeersWorld world, SimulatedNode node, string address)
     {
         (_world, Node, Address) = (world, node, address);
+        Local = !world.IsTranslated ? address : $"172.17.0.{2 + world.Random.Next(2)}:7001";
+        Store = KeyValueStore.Over(node.Requests!, (KeyValueStateMachine)node.Machine!, new KeyValueStoreOptions());
         PeerFinderOptions options = new()
         {
             Self = node.Id,
@@ -32,7 +35,17 @@ internal sealed class SimulatedReplica : IPeerPort
 
     public SimulatedNode Node { get; }
 
+    /// <summary>Where the others reach it.</summary>
     public string Address { get; }
+
+    /// <summary>The address that its own connections show.</summary>
+    public string Local { get; }
+
+    public KeyValueStore Store { get; }
+
+    public long StartedAt { get; init; }
+
+    public bool IsPaused { get; private set; }
 
     public PeerFinder Finder { get; }
 
@@ -55,6 +68,17 @@ internal sealed class SimulatedReplica : IPeerPort
     public bool HasCommittedIdentity => Status.Commit > LogIndex.Zero;
 
     public long Disk => Node.Driver!.Incarnation;
+
+    public void Pause(int millis)
+    {
+        IsPaused = true;
+        Node.Pause();
+        _world.After(millis, this, () =>
+        {
+            IsPaused = false;
+            Node.Resume();
+        });
+    }
 
     public void Tick()
     {
