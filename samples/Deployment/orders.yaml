@@ -39,6 +39,8 @@ spec:
   template:
     metadata: { labels: { app: orders } }
     spec:
+      # More than the host's ShutdownTimeout (30 s) and the store's StopTimeout (5 s) together.
+      terminationGracePeriodSeconds: 45
       automountServiceAccountToken: false
       securityContext:
         runAsNonRoot: true

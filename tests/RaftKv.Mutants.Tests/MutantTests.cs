@@ -1,6 +1,8 @@
+using RaftKv.Node.Tests.Discovery;
 using RaftKv.Raft.Tests.Schedules;
 using RaftKv.Testing.Scenarios;
 using RaftKv.Testing.Stores;
+using RaftKv.Testing.World;
 
 namespace RaftKv.Mutants.Tests;
 
@@ -36,7 +38,23 @@ public sealed class MutantTests
     private static Find? Try(Mutant mutant, ulong seed) =>
         ActiveMutant.With(mutant.Name, () => Run(mutant, seed)) is { } failure && Run(mutant, seed) is null ? new Find(seed, failure) : null;
 
-    private static string? Run(Mutant mutant, ulong seed) => mutant.Project == "RaftKv.Raft" ? RunSchedule(seed) : Store.Run(seed).Failure;
+    private static string? Run(Mutant mutant, ulong seed) => mutant.Project == "RaftKv.Raft" ? RunSchedule(seed)
+        : mutant.Name.StartsWith("Peers", StringComparison.Ordinal) ? RunPeers(seed)
+        : Store.Run(seed).Failure;
+
+    private static string? RunPeers(ulong seed)
+    {
+        using PeersStory story = new(seed);
+        try
+        {
+            story.Run(PeersStory.Steps);
+            return null;
+        }
+        catch (SimulationException broken)
+        {
+            return broken.Message.Split('\n')[0];
+        }
+    }
 
     private static string? RunSchedule(ulong seed)
     {

@@ -14,9 +14,7 @@ public sealed class OrdersManifestTests
     public async Task They_pass_its_probes_serve_the_shop_and_keep_the_console_from_other_machines()
     {
         using TestNetwork network = TestNetwork.Create();
-        YamlStream manifests = [];
-        manifests.Load(new StringReader(await File.ReadAllTextAsync(Path.Combine(AppContext.BaseDirectory, "orders.yaml"))));
-        YamlNode set = manifests.Select(manifest => manifest.RootNode).Single(root => root["kind"].ToString() == "StatefulSet");
+        YamlNode set = Read("orders.yaml", "StatefulSet");
         YamlNode container = set["spec"]["template"]["spec"]["containers"][0];
         TestHost[] pods = [.. Enumerable.Range(0, 3).Select(number => network.AddHost($"orders-{number}"))];
         network.SetName(set["spec"]["serviceName"].ToString(), pods.Select(pod => pod.Address));
@@ -51,6 +49,26 @@ public sealed class OrdersManifestTests
 
         Task ProbeAsync(TestHost pod, string probe) =>
             Until.True(async () => await AskAsync(network, new(HttpMethod.Get, Probe(pod, probe))) == HttpStatusCode.OK, $"{probe} of {pod.Name}");
+    }
+
+    [Fact]
+    public void The_deployment_has_the_same_pods_and_both_leave_time_for_the_handover()
+    {
+        YamlNode set = Read("orders.yaml", "StatefulSet")["spec"];
+        YamlNode deployment = Read("orders-without-volumes.yaml", "Deployment")["spec"];
+        TimeSpan needed = new Microsoft.Extensions.Hosting.HostOptions().ShutdownTimeout + new KeyValueStoreOptions().StopTimeout;
+
+        Assert.Equal($"{set["template"]["spec"]["containers"]}", $"{deployment["template"]["spec"]["containers"]}");
+        Assert.Equal("0", $"{deployment["strategy"]["rollingUpdate"]["maxUnavailable"]}");
+        Assert.All([set, deployment], spec => Assert.True(
+            int.TryParse($"{spec["template"]["spec"]["terminationGracePeriodSeconds"]}", out int seconds) && seconds > needed.TotalSeconds));
+    }
+
+    private static YamlNode Read(string file, string kind)
+    {
+        YamlStream manifests = [];
+        manifests.Load(new StringReader(File.ReadAllText(Path.Combine(AppContext.BaseDirectory, file))));
+        return manifests.Select(manifest => manifest.RootNode).Single(root => root["kind"].ToString() == kind);
     }
 
     // Only the volume's path and the secret are others than in a pod.

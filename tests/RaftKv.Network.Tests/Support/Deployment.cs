@@ -14,6 +14,9 @@ internal sealed class Deployment(TestNetwork network, string name, bool usesHttp
     /// <summary>The setting <c>Peers</c>; by default the service.</summary>
     public string Peers { get; init; } = $"{name}:{PortOf(usesHttpPort)}";
 
+    /// <summary>More settings for every pod.</summary>
+    public string[] Arguments { get; init; } = [];
+
     public static string CurrentProgram => Path.Combine(AppContext.BaseDirectory, "RaftKv.PeersApp.dll");
 
     public string VolumeOf(string pod) => Path.Combine(network.Folder, name, pod);
@@ -39,7 +42,8 @@ internal sealed class Deployment(TestNetwork network, string name, bool usesHttp
             Program, $"--urls=http://*:{Pod.HttpPort}", $"--UseHttpPort={usesHttpPort}", $"--RaftKv:Peers={Peers}",
             "--RaftKv:SharedSecret=the secret of the shop's replicas", $"--RaftKv:DataDirectory={VolumeOf(volume ?? host.Name)}",
             "--Logging:LogLevel:Microsoft.AspNetCore=None", "--Logging:Console:FormatterName=simple",
-            "--Logging:Console:FormatterOptions:SingleLine=true", "--Logging:Console:FormatterOptions:TimestampFormat=mm:ss.fff ", .. arguments,
+            "--Logging:Console:FormatterOptions:SingleLine=true", "--Logging:Console:FormatterOptions:TimestampFormat=mm:ss.fff ",
+            .. Arguments, .. arguments,
         ])
         { WorkingDirectory = AppContext.BaseDirectory };
         return new Pod(network, host, host.Start(start));

@@ -8,6 +8,8 @@ internal sealed record Pod(TestNetwork Network, TestHost Host, HostProcess Proce
 {
     public const int HttpPort = 8080;
 
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(150);
+
     public async Task<PodStatus?> StatusAsync()
     {
         using HttpResponseMessage? response = await SendAsync(HttpMethod.Get, "/status");
@@ -49,6 +51,8 @@ internal sealed record Pod(TestNetwork Network, TestHost Host, HostProcess Proce
     // Null while the pod does not listen or has no quorum.
     private async Task<HttpResponseMessage?> SendAsync(HttpMethod method, string path)
     {
+        // Each request opens a connection. Polling without a pause would take the processors from the pods.
+        await Task.Delay(PollInterval);
         using HttpRequestMessage request = new(method, Url(path));
         try
         {

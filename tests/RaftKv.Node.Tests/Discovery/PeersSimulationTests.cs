@@ -8,7 +8,7 @@ namespace RaftKv.Node.Tests.Discovery;
 /// <summary>Automatic membership under partitions, crashes, moves and poor discovery: <see cref="PeersStory"/>.</summary>
 public sealed class PeersSimulationTests
 {
-    private const int Steps = 6;
+    private const int Steps = PeersStory.Steps;
 
     [Fact]
     public void Foundings_that_are_interrupted_or_have_rivals_end_in_one_cluster() => Run(1, Seeds.Rounds(50), steps: 0, threads: 1);

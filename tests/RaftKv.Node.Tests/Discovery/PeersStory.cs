@@ -12,6 +12,9 @@ namespace RaftKv.Node.Tests.Discovery;
 /// </summary>
 internal sealed class PeersStory(ulong seed) : IDisposable
 {
+    /// <summary>How many things happen in a whole story.</summary>
+    public const int Steps = 6;
+
     private const int GraceMillis = 30_000;
 
     private readonly PeersWorld _world = new(seed);

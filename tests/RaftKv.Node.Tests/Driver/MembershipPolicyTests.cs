@@ -10,7 +10,7 @@ public sealed class MembershipPolicyTests
     private const long Replace = 100;
     private const long Remove = 1000;
 
-    // A word for each member, numbered from 1, of which the first leads: V votes, L learns; then its state, then its zone after a colon.
+    // A word for each member, numbered from 1, of which the first leads: V votes, L learns; then its state, then its zone and ordinal after colons.
     [Theory]
     [InlineData(3, "V V V L", "")]
     [InlineData(3, "V V Vabsent L", "")]
@@ -26,6 +26,16 @@ public sealed class MembershipPolicyTests
     [InlineData(3, "Vstopping V V L Lreleased", "x5")]
     [InlineData(3, "Vstopping V V", "")]
     [InlineData(3, "Vstopping L", "+2 -1")]
+    [InlineData(3, "Vdraining V V", "lead 2")]
+    [InlineData(3, "V V Vdraining L", "+4 -3")]
+    [InlineData(3, "Vstopping V V L Ldraining", "lead 2")]
+    [InlineData(3, "V V V Lkilled", "x4")]
+    [InlineData(3, "V::0 V::1 V::4 L::3 L::2", "+5 -3")]
+    [InlineData(3, "V::4 V::1 V::0 L::2", "lead 3")]
+    [InlineData(3, "V::0 V::1 V::2 L::3", "")]
+    [InlineData(3, "V:a:0 V:b:1 V:c:4 L:a:2", "")]
+    [InlineData(3, "V::0 V::1 Vstopping::2 L::3", "")]
+    [InlineData(3, "V::0 V::1 Vdraining::2 L::3", "+4 -3")]
     [InlineData(3, "V L", "")]
     [InlineData(3, "V L L L", "+2 +3")]
     [InlineData(3, "V V L L", "+3")]
@@ -92,11 +102,23 @@ public sealed class MembershipPolicyTests
 
         Assert.Equal("010109000000000000000161", Convert.ToHexString(member));
         Assert.Equal("020D030000000000000009000000000000000100050001000100070000000000000078", Convert.ToHexString(leader));
+        MemberReport draining = new(9, IsStopping: false, null) { IsDraining = true, Ordinal = 2 };
+        Assert.Equal("010209000000000000000002000000", Convert.ToHexString(draining.Encode()));
+        Assert.Equal(draining, MemberReport.Decode(draining.Encode()));
         Assert.Equal(member, MemberReport.Decode([.. member, 1])!.Encode());
         Assert.Equal(leader, LeaderReport.Decode([.. leader, 1])!.Encode());
         Assert.All(Enumerable.Range(0, member.Length), length => Assert.Null(MemberReport.Decode(member.AsSpan(0, length))));
         Assert.All(Enumerable.Range(0, leader.Length), length => Assert.Null(LeaderReport.Decode(leader.AsSpan(0, length))));
     }
+
+    [Theory]
+    [InlineData("orders-0", 0)]
+    [InlineData("shop-orders-12", 12)]
+    [InlineData("orders-7d9f8c6b5-24567", null)]
+    [InlineData("node1", null)]
+    [InlineData("orders-", null)]
+    public void The_ordinal_is_the_number_that_ends_the_name_of_a_statefulsets_pod(string host, int? ordinal) =>
+        Assert.Equal(ordinal, Workers.HostOrdinal.Of(host));
 
     private static PolicyRules Rules(int wanted) => new(wanted, Steady, Replace, Remove);
 
@@ -108,12 +130,15 @@ public sealed class MembershipPolicyTests
         {
             IsLeader = at == 0,
             SilentTicks = state switch { "absent" => Replace - 1, "dead" => Replace, "gone" => Remove, _ => 0 },
-            IsAbsent = state is "absent" or "dead" or "gone",
+            IsAbsent = state is "absent" or "dead" or "gone" or "killed",
             IsBehind = state == "behind",
-            IsStopping = state is "stopping" or "released",
+            IsStopping = state is "stopping" or "released" or "draining" or "killed",
+            IsDraining = state is "draining" or "killed",
+            StoppingTicks = state == "draining" ? Steady : 0,
             IsReleased = state == "released",
             FitTicks = state switch { "" => Steady, "new" => Steady - 1, _ => null },
             Zone = parts.ElementAtOrDefault(1),
+            Ordinal = parts is [_, _, var ordinal] ? ordinal[0] - '0' : null,
         };
     })];
 }

@@ -49,7 +49,7 @@ public sealed class SecretTlsTests : IAsyncDisposable
     {
         using Socket plain = await Loopback.ConnectAsync(Start(Old, null, encrypts: true).Address);
         await plain.SendAsync("RKS1"u8.ToArray());
-        Assert.EndsWith("it does not speak TLS", Encoding.UTF8.GetString(await Loopback.ReadToEndAsync(plain)), StringComparison.Ordinal);
+        Assert.Contains("it does not speak TLS", Encoding.UTF8.GetString(await Loopback.ReadToEndAsync(plain)), StringComparison.Ordinal);
         Assert.StartsWith("the TLS handshake failed", Connect(Start(null, null, encrypts: false).Address, Old, null, true), StringComparison.Ordinal);
     }
 

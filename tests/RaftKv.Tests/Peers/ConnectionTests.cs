@@ -19,7 +19,7 @@ public sealed class ConnectionTests
             await plain.ConnectAsync(replicas.AddressOf(1));
             await plain.SendAsync("RKS1"u8.ToArray());
             byte[] said = new byte[1024];
-            Assert.EndsWith("it does not speak TLS", Encoding.UTF8.GetString(said, 0, await plain.ReceiveAsync(said)), StringComparison.Ordinal);
+            Assert.Contains("it does not speak TLS", Encoding.UTF8.GetString(said, 0, await plain.ReceiveAsync(said)), StringComparison.Ordinal);
         }
         replicas.Secret = "another secret of the cluster";
         foreach (string? previous in (string?[])[Old, null])

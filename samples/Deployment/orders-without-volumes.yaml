@@ -1,0 +1,78 @@
+# samples/Orders as three replicas without volumes. The data survives rollouts and scaling, but not the end of all pods at once.
+# Build an image of it on one of .NET's, push that, and name it below. Then:
+#   kubectl create secret generic orders --from-literal=raftkv=$(openssl rand -hex 32)
+#   kubectl apply -f samples/Deployment/orders-without-volumes.yaml
+# The console is on loopback only: kubectl port-forward deployment/orders 5000, then http://localhost:5000/raftkv/.
+apiVersion: v1
+kind: Service
+metadata: { name: orders }
+spec:
+  selector: { app: orders }
+  ports: [{ name: http, port: 80, targetPort: http }]
+---
+apiVersion: v1
+kind: Service
+metadata: { name: orders-peers }
+spec:
+  clusterIP: None
+  # Replicas become ready by finding each other.
+  publishNotReadyAddresses: true
+  selector: { app: orders }
+  ports: [{ name: peers, port: 7001 }]
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: { name: orders }
+spec:
+  maxUnavailable: 1
+  selector: { matchLabels: { app: orders } }
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: { name: orders }
+spec:
+  replicas: 3
+  # A new pod must be ready, and so able to take a vote, before an old one stops.
+  strategy: { type: RollingUpdate, rollingUpdate: { maxUnavailable: 0, maxSurge: 1 } }
+  selector: { matchLabels: { app: orders } }
+  template:
+    metadata: { labels: { app: orders } }
+    spec:
+      # More than the host's ShutdownTimeout (30 s) and the store's StopTimeout (5 s) together.
+      terminationGracePeriodSeconds: 45
+      automountServiceAccountToken: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 1654
+        fsGroup: 1654
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: { type: RuntimeDefault }
+      topologySpreadConstraints:
+        - { maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: ScheduleAnyway, labelSelector: { matchLabels: { app: orders } } }
+      containers:
+        - name: orders
+          image: registry.example.com/orders:latest
+          env:
+            - { name: PublicPort, value: "8080" }
+            - { name: Port, value: "5000" }
+            # .NET's images set this. The port would be opened a second time.
+            - { name: ASPNETCORE_HTTP_PORTS, value: "" }
+            - { name: RaftKv__Peers, value: "orders-peers:7001" }
+            - { name: RaftKv__DataDirectory, value: /data/raftkv }
+            - { name: RaftKv__SharedSecret, valueFrom: { secretKeyRef: { name: orders, key: raftkv } } }
+          ports:
+            - { name: http, containerPort: 8080 }
+            - { name: peers, containerPort: 7001 }
+          startupProbe: { httpGet: { path: /live, port: http }, periodSeconds: 2, failureThreshold: 60 }
+          # Passes without a majority too: a restart would not bring one.
+          livenessProbe: { httpGet: { path: /live, port: http }, periodSeconds: 10, timeoutSeconds: 5 }
+          readinessProbe: { httpGet: { path: /ready, port: http }, periodSeconds: 2, timeoutSeconds: 2 }
+          # The store sizes itself by the limit.
+          resources:
+            requests: { cpu: 250m, memory: 512Mi }
+            limits: { memory: 512Mi }
+          securityContext: { allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: { drop: [ALL] } }
+          volumeMounts:
+            - { name: data, mountPath: /data }
+            - { name: tmp, mountPath: /tmp }
+      volumes: [{ name: data, emptyDir: {} }, { name: tmp, emptyDir: {} }]
