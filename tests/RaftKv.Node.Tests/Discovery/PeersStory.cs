@@ -356,7 +356,8 @@ internal sealed class PeersStory(ulong seed) : IDisposable
     private void Check()
     {
         _world.Ticked = null;
-        string[] acknowledged = [.. _writes.Index().Where(static write => write.Item.IsCompletedSuccessfully).Select(static write => $"{write.Index}")];
+        string[] acknowledged =
+            [.. _writes.Index().Where(static write => write.Item.IsCompletedSuccessfully).Select(static write => $"{write.Index}")];
         foreach (SimulatedReplica replica in _world.Running)
         {
             Task<PutResult>? write = null;

@@ -19,7 +19,7 @@ public sealed class SecretStretchingTests
     public async Task The_proof_is_made_with_the_stretched_key()
     {
         byte[] nonce = [.. new byte[24], .. "pbkdf2v1"u8];
-        byte[] key = Rfc2898DeriveBytes.Pbkdf2(Plain, "raftkv shared secret"u8, 600_000, HashAlgorithmName.SHA256, 32);
+        byte[] key = Rfc2898DeriveBytes.Pbkdf2(Plain, "raftkv shared secret"u8, 100_000, HashAlgorithmName.SHA256, 32);
 
         (byte[] theirs, byte[] proof) = await AnswerAsync(Options(), nonce);
 

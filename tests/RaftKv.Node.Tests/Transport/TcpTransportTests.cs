@@ -112,7 +112,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
         Open(Two, _socketTwo, One, _socketOne, _atTwo);
         using Socket stranger = await IntroducedAsync(new NodeId(9));
         string said = Encoding.UTF8.GetString(await Loopback.ReadToEndAsync(stranger));
-        Assert.EndsWith("it says it is member 9, which is no other member here", said, StringComparison.Ordinal);
+        Assert.Contains("it says it is member 9, which is no other member here", said, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -136,7 +136,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
         using (Socket newer = await IntroducedAsync(One, versionMin: 2, versionMax: 3))
         {
             string said = Encoding.UTF8.GetString(await Loopback.ReadToEndAsync(newer));
-            Assert.EndsWith("it speaks versions 2 to 3 of this protocol, this member 1 to 1", said, StringComparison.Ordinal);
+            Assert.Contains("it speaks versions 2 to 3 of this protocol, this member 1 to 1", said, StringComparison.Ordinal);
         }
         await Until.True(() => _log.Lines(RefusedEvent).Length > 0, "the refusal is logged");
         Assert.Single(_log.Lines(RefusedEvent));

@@ -51,8 +51,8 @@ internal sealed class Autopilot(DriverContext context, HandOver handOver, Member
             (Configuration latest, Configuration committed) = (Latest, context.Core.ConfigurationAt(context.Core.Commit));
             if (!IsAutomatic || !(latest.IsVoter(_options.Self) || committed.IsVoter(_options.Self)))
                 return false;
-            return latest.IsJoint || !latest.Voters.SequenceEqual(committed.Voters) || committed.IsJoint || latest.Voters.Length > _options.Voters
-                || latest.Learners.ToArray().Except(_leavingLearners ?? []).Any();
+            bool isMoving = latest.IsJoint || committed.IsJoint || !(committed.Voters.IsEmpty || latest.Voters.SequenceEqual(committed.Voters));
+            return isMoving || latest.Voters.Length > _options.Voters || latest.Learners.ToArray().Except(_leavingLearners ?? []).Any();
         }
     }
 

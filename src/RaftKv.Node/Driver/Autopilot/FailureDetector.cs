@@ -51,7 +51,8 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
         MemberReport? report = ReportOf(peer.Peer);
         bool isBehind = peer.HasAnswered && (peer.State == PeerState.Snapshot || peer.Match < _due);
         bool isSteady = peer.HasAnswered && peer.SilentTicks < options.ElectionTicks && !isBehind && peer.Match > LogIndex.Zero
-            && report is { IsShuttingDown: false } && configuration.IncarnationOf(peer.Peer) != 0 && peer.Formats?.Covers(configuration.Format) == true;
+            && report is { IsShuttingDown: false } && configuration.IncarnationOf(peer.Peer) != 0
+            && peer.Formats?.Covers(configuration.Format) == true;
         if (isSteady)
             _fitSince.TryAdd(peer.Peer, nowTick);
         else

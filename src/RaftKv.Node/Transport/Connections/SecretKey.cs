@@ -7,8 +7,8 @@ namespace RaftKv.Node.Transport;
 /// <summary>The keys by which a shared secret is proved.</summary>
 internal sealed class SecretKey(string secret)
 {
-    // OWASP's figure for PBKDF2 with HMAC-SHA-256. It is part of the wire format.
-    private const int Iterations = 600_000;
+    // Part of the wire format. Every start of a pod with a small CPU limit, and every call of raftkv, pays for it once.
+    private const int Iterations = 100_000;
     private const int CachedMax = 16;
 
     // Derived once in a process, however many transports use the secret.
@@ -18,8 +18,11 @@ internal sealed class SecretKey(string secret)
     public byte[] Plain { get; } = Encoding.UTF8.GetBytes(secret);
 
     /// <summary>A key that costs a fraction of a second to derive, and so for each guess.</summary>
-    /// <remarks>The salt is fixed. A survivor under a new cluster name must be able to tell its former members about itself.</remarks>
-    public byte[] Stretched => field ??= Derive(secret);
+    /// <remarks>
+    /// The salt is fixed, because a survivor under a new cluster name must be able to tell its former members about itself. Trailing line breaks,
+    /// which a secret from a file has, are ignored.
+    /// </remarks>
+    public byte[] Stretched => field ??= Derive(secret.TrimEnd('\r', '\n'));
 
     private static byte[] Derive(string secret)
     {
