@@ -1,6 +1,6 @@
 namespace RaftKv.Diagnostics;
 
-/// <summary>Decides whether a quorum is lost and what to advise, for the log, failed requests and <c>raftkv doctor</c> alike.</summary>
+/// <summary>Decides whether a quorum is lost, for the log, failed requests and <c>raftkv doctor</c> alike.</summary>
 internal static class QuorumLoss
 {
     /// <summary>The advice that is always safe.</summary>

@@ -1,12 +1,13 @@
 using RaftKv.Calls;
 using RaftKv.Commands;
+using RaftKv.Machine;
 using RaftKv.Node;
 using RaftKv.Raft;
 using RaftKv.Records;
 
 namespace RaftKv.Backups;
 
-/// <summary>Has backups saved while this member leads, gives up those that hang, and tells on any member how they are.</summary>
+/// <summary>Schedules backups while this member leads, cancels those that hang, and reports their status on any member.</summary>
 internal sealed class BackupKeeper : IDisposable
 {
     private const int IntervalsUntilOverdue = 3;
@@ -17,14 +18,17 @@ internal sealed class BackupKeeper : IDisposable
     private static readonly TimeSpan StopPatience = TimeSpan.FromSeconds(2);
 
     private readonly IRaftNode _node;
+    private readonly KeyValueStateMachine _machine;
     private readonly StoreReader _reader;
     private readonly BackupSettings _settings;
+    private readonly BackupThreads _threads;
     private readonly Func<BackupWriter> _beginTerm;
-    private readonly DateTimeOffset _openedAt;
     private readonly ITimer _passes;
     private readonly Lock _lock = new();
     private BackupWriter? _writer;
-    private (BackupJob Job, Task Running)? _round;
+    private BackupJob? _round;
+    private BackupJob? _lastRound;
+    private (DateTimeOffset? LastGood, long SeenAt) _seen;
     private Task _givingUp = Task.CompletedTask;
     private bool _isWanted;
     private bool _isClosed;
@@ -33,8 +37,10 @@ internal sealed class BackupKeeper : IDisposable
 
     public BackupKeeper(IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreRecords records, BackupSettings settings)
     {
-        (_node, _reader, _settings, _openedAt) = (node, reader, settings, settings.Now);
-        _beginTerm = () => new BackupWriter(node, machine, reader, records, settings);
+        (_node, _machine, _reader, _settings, _seen) = (node, machine, reader, settings, (null, settings.Timestamp));
+        machine.Journal = new TableJournal(BackupState.RecordName);
+        _threads = new BackupThreads(machine, node.Time);
+        _beginTerm = () => new BackupWriter(node, machine, reader, records, settings, _threads);
         TimeSpan pass = settings.Interval / 2 < PassMax ? settings.Interval / 2 : PassMax;
         _passes = node.Time.CreateTimer(static self => ((BackupKeeper)self!).Pass(), this, pass, pass);
     }
@@ -44,13 +50,13 @@ internal sealed class BackupKeeper : IDisposable
         get
         {
             BackupState state = ReadState();
-            TimeSpan age = _settings.Now - (state.LastGood ?? _openedAt);
+            TimeSpan age = Age(state);
             bool isOverdue = age > (IntervalsUntilOverdue * _settings.Interval) + _settings.Timeout;
             return new BackupStatus
             {
                 LastGood = state.LastGood,
                 Revision = state.GoodRevision,
-                Age = age > TimeSpan.Zero ? age : TimeSpan.Zero,
+                Age = age,
                 IsOverdue = isOverdue,
                 Failure = isOverdue && _node.Status is { Raft.Configuration.Identity: 0, StopReason: null } && _node.Leader is not null
                     ? "The cluster's format is too old for backups: upgrade all members, and activate the format."
@@ -78,6 +84,31 @@ internal sealed class BackupKeeper : IDisposable
         }
     }
 
+    /// <summary>Saves what is unsaved if this member leads, and schedules nothing more.</summary>
+    /// <param name="timeout">How long to wait for that.</param>
+    public async Task SaveLastAsync(TimeSpan timeout)
+    {
+        RaftNodeStatus status = _node.Status;
+        lock (_lock)
+        {
+            if (!_isClosed && Leads(status) && _givingUp.IsCompleted && (_writer is null || _writer.Term == status.Raft.Term))
+            {
+                BackupWriter writer = _writer ??= _beginTerm();
+                (BackupJob job, Task? previous) = (_lastRound = writer.NewJob(), _round?.Running);
+                job.Start(() => RunLastAsync(writer, job, previous));
+            }
+            _isClosed = true;
+        }
+        try
+        {
+            await (_lastRound?.Running ?? Task.CompletedTask).WaitAsync(timeout, _node.Time).InPlace();
+        }
+        catch (TimeoutException)
+        {
+            BackupLog.LastUnsaved(_settings.Logger, status.NodeId, timeout);
+        }
+    }
+
     public void Dispose()
     {
         _passes.Dispose();
@@ -87,7 +118,33 @@ internal sealed class BackupKeeper : IDisposable
             _isClosed = true;
             ended = GiveUp(_writer, null);
         }
-        Task.WaitAny([ended], StopPatience);
+        if (_threads.IsSimulated)
+            Cancel(JobsOf(_writer));
+        else
+            Task.WaitAny([ended], StopPatience);
+    }
+
+    private static bool Leads(RaftNodeStatus status) =>
+        status is { StopReason: null, IsRebuilding: false, Raft.Role: Role.Leader, Raft.Configuration.Identity: not 0 }
+        && status.ActiveFormat.Machine >= MachineFormat.Second;
+
+    private static void Cancel(IEnumerable<BackupJob> jobs)
+    {
+        foreach (BackupJob job in jobs)
+            job.Cancel();
+    }
+
+    // A leader whose clock was ahead must not hide that its backups have stopped, so the time since this member saw the last one counts too.
+    private TimeSpan Age(BackupState state)
+    {
+        lock (_lock)
+        {
+            long now = _settings.Timestamp;
+            if (_seen.LastGood != state.LastGood)
+                _seen = (state.LastGood, now);
+            TimeSpan measured = _settings.Between(_seen.SeenAt, now);
+            return _settings.Now - state.LastGood is { } dated && dated > measured ? dated : measured;
+        }
     }
 
     private BackupState ReadState()
@@ -107,8 +164,7 @@ internal sealed class BackupKeeper : IDisposable
     private void Pass()
     {
         RaftNodeStatus status = _node.Status;
-        bool leads = status is { StopReason: null, IsRebuilding: false, Raft.Role: Role.Leader, Raft.Configuration.Identity: not 0 }
-            && status.ActiveFormat.Machine >= MachineFormat.Second;
+        bool leads = Leads(status);
         lock (_lock)
         {
             if (_isClosed)
@@ -130,63 +186,84 @@ internal sealed class BackupKeeper : IDisposable
             }
             else if (_round is not { Running.IsCompleted: false } && (_isWanted || IsDue(writer)))
             {
-                BackupJob job = new(_settings.Target, _reader, _node.Time);
-                (_round, _isWanted) = ((job, BackupThread.Run(() => Run(writer, job))), false);
+                BackupJob job = writer.NewJob();
+                (_round, _isWanted) = (job, false);
+                job.Start(() => RunAsync(writer, job, isLast: false));
             }
         }
     }
 
     private bool IsDue(BackupWriter writer) =>
-        _round is not { } last || last.Job.Elapsed >= _settings.Interval || (writer.Full is { Saving.IsCompleted: true } && _state.Failure is null);
+        _round is not { } last || last.Elapsed >= _settings.Interval || (writer.Full is { Running.IsCompleted: true } && _state.Failure is null);
 
     private bool HasStalled(BackupWriter writer) =>
-        (_round is { Running.IsCompleted: false } round && round.Job.Stalled > _settings.Timeout)
-        || (writer.Full is { Saving.IsCompleted: false } full && full.Job.Stalled > _settings.Timeout);
+        Array.Exists(JobsOf(writer), job => job.Running is { IsCompleted: false } && job.Stalled > _settings.Timeout);
 
-    // Ends when the writer's threads have ended. Cancelling runs code of the target, so it has a thread too.
+    private BackupJob[] JobsOf(BackupWriter? writer) => [.. ((BackupJob?[])[_round, _lastRound]).OfType<BackupJob>(), .. writer?.Jobs ?? []];
+
+    // Completes when the writer's threads have ended. Cancelling runs code of the target, so it has a thread too.
     private Task GiveUp(BackupWriter? writer, string? failure)
     {
-        (BackupJob Job, Task Running)? round = _round;
-        return writer is null ? _givingUp : BackupThread.Run(() =>
+        BackupJob[] jobs = JobsOf(writer);
+        return writer is null ? _givingUp : _threads.Run(async () =>
         {
-            round?.Job.Cancel();
-            writer.Full?.Job.Cancel();
+            Cancel(jobs);
             if (failure is not null)
-                Fail(writer, failure);
-            round?.Running.Wait();
-            // The round may have begun one meanwhile.
-            writer.Full?.Job.Cancel();
-            Task.WaitAny(writer.Full?.Saving ?? Task.CompletedTask);
+                await FailAsync(writer, failure).InPlace();
+            await WaitForAsync(jobs).InPlace();
+            // A round may have started a job meanwhile.
+            Cancel(writer.Jobs);
+            await WaitForAsync(writer.Jobs).InPlace();
         });
     }
 
-    private void Run(BackupWriter writer, BackupJob job)
+    // How the jobs end does not matter here.
+    private async Task WaitForAsync(IEnumerable<BackupJob> jobs)
     {
-        try
+        foreach (BackupJob job in jobs)
         {
-            _state = writer.Round(job);
-        }
-        catch (Exception e)
-        {
-            // The target is the application's code. What the cluster fails in, requests tell; the age shows what it means here.
-            if (!job.IsCancelled && e is not RaftKvException { Error: not RaftKvError.Storage })
-                Fail(writer, e.Message);
-        }
-        finally
-        {
-            job.Release();
+            await _threads.Wait(Task.WhenAny(job.Running ?? Task.CompletedTask));
+            _ = job.Running?.Exception;
         }
     }
 
-    private void Fail(BackupWriter writer, string failure)
+    private async Task RunLastAsync(BackupWriter writer, BackupJob job, Task? previous)
+    {
+        await _threads.Wait(previous ?? Task.CompletedTask);
+        await RunAsync(writer, job, isLast: true).InPlace();
+        // Changes cannot be restored without a full backup before them, and a gap may have opened while the last one ran.
+        for (int tries = 0; tries < 2 && writer.Full is { } full && !job.IsCancelled && !IsSaved(); tries++)
+        {
+            await WaitForAsync([full]).InPlace();
+            await RunAsync(writer, job, isLast: true).InPlace();
+        }
+
+        bool IsSaved() => _state is { Full: not null, Last: { } last } && last.Revision >= _machine.Store.CompactedRevision;
+    }
+
+    private async Task RunAsync(BackupWriter writer, BackupJob job, bool isLast)
     {
         try
         {
-            _state = writer.Fail(failure);
+            _state = await writer.RoundAsync(job, isLast).InPlace();
+        }
+        catch (Exception e)
+        {
+            // The target is the application's code. Failures of the cluster are reported by requests, and show here as a growing age.
+            if (!job.IsCancelled && e is not RaftKvException { Error: not RaftKvError.Storage })
+                await FailAsync(writer, e.Message).InPlace();
+        }
+    }
+
+    private async Task FailAsync(BackupWriter writer, string failure)
+    {
+        try
+        {
+            _state = await writer.FailAsync(failure).InPlace();
         }
         catch (RaftKvException)
         {
-            // It is in the log, and the next round meets it again.
+            // The failure is logged, and the next round meets it again.
         }
     }
 }

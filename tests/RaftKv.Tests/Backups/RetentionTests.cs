@@ -1,0 +1,123 @@
+using RaftKv.Backups;
+using RaftKv.Node.Tests.Support;
+
+namespace RaftKv.Tests.Backups;
+
+/// <summary>The order of backups and what is kept depend neither on the wall clock nor on unplanned full backups.</summary>
+public sealed class RetentionTests
+{
+    [Theory]
+    [InlineData(2)]
+    [InlineData(60 * 24)]
+    public async Task A_clock_that_was_ahead_for_one_save_changes_neither_order_nor_retention(int hours)
+    {
+        await using Site site = new();
+        WallClock clock = new();
+        KeyValueStore store = await site.OpenAsync(
+            new KeyValueStoreOptions { DataDirectory = site.NewDirectory(), Backup = site.Backup, TimeProvider = clock });
+        await SaveAsync(store);
+        clock.Error = TimeSpan.FromHours(hours);
+        await SaveAsync(store);
+        clock.Error = TimeSpan.Zero;
+        for (int step = 0; step < 5; step++)
+            await SaveAsync(store);
+
+        Assert.Equal(8, RestorePoint.Find(site.Newest with { Time = clock.GetUtcNow() }).Revision);
+        Assert.Single(site.Files("*.full"));
+        Assert.Equal(2, RestorePoint.Find(site.Newest with { Revision = 2 }).Revision);
+    }
+
+    [Fact]
+    public async Task A_time_is_refused_if_a_clock_that_was_behind_would_give_a_later_state()
+    {
+        await using Site site = new();
+        WallClock clock = new();
+        KeyValueStore store = await site.OpenAsync(
+            new KeyValueStoreOptions { DataDirectory = site.NewDirectory(), Backup = site.Backup, TimeProvider = clock });
+        await SaveAsync(store);
+        DateTimeOffset time = clock.GetUtcNow();
+        clock.Error = TimeSpan.FromHours(-2);
+        await SaveAsync(store);
+
+        RaftKvException refusal = Assert.Throws<RaftKvException>(() => RestorePoint.Find(site.Newest with { Time = time }));
+
+        Assert.Contains("clock", refusal.Message, StringComparison.Ordinal);
+        Assert.Equal(3, RestorePoint.Find(site.Newest).Revision);
+    }
+
+    [Fact]
+    public async Task Compactions_by_hand_do_not_shorten_the_restore_window()
+    {
+        await using Site site = new();
+        string directory = site.NewDirectory();
+        await using (KeyValueStore first = await site.OpenAsync(site.Backup, directory: directory))
+            await SaveAsync(first);
+        for (int round = 0; round < 4; round++)
+        {
+            await using (KeyValueStore unsaved = await site.OpenAsync(null, directory: directory))
+            {
+                await Site.PutAsync(unsaved, "other");
+                await unsaved.CompactAsync((await unsaved.DeleteAsync("other")).Revision);
+            }
+            await using KeyValueStore store = await site.OpenAsync(site.Backup, directory: directory);
+            await Site.SavedAsync(store);
+            await Site.SavedAsync(store);
+        }
+
+        Assert.Equal(2, RestorePoint.Find(site.Newest with { Revision = 2 }).Revision);
+    }
+
+    [Theory]
+    [InlineData("1 0 0 2 0 3", "1 0 0")]
+    [InlineData("1 2 2 0 3", "1")]
+    [InlineData("1 2 3 4 0", "1")]
+    [InlineData("0 3 0 0 0", "")]
+    public void Two_planned_generations_are_kept_with_all_that_follows_them(string generations, string deleted)
+    {
+        IEnumerable<BackupName> outdated = Outdated(generations.Split(' ').Select(long.Parse), recordedGeneration: 3);
+
+        Assert.Equal(deleted, string.Join(' ', outdated.Where(file => file.IsFull).Reverse().Select(full => full.Generation)));
+    }
+
+    [Fact]
+    public void Beyond_the_limit_the_oldest_unplanned_backups_are_deleted_with_their_changes()
+    {
+        IEnumerable<BackupName> outdated = Outdated([1, .. Enumerable.Repeat(0L, Retention.UnplannedMax + 2)], recordedGeneration: 1);
+
+        Assert.Equal([2, 2, 3, 3], outdated.Select(file => file.Revision).Order());
+    }
+
+    [Fact]
+    public async Task Backups_that_stop_after_a_clock_was_ahead_become_overdue()
+    {
+        await using Site site = new();
+        WallClock clock = new() { Error = TimeSpan.FromDays(60) };
+        MemoryTarget target = new();
+        BackupOptions backup = site.Backup with { Folder = null, Target = target, Timeout = TimeSpan.FromSeconds(1) };
+        KeyValueStore store = await site.OpenAsync(
+            new KeyValueStoreOptions { DataDirectory = site.NewDirectory(), Backup = backup, TimeProvider = clock });
+        await SaveAsync(store);
+        target.BeforeWrite = static _ => throw new IOException("No space left on device");
+        await Site.PutAsync(store, "key");
+        await Until.True(() => store.BackupStatus!.Failure is not null, "saving fails");
+
+        clock.Error = TimeSpan.Zero;
+
+        await Until.True(() => store.BackupStatus!.IsOverdue, "the backups are overdue");
+    }
+
+    // Each full backup follows a gap.
+    private static IEnumerable<BackupName> Outdated(IEnumerable<long> generations, long recordedGeneration)
+    {
+        BackupName[] fulls =
+            [.. generations.Select((generation, at) => new BackupName(1, default, 0, at + 1, BackupName.FullId(generation, at << 2), 0))];
+        BackupHistory history = new(1, fulls.Concat(fulls.Select(full => full with { From = full.Revision })));
+        return Retention.Outdated(history, new BackupState { Full = fulls[^1], Generation = recordedGeneration }, keep: 2);
+    }
+
+    private static async Task SaveAsync(KeyValueStore store)
+    {
+        long revision = await Site.PutAsync(store, "key");
+        await Until.True(() => store.BackupStatus!.Revision == revision, "the write is saved");
+    }
+}
