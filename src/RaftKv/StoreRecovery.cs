@@ -75,11 +75,16 @@ public static class StoreRecovery
         ArgumentNullException.ThrowIfNull(options);
         ArgumentNullException.ThrowIfNull(backup);
         ArgumentOutOfRangeException.ThrowIfNegative(revisionBump);
-        return RestoredDirectory.Make(options, directory =>
+        long revision = 0;
+        // After a failure the directory stays marked, so that a member refuses to start empty in it.
+        ClusterRecovery.Found(options.ForNode(), directory =>
         {
             Copy(backup, directory);
-            return RestoredDirectory.Complete(MvccStore.Open(directory, Small), options, revisionBump);
+            using MvccStore store = RestoredDirectory.Complete(MvccStore.Open(directory, Small), options, revisionBump);
+            revision = store.Revision;
+            return Position(store);
         });
+        return revision;
     }
 
     /// <summary>
