@@ -14,9 +14,11 @@ public sealed class Mirror : IAsyncDisposable
     private Mirror(RangeFollower<MirrorView> follower) => _follower = follower;
 
     /// <summary>The newest view. All of it belongs to one revision.</summary>
-    public MirrorView Present => _follower.Present;
+    /// <exception cref="RaftKvException">The store has ended the watch, for example for lack of permissions, so the view would be stale.</exception>
+    /// <exception cref="ObjectDisposedException">The store was closed while the mirror was following it.</exception>
+    public MirrorView Present => _follower.Failure is { } failure ? throw failure : _follower.Present;
 
-    /// <summary>Completes when the mirror was closed, and also when it cannot go on: then <see cref="FollowAsync"/> has the reason.</summary>
+    /// <summary>Completes when the mirror was closed, and also when it cannot go on: then <see cref="Present"/> throws the reason.</summary>
     public Task Completion => _follower.Completion;
 
     /// <summary>Reads a range and follows its changes.</summary>

@@ -191,6 +191,13 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable
                 done.Responses.Clear();
             return Answers.Transact(done);
         }
+        catch (RaftKvException lost) when (lost is { Outcome: WriteOutcome.Applied, InnerException: RpcException status }
+            && status.Status.Detail != WriteStatuses.Changed && !TransactionWrites.AreCertain(Operation.Nested(transaction)))
+        {
+            // Only the fact that it has run is known, and it may have taken a branch that writes nothing.
+            string message = $"{lost.Message.TrimEnd('.')}. The write may have happened.";
+            throw new RaftKvException(message, WriteOutcome.Unknown, inner: status) { Error = lost.Error };
+        }
         catch (RpcException refused)
         {
             // Which of them it was is not told either.

@@ -24,7 +24,7 @@ internal sealed class RemoteLeases(CallRunner calls) : ILeases
             {
                 LeaseGrantResponse granted = await calls.RunAsync(
                     id == 0 ? CallKind.Repeatable : CallKind.Write, attempt => GrantAsync(attempt, request), cancellationToken).ConfigureAwait(false);
-                return new LeaseGrant { Id = lease, TimeToLive = TimeSpan.FromSeconds(granted.TTL) };
+                return new LeaseGrant { Id = lease, TimeToLive = TimeSpan.FromSeconds(granted.TTL), Revision = granted.Header?.Revision ?? 0 };
             }
             catch (RaftKvException taken) when (id == 0 && taken.Error == RaftKvError.LeaseTaken)
             {

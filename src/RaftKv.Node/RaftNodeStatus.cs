@@ -65,4 +65,7 @@ public sealed class RaftNodeStatus
 
     /// <summary>Why the node stopped; null while it works.</summary>
     public required RaftKvException? StopReason { get; init; }
+
+    /// <summary>Whether the member is a witness, which votes but has no data and refuses proposals and reads.</summary>
+    public bool IsWitness => Raft.Configuration.IsWitness(NodeId);
 }

@@ -73,6 +73,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         _leases = new StoreLeases(node, machine, _reader, _proposer, options.RequestTimeout, GivenLeaseTime);
         Watches = new WatchHub(_reader, machine.Signal, Memory, node.Time, machine.Waiting);
         (machine.Signal.Restarted, machine.Signal.Closed) = (Watches.Restart, Watches.End);
+        (machine.Compacting, _keeper.FoundWitness) = (Watches.ReadBeforeCompaction, Watches.Interrupt);
         MemberInspector inspector = new(node, machine, _reader, options, AddFacts, () => BackupStatus);
         Diagnostics = new StoreDiagnostics(node, options.ClusterId, inspector);
         node.ReceiveDatagrams(Hear);
@@ -467,6 +468,14 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     [EditorBrowsable(EditorBrowsableState.Advanced)]
     public ValueTask<OperationResult?> WriteOnceAsync(Operation operation, WriteId id, CancellationToken cancellationToken = default) =>
         _proposer.RunOnceAsync(operation, id, cancellationToken);
+
+    /// <summary>For servers in front of the store: revokes a lease as <see cref="ILeases.RevokeAsync"/> does.</summary>
+    /// <param name="id">The lease.</param>
+    /// <param name="cancellationToken">Ends the wait; the lease may still be revoked.</param>
+    /// <returns>The revision that deleted the lease's keys, or the store's revision at that moment if it had none.</returns>
+    [EditorBrowsable(EditorBrowsableState.Advanced)]
+    public async ValueTask<long> RevokeLeaseAsync(long id, CancellationToken cancellationToken = default) =>
+        (await _proposer.RunAsync(new RevokeLeaseCommand(id), cancellationToken).InPlace()).Revision;
 
     /// <summary>Runs a transaction that only reads, all of it at one revision.</summary>
     /// <param name="transaction">The transaction.</param>

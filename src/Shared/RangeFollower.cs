@@ -22,11 +22,15 @@ internal sealed class RangeFollower<TCopy>(
     private TCopy? _present;
     private long _revision;
     private Exception? _ended;
+    private Exception? _failure;
 
     public TCopy Present => Volatile.Read(ref _present)!;
 
     /// <summary>Why it follows no more; null while it does.</summary>
     public Exception? Ended => Volatile.Read(ref _ended);
+
+    /// <summary>The same, but null if its owner has stopped it.</summary>
+    public Exception? Failure => Volatile.Read(ref _failure);
 
     /// <summary>Completes when it follows no more.</summary>
     public Task Completion { get; private set; } = Task.CompletedTask;
@@ -107,7 +111,8 @@ internal sealed class RangeFollower<TCopy>(
             }
             catch (Exception ended)
             {
-                Volatile.Write(ref _ended, _stopping.IsCancellationRequested ? new ObjectDisposedException(owner) : ended);
+                Volatile.Write(ref _failure, _stopping.IsCancellationRequested ? null : ended);
+                Volatile.Write(ref _ended, _failure ?? new ObjectDisposedException(owner));
                 Signal();
                 return;
             }

@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using RaftKv.Client.Tests.Support;
+using RaftKv.Tests.Coordination;
 using RaftKv.Transactions;
 
 namespace RaftKv.Client.Tests;
@@ -22,6 +23,20 @@ public sealed class MirrorTests(Homes homes)
         await store.CompactAsync(moved.Revision);
         long after = (await store.PutAsync("mirror/c", "3")).Revision;
         Assert.Equal(["mirror/b", "mirror/c"], (await mirror.WaitAsync(after)).Items.Keys.Order());
+    }
+
+    [Fact]
+    public async Task A_mirror_whose_watch_has_failed_reports_it_and_one_that_was_closed_keeps_its_last_view()
+    {
+        IKeyValueStore store = await homes.OpenAsync(Home.Embedded);
+        await using Mirror failed = await Mirror.OpenAsync(new Interposed(store) { RefusesWatches = true }, KeyRange.Prefix("stale/"));
+        Mirror closed = await Mirror.OpenAsync(store, KeyRange.Prefix("stale/"));
+
+        await failed.Completion;
+        await closed.DisposeAsync();
+
+        Assert.Equal("Not here.", Assert.Throws<RaftKvException>(() => failed.Present).Message);
+        Assert.Empty(closed.Present.Items);
     }
 
     [Fact]

@@ -4,6 +4,7 @@ using Grpc.Core;
 using RaftKv.Client.Connections;
 using RaftKv.Client.Tests.Support;
 using RaftKv.Node.Tests.Support;
+using RaftKv.Transactions;
 
 namespace RaftKv.Client.Tests;
 
@@ -35,6 +36,20 @@ public sealed class OutcomeTests(Homes homes)
         Assert.Equal((error, outcome), (failed.Error, failed.Outcome));
         Assert.Equal(outcome == WriteOutcome.Unknown, failed.Message.EndsWith(". The write may have happened.", StringComparison.Ordinal));
         Assert.Single(server.Requests);
+    }
+
+    [Theory, MemberData(nameof(Homes.Remote), MemberType = typeof(Homes))]
+    public async Task A_conditional_transaction_whose_response_the_client_refuses_is_unknown(Home home)
+    {
+        await (await homes.OpenAsync(home)).PutAsync("refused/large", new string('x', 200_000));
+        Uri address = await homes.AddressAsync(home);
+        await using RaftKvClient client = new(new RaftKvClientOptions { EndPoints = address.Authority, AnswerBytesMax = 100_000 });
+        Transaction swap = Transaction.When(Compare.Version("refused/large").Equal(0))
+            .Then(Operation.Put("refused/large", "")).Else(Operation.Get("refused/large"));
+
+        RaftKvException failed = await Assert.ThrowsAsync<RaftKvException>(async () => await client.TransactAsync(swap));
+
+        Assert.Equal((RaftKvError.AnswerTooLarge, WriteOutcome.Unknown), (failed.Error, failed.Outcome));
     }
 
     [Fact]

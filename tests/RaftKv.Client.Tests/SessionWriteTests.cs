@@ -4,10 +4,12 @@ using Google.Protobuf;
 using Grpc.Core;
 using Grpc.Net.Client;
 using RaftKv.Client.Tests.Support;
+using RaftKv.Coordination;
 using RaftKv.Etcd.Tests.Support;
 using RaftKv.Etcd.Wire;
 using RaftKv.Node.Tests.Support;
 using RaftKv.Testing.Network;
+using RaftKv.Tests.Coordination;
 using RaftKv.Transactions;
 
 namespace RaftKv.Client.Tests;
@@ -49,6 +51,63 @@ public sealed class SessionWriteTests(Homes homes)
 
         Assert.Equal((RaftKvError.AnswerTooLarge, WriteOutcome.Applied), (failed.Error, failed.Outcome));
         Assert.Contains("a transaction may have taken either branch", failed.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task An_optimistic_transaction_whose_large_conflict_is_lost_runs_again()
+    {
+        IKeyValueStore direct = await homes.OpenAsync(Home.Server);
+
+        int attempts = await LoseResponseOfNextEntryAsync("once/read", async (client, stall) =>
+        {
+            int attempt = 0;
+            return await client.TransactAsync(async transaction =>
+            {
+                await transaction.GetAsync("once/read");
+                if (++attempt == 1)
+                {
+                    await direct.PutAsync("once/read", new string('y', 2000));
+                    await stall();
+                }
+                transaction.Put("once/written", "");
+                return attempt;
+            });
+        });
+
+        Assert.Equal((2, 1), (attempts, (await direct.GetAsync("once/written"))?.Version));
+    }
+
+    [Fact]
+    public async Task A_transaction_whose_large_response_is_lost_is_applied_only_if_it_has_written()
+    {
+        static Func<RaftKvClient, Func<Task>, Task<TransactionResult>> Swap(string key, int version) => async (client, stall) =>
+        {
+            await stall();
+            return await client.TransactAsync(Transaction.When(Transactions.Compare.Version(key).Equal(version))
+                .Then(Operation.Get(key), Operation.Put(key, "new")).Else(Operation.Get(key)));
+        };
+
+        TransactionResult refused = await LoseResponseOfNextEntryAsync("once/else", Swap("once/else", 7));
+        RaftKvException written = await Assert.ThrowsAsync<RaftKvException>(() => LoseResponseOfNextEntryAsync("once/then", Swap("once/then", 1)));
+
+        Assert.False(refused.Succeeded);
+        Assert.Equal((WriteOutcome.Applied, 2), (written.Outcome, (await (await homes.OpenAsync(Home.Server)).GetAsync("once/then"))!.Version));
+    }
+
+    [Fact]
+    public async Task A_large_queue_item_whose_response_is_lost_is_taken_all_the_same()
+    {
+        IKeyValueStore direct = await homes.OpenAsync(Home.Server);
+        await direct.Queues.EnqueueAsync("once/queue", new byte[2000]);
+        RaftKvException lost = new("The response is lost.", WriteOutcome.Applied) { Error = RaftKvError.AnswerTooLarge };
+        int transactions = 0;
+        Interposed store = new(direct) { After = call => call == "Transact" && ++transactions == 2 ? throw lost : Task.CompletedTask };
+
+        await using QueueItem? item = await store.Queues.TakeAsync("once/queue");
+
+        Assert.Equal(2000, item!.Value.Length);
+        await item.CompleteAsync();
+        Assert.Equal(0, await direct.CountAsync(KeyRange.Prefix("once/queue/")));
     }
 
     [Fact]
@@ -177,6 +236,35 @@ public sealed class SessionWriteTests(Homes homes)
         using GrpcChannel channel = GrpcChannel.ForAddress(await homes.AddressAsync(Home.Server));
         Writes.WritesClient writes = new(channel);
         await Task.WhenAll(Enumerable.Range(0, SessionsMax).Select(_ => writes.OpenSessionAsync(new OpenSessionRequest()).ResponseAsync));
+    }
+
+    // Puts 2,000 bytes under the key. Once the write has called the function that it is given, the response to the next log entry is lost.
+    private async Task<T> LoseResponseOfNextEntryAsync<T>(string key, Func<RaftKvClient, Func<Task>, Task<T>> write)
+    {
+        Uri address = await homes.AddressAsync(Home.Server);
+        using GrpcChannel channel = GrpcChannel.ForAddress(address);
+        await using FaultProxy proxy = new(new IPEndPoint(IPAddress.Loopback, address.Port), seed: 1);
+        await using RaftKvClient client = new(new RaftKvClientOptions
+        {
+            EndPoints = $"{proxy.EndPoint}",
+            RequestTimeout = Until.Patience,
+            KeepAliveInterval = Until.Patience,
+        });
+        await client.PutAsync(key, new string('x', 2000));
+        TaskCompletionSource<ulong> stalled = new();
+        Task<T> writing = write(client, async () =>
+        {
+            ulong before = await AppliedAsync();
+            proxy.Faults = new ProxyFaults { StallsBack = true };
+            stalled.SetResult(before);
+        });
+        ulong last = await stalled.Task.WaitAsync(Until.Patience);
+        await Until.True(async () => await AppliedAsync() > last, "the write is applied");
+        proxy.Break();
+        proxy.Faults = ProxyFaults.None;
+        return await writing;
+
+        async Task<ulong> AppliedAsync() => (await new Maintenance.MaintenanceClient(channel).StatusAsync(new StatusRequest())).RaftAppliedIndex;
     }
 
     // Puts 2,000 bytes under the key. Then the write is applied while no answer passes, and the connection breaks.

@@ -28,6 +28,7 @@ public sealed class ClusterTests
     [InlineData("UPDATE entries SET entry = zeroblob(length(entry)) WHERE idx = (SELECT max(idx) - 1 FROM entries)")]
     [InlineData("DELETE FROM entries WHERE idx >= (SELECT max(idx) - 1 FROM entries)")]
     [InlineData("UPDATE hard_states SET state = x'00' WHERE grp = 0")]
+    [InlineData("DELETE FROM hard_states WHERE grp = 9223372036854775805")]
     public async Task A_member_with_a_damaged_log_gives_it_up_gets_the_state_and_counts_again(string damage)
     {
         await using SqliteCluster cluster = await SqliteCluster.StartAsync(founders: 3);

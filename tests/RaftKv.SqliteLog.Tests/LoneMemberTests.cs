@@ -64,6 +64,36 @@ public sealed class LoneMemberTests : IDisposable
     }
 
     [Fact]
+    public async Task A_store_that_has_lost_its_last_flushes_is_refused_until_the_operator_accepts_the_loss()
+    {
+        string killed = Path.Combine(_folder.Path, "killed");
+        await using (KeyValueStore store = await OpenAsync("data", Sqlite))
+        {
+            for (int i = 0; i < 100; i++)
+                await store.PutAsync($"k{i}", "v");
+
+            // The files as kill -9 leaves them. SQLite takes a damaged frame of its write-ahead log for the end.
+            string data = Path.Combine(_folder.Path, "data");
+            foreach (string file in Directory.GetFiles(data, "*", SearchOption.AllDirectories).Where(file => new FileInfo(file).Length > 0))
+                await CopyOpenFileAsync(file, Path.Combine(killed, Path.GetRelativePath(data, file)));
+        }
+        string wal = Database.PathIn(killed) + "-wal";
+        byte[] frames = await File.ReadAllBytesAsync(wal);
+        frames[frames.Length / 2] ^= 1;
+        await File.WriteAllBytesAsync(wal, frames);
+
+        for (int start = 0; start < 2; start++)
+        {
+            RaftKvException refused = await Assert.ThrowsAsync<RaftKvException>(() => OpenAsync("killed", Sqlite));
+            Assert.Equal(RaftKvError.Storage, refused.Error);
+            Assert.Contains("lacks acknowledged writes", refused.Message, StringComparison.Ordinal);
+        }
+        File.Delete(Path.Combine(killed, "log.mark"));
+        await using KeyValueStore accepted = await OpenAsync("killed", Sqlite);
+        Assert.InRange(await accepted.CountAsync(KeyRange.All), 1, 99);
+    }
+
+    [Fact]
     public async Task A_store_that_throws_when_it_is_closed_is_logged_and_frees_the_directory()
     {
         await WriteAsync("data", folder => new WatchedStore(Sqlite(folder)).Fail("Dispose"));
@@ -218,6 +248,14 @@ public sealed class LoneMemberTests : IDisposable
         RequestTimeout = Until.Patience,
         LoggerFactory = _log,
     };
+
+    private static async Task CopyOpenFileAsync(string from, string to)
+    {
+        Directory.CreateDirectory(Path.GetDirectoryName(to)!);
+        await using FileStream source = new(from, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
+        await using FileStream copy = File.Create(to);
+        await source.CopyToAsync(copy);
+    }
 
     private Task<KeyValueStore> OpenAsync(string data, Func<string, ILogStore>? open) => KeyValueStore.OpenAsync(Options(data, open));
 

@@ -84,12 +84,13 @@ internal sealed class CallRunner(ConnectionSet connections, Login login, TimeSpa
             cancellationToken.ThrowIfCancellationRequested();
             if (Failures.IsCompacted(failed) || Failures.IsFuture(failed))
                 throw failed;
-            if (Failures.InvalidRequest(failed) is { } invalid)
+            // Members may have different limits, so an earlier attempt at another member may have been accepted.
+            if (!mayHaveHappened && Failures.InvalidRequest(failed) is { } invalid)
                 throw invalid;
             Verdict verdict = Failures.Judge(failed);
             if (kind < CallKind.Repeatable || failed is UnsentException)
                 verdict = verdict with { Outcome = WriteOutcome.NotApplied };
-            mayHaveHappened |= verdict.Outcome == WriteOutcome.Unknown;
+            mayHaveHappened = verdict.LeavesDoubt(mayHaveHappened);
             if (stopping.IsCancellationRequested)
                 throw Stopped(mayHaveHappened, failed);
             metrics.Failed(at.Address, verdict.Error);
@@ -160,8 +161,7 @@ internal sealed class CallRunner(ConnectionSet connections, Login login, TimeSpa
     /// <summary>What callers get, with the endpoint and its reason.</summary>
     public static RaftKvException Failure(Connection at, RpcException failed, Verdict verdict, bool mayHaveHappened)
     {
-        WriteOutcome outcome = verdict.Outcome == WriteOutcome.Applied ? WriteOutcome.Applied
-            : mayHaveHappened ? WriteOutcome.Unknown : WriteOutcome.NotApplied;
+        WriteOutcome outcome = verdict.OutcomeFor(mayHaveHappened);
         string fate = outcome == WriteOutcome.Unknown ? " The write may have happened." : "";
         string advice = failed.StatusCode == StatusCode.Cancelled ? " If the cluster is only busy, ask less at once or raise RequestTimeout." : "";
         string reason = Reason(failed);

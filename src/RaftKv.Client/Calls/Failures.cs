@@ -1,6 +1,7 @@
 using System.Security.Authentication;
 using Grpc.Core;
 using RaftKv.Client.Connections;
+using static RaftKv.Verdicts;
 
 namespace RaftKv.Client.Calls;
 
@@ -19,31 +20,6 @@ internal static class Failures
         ["etcdserver: duplicate key given in txn request"] = RequestError.DuplicateKey,
         ["etcdserver: request is too large"] = RequestError.RequestTooLarge,
         ["etcdserver: too large lease TTL"] = RequestError.TimeToLiveOutOfRange,
-    };
-
-    private static readonly Dictionary<string, Verdict> Verdicts = new()
-    {
-        ["etcdserver: key not found"] = Refusal(RaftKvError.KeyNotFound),
-        ["etcdserver: requested lease not found"] = Refusal(RaftKvError.LeaseNotFound),
-        ["etcdserver: lease already exists"] = Refusal(RaftKvError.LeaseTaken),
-        ["etcdserver: permission denied"] = Refusal(RaftKvError.AccessDenied),
-        ["etcdserver: authentication failed, invalid user ID or password"] = Refusal(RaftKvError.AccessDenied),
-        ["etcdserver: corrupt cluster"] = Refusal(RaftKvError.Storage),
-        ["etcdserver: not leader"] = Refusal(RaftKvError.NotLeader),
-        ["etcdserver: bad leader transferee"] = Refusal(RaftKvError.InvalidTarget),
-        ["etcdserver: no leader"] = Refusal(RaftKvError.NoLeader, Retry.Later),
-        ["etcdserver: too many requests"] = Refusal(RaftKvError.Busy, Retry.Later),
-        ["etcdserver: not capable"] = Refusal(RaftKvError.FormatNotActive, Retry.Elsewhere),
-        ["etcdserver: rpc not supported for learner"] = Refusal(RaftKvError.NoLeader, Retry.Elsewhere),
-        ["etcdserver: invalid auth token"] = Refusal(RaftKvError.AccessDenied, Retry.WithToken),
-        ["etcdserver: revision of auth store is old"] = Refusal(RaftKvError.AccessDenied, Retry.WithToken),
-        ["etcdserver: user name is empty"] = Refusal(RaftKvError.AccessDenied, Retry.WithToken),
-        // etcd may notice only when it applies the write, which it then does all the same.
-        ["etcdserver: mvcc: database space exceeded"] = new(RaftKvError.NoSpace, Retry.Never, WriteOutcome.Unknown),
-        [SessionWrites.NoSession] = Refusal(RaftKvError.Timeout),
-        [SessionWrites.AnswerTooLarge] = Refusal(RaftKvError.AnswerTooLarge),
-        [SessionWrites.AnswerNotKept] = new(RaftKvError.AnswerTooLarge, Retry.Never, WriteOutcome.Applied),
-        ["etcdserver: server stopped"] = new(RaftKvError.Stopped, Retry.Later, WriteOutcome.Unknown),
     };
 
     /// <summary>Whether a revision was asked for that is no longer there.</summary>
@@ -69,12 +45,11 @@ internal static class Failures
     {
         if (failed.Status.DebugException is { } cause)
             return JudgeConnection(cause);
-        if (Verdicts.TryGetValue(failed.Status.Detail, out Verdict known))
+        if (Find(failed.Status.Detail) is { } known)
             return known;
         return failed.StatusCode switch
         {
-            StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Cancelled =>
-                new Verdict(RaftKvError.Timeout, Retry.Later, WriteOutcome.Unknown),
+            StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Cancelled => NoResponse,
             StatusCode.ResourceExhausted when IsAboutAnswer(failed.Status.Detail) =>
                 new Verdict(RaftKvError.AnswerTooLarge, Retry.Never, WriteOutcome.Applied),
             // A limit of a proxy, mostly, which does not say whether it has passed the request on.
@@ -90,8 +65,6 @@ internal static class Failures
         };
     }
 
-    private static Verdict Refusal(RaftKvError error, Retry retry = Retry.Never) => new(error, retry, WriteOutcome.NotApplied);
-
     // The client refuses what is larger than it accepts, or the server what is larger than it sends.
     private static bool IsAboutAnswer(string text) => text is SizeRefusals.OfDotNet or "Sending message exceeds the maximum configured message size."
         || text.Contains("trying to send message larger than max", StringComparison.Ordinal);
@@ -104,6 +77,6 @@ internal static class Failures
         HttpRequestException { HttpRequestError: HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError } or
             OperationCanceledException { InnerException: TimeoutException } =>
             Refusal(RaftKvError.Timeout, Retry.Later),
-        _ => new Verdict(RaftKvError.Timeout, Retry.Later, WriteOutcome.Unknown),
+        _ => NoResponse,
     };
 }

@@ -26,6 +26,8 @@ internal sealed class Writer(CallRunner calls, TimeSpan timeout, int answerBytes
     // When a server last turned out to have no sessions; 0 for never.
     private long _refusedAt;
 
+    private ClientSession? Session => Volatile.Read(ref _session) is { IsEvicted: false } open ? open : null;
+
     private bool AreSessionsOff => Volatile.Read(ref _refusedAt) is not 0 and var at && TimeProvider.System.GetElapsedTime(at) < AskAgainAfter;
 
     /// <summary>Has a write answered.</summary>
@@ -76,13 +78,13 @@ internal sealed class Writer(CallRunner calls, TimeSpan timeout, int answerBytes
         }
         try
         {
-            if (Volatile.Read(ref _session) is { } opened)
+            if (Session is { } opened)
                 return opened;
             if (AreSessionsOff)
                 throw new NoSessionException();
             OpenSessionResponse answer =
                 await attempt.At.Writes.OpenSessionAsync(new OpenSessionRequest(), attempt.Options).ConfigureAwait(false);
-            return _session = new ClientSession(answer.Session);
+            return _session = new ClientSession(answer.Session, SessionWrites.SlotsMax);
         }
         catch (RpcException failed) when (failed.Status.DebugException is null && Failures.Judge(failed).Retry is Retry.Never or Retry.Elsewhere)
         {
@@ -140,11 +142,10 @@ internal sealed class Writer(CallRunner calls, TimeSpan timeout, int answerBytes
         return await streamed.Task.ConfigureAwait(false);
     }
 
-    // One write through its attempts. It keeps its place as long as one of them may have happened.
+    // One write through all its attempts.
     private sealed class Progress(Writer owner, SessionWrite write)
     {
-        private ClientSession? _session;
-        private bool _wasForgotten;
+        private WriteSlot _slot;
         private bool _wasTried;
 
         public async Task<SessionResult> SendAsync(Attempt attempt)
@@ -155,37 +156,36 @@ internal sealed class Writer(CallRunner calls, TimeSpan timeout, int answerBytes
                 if (_wasTried)
                     write = write.Clone();
                 _wasTried = true;
-                if (_session is null)
+                if (!_slot.IsTaken)
                 {
-                    ClientSession session = Volatile.Read(ref owner._session) ?? await owner.OpenAsync(attempt).ConfigureAwait(false);
-                    _session = session.TryPlace(write) ? session : throw new NoSessionException();
+                    ClientSession session = owner.Session ?? await owner.OpenAsync(attempt).ConfigureAwait(false);
+                    (write.Session, write.Slot, write.Sequence) = _slot.TryTake(session) ? _slot.Id : throw new NoSessionException();
                 }
                 try
                 {
                     return await owner.SendAsync(write, attempt).ConfigureAwait(false);
                 }
-                catch (RpcException failed) when (failed.Status.Detail == SessionWrites.NoSession)
-                {
-                    Interlocked.CompareExchange(ref owner._session, null, _session);
-                    if (attempt.IsRepeated)
-                        throw;
-                    LeaveSession();
-                    // Where more clients write than the store keeps sessions, one may be forgotten before it is used.
-                    if (_wasForgotten)
-                        throw new NoSessionException();
-                    _wasForgotten = true;
-                }
                 catch (RpcException failed) when (failed.StatusCode == StatusCode.Unimplemented && !attempt.IsRepeated)
                 {
                     throw owner.TurnSessionsOff();
                 }
+                catch (RpcException failed) when (failed is not UnsentException
+                    && failed.Status is { StatusCode: StatusCode.Unknown, Detail: WriteStatuses.TooManyRequests })
+                {
+                    // Servers of 0.1 send this for a write in doubt too. Later servers refuse a write in a session with another code.
+                    throw new RpcException(new Status(StatusCode.ResourceExhausted, "The server is overloaded."));
+                }
+                catch (RpcException failed)
+                {
+                    Resend next = _slot.Failed(failed.Status.Detail, attempt.IsRepeated);
+                    if (next == Resend.ByVerdict)
+                        throw;
+                    if (next == Resend.WithoutSession)
+                        throw new NoSessionException();
+                }
             }
         }
 
-        public void LeaveSession()
-        {
-            _session?.Release(write);
-            _session = null;
-        }
+        public void LeaveSession() => _slot.Release();
     }
 }

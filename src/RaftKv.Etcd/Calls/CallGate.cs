@@ -151,7 +151,8 @@ internal sealed class CallGate(
             return EtcdStatus.DeadlineExceeded.Error();
         if (met is RpcException { StatusCode: StatusCode.Unimplemented, Status.Detail.Length: 0 })
             return EtcdStatus.Unimplemented(context.Method);
-        if (met is RaftKvException { Error: RaftKvError.Storage } && store.Alarms.Current.Any(alarm => alarm.Kind == AlarmKind.Corrupt))
+        if (met is RaftKvException { Error: RaftKvError.Storage, Outcome: WriteOutcome.NotApplied }
+            && store.Alarms.Current.Any(alarm => alarm.Kind == AlarmKind.Corrupt))
             return EtcdStatus.Corrupt.Error();
         if (ErrorMap.Translate(met, Reads.Contains(context.Method)) is { } status)
             return status.Error();

@@ -32,7 +32,7 @@ internal static class ErrorMap
         _ => new Status(StatusCode.InvalidArgument, $"etcdserver: {invalid.Message}"),
     };
 
-    private static Status Translate(RaftKvException failed, bool isRead) => failed.Error switch
+    private static Status Translate(RaftKvException failed, bool isRead) => WriteStatuses.ErrorToReport(failed) switch
     {
         RaftKvError.Busy => EtcdStatus.TooManyRequests,
         RaftKvError.TooLarge => EtcdStatus.RequestTooLarge,
@@ -46,6 +46,7 @@ internal static class ErrorMap
         RaftKvError.FormatNotActive => EtcdStatus.NotCapable,
         RaftKvError.InvalidTarget => EtcdStatus.BadTransferee,
         RaftKvError.NoSpace => EtcdStatus.NoSpace,
+        RaftKvError.Witness => new Status(StatusCode.Unavailable, WriteStatuses.Witness),
         _ => new Status(StatusCode.Unavailable, $"etcdserver: {failed.Message}"),
     };
 }

@@ -107,12 +107,19 @@ internal sealed class KvService(
         try
         {
             return (T?)await store.WriteOnceAsync(operation, context.Id, context.CancellationToken).ConfigureAwait(false)
-                ?? throw new Status(StatusCode.FailedPrecondition, SessionWrites.NoSession).Error();
+                ?? throw new Status(StatusCode.FailedPrecondition, WriteStatuses.NoSession).Error();
         }
         catch (RaftKvException failed) when (failed.Error == RaftKvError.AnswerTooLarge)
         {
-            string text = failed.Outcome == WriteOutcome.Applied ? SessionWrites.AnswerNotKept : SessionWrites.AnswerTooLarge;
-            throw new Status(StatusCode.ResourceExhausted, text).Error();
+            // Clients of 0.1 know two of the texts. For the others they go by the code, and report an unknown outcome without a retry.
+            string text = WriteStatuses.OfLostResponse(failed, operation);
+            bool isOld = text is WriteStatuses.AnswerNotKept or WriteStatuses.AnswerTooLarge;
+            throw new Status(isOld ? StatusCode.ResourceExhausted : StatusCode.Aborted, text).Error();
+        }
+        catch (RaftKvException failed) when (WriteStatuses.ErrorToReport(failed) == RaftKvError.Busy)
+        {
+            // With this code, a client knows that the write is not in doubt.
+            throw new Status(StatusCode.ResourceExhausted, WriteStatuses.TooManyRequests).Error();
         }
     }
 

@@ -24,13 +24,13 @@ internal sealed class LeaseService(KeyValueStore store, Headers headers, Endless
         TimeSpan asked = TimeSpan.FromSeconds(Math.Max(0, request.TTL));
         TimeSpan granted = asked < options.Value.LeaseTimeMin ? options.Value.LeaseTimeMin : asked;
         LeaseGrant grant = await store.Leases.GrantAsync(granted, request.ID, context.CancellationToken).ConfigureAwait(false);
-        return new LeaseGrantResponse { Header = headers.Now(), ID = grant.Id, TTL = Seconds(grant.TimeToLive) };
+        return new LeaseGrantResponse { Header = headers.At(grant.Revision), ID = grant.Id, TTL = Seconds(grant.TimeToLive) };
     }
 
     public override async Task<LeaseRevokeResponse> LeaseRevoke(LeaseRevokeRequest request, ServerCallContext context)
     {
-        await store.Leases.RevokeAsync(request.ID, context.CancellationToken).ConfigureAwait(false);
-        return new LeaseRevokeResponse { Header = headers.Now() };
+        long revision = await store.RevokeLeaseAsync(request.ID, context.CancellationToken).ConfigureAwait(false);
+        return new LeaseRevokeResponse { Header = headers.At(revision) };
     }
 
     public override Task LeaseKeepAlive(
@@ -55,8 +55,9 @@ internal sealed class LeaseService(KeyValueStore store, Headers headers, Endless
 
     public override async Task<LeaseLeasesResponse> LeaseLeases(LeaseLeasesRequest request, ServerCallContext context)
     {
+        IReadOnlyList<long> leases = await ListAsync(context.CancellationToken).ConfigureAwait(false);
         LeaseLeasesResponse response = new() { Header = headers.Now() };
-        foreach (long id in await ListAsync(context.CancellationToken).ConfigureAwait(false))
+        foreach (long id in leases)
         {
             // The number of a lease with confidential keys is no secret.
             if (rules.AreOn)

@@ -23,9 +23,12 @@ internal sealed class LockService(KeyValueStore store, ElectionKeys contenders, 
             await store.DeleteAsync(KeyRange.Single(contender.Key)).ConfigureAwait(false);
             throw;
         }
-        if (await store.GetAsync(contender.Key, null, context.CancellationToken).ConfigureAwait(false) is null)
+
+        // As in etcd, a read at the header's revision shows all that the previous holder wrote.
+        RangeResult held = await store.RangeAsync(KeyRange.Single(contender.Key), null, context.CancellationToken).ConfigureAwait(false);
+        if (held.Items.Count == 0)
             throw EtcdStatus.SessionExpired.Error();
-        return new LockResponse { Header = headers.At(contender.Revision), Key = Conversions.Bytes(contender.Key) };
+        return new LockResponse { Header = headers.At(held.Revision), Key = Conversions.Bytes(contender.Key) };
     });
 
     public override Task<UnlockResponse> Unlock(UnlockRequest request, ServerCallContext context) => Codeless.RunAsync(async () =>

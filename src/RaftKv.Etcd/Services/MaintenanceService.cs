@@ -79,18 +79,20 @@ internal sealed class MaintenanceService(
     public override Task<DowngradeResponse> Downgrade(DowngradeRequest request, ServerCallContext context) =>
         throw (request.Action == DowngradeRequest.Types.DowngradeAction.Cancel ? EtcdStatus.NoDowngrade : EtcdStatus.DowngradeTargetInvalid).Error();
 
-    public override async Task<HashResponse> Hash(HashRequest request, ServerCallContext context) => new()
+    public override async Task<HashResponse> Hash(HashRequest request, ServerCallContext context)
     {
-        Hash = await HashAsync(revision: 0, context).ConfigureAwait(false),
-        Header = headers.Now(),
-    };
+        ResponseHeader header = headers.Now();
+        return new HashResponse { Header = header, Hash = await HashAsync(header.Revision, context).ConfigureAwait(false) };
+    }
 
     public override async Task<HashKVResponse> HashKV(HashKVRequest request, ServerCallContext context)
     {
-        long revision = request.Revision == 0 ? store.Status.Revision : request.Revision;
+        // Clients of 3.4 and 3.5 take the header's revision for the one that was hashed.
+        ResponseHeader header = headers.Now();
+        long revision = request.Revision == 0 ? header.Revision : request.Revision;
         uint hash = await HashAsync(revision, context).ConfigureAwait(false);
         long compacted = store.Status.CompactedRevision;
-        return new HashKVResponse { Header = headers.Now(), Hash = hash, HashRevision = revision, CompactRevision = compacted == 0 ? -1 : compacted };
+        return new HashKVResponse { Header = header, Hash = hash, HashRevision = revision, CompactRevision = compacted == 0 ? -1 : compacted };
     }
 
     /// <summary>Sends the store as the database of an etcd, and at the end the digest by which its tools check it.</summary>

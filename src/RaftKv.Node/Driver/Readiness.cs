@@ -30,6 +30,8 @@ internal sealed class Readiness(DriverContext context, DriverParts parts, Stoppi
             return reason.Message;
         if (stopping.IsAsked)
             return "The member is stopping.";
+        if (parts.Membership.Configuration.IsWitness(context.Options.Self))
+            return WitnessRefusal.Message;
         if (parts.Repair is LogRepair)
             return "The member's damaged log is being mended.";
         if (parts.Repair is not null || parts.Attestation.Diverged is not null)

@@ -100,4 +100,7 @@ public enum RaftKvError : byte
 
     /// <summary>The learner has not caught up (<c>MembershipChange.PromoteIfCaughtUp</c>). Try again when it has.</summary>
     LearnerNotReady,
+
+    /// <summary>The member is a witness and stores no data. Send the request to another member.</summary>
+    Witness,
 }

@@ -42,6 +42,8 @@ internal static class StopReasons
         + "bring back a whole copy of the file, start the members that are whole, or restore the cluster from a backup.",
         WriteOutcome.NotApplied) { Error = RaftKvError.Storage };
 
+    public static RaftKvException Witness() => new(WitnessRefusal.Message, WriteOutcome.NotApplied) { Error = RaftKvError.Witness };
+
     public static RaftKvException Repairing() => new(
         "The member's log is damaged and is being mended with the help of the others; ask one of those meanwhile.",
         WriteOutcome.NotApplied) { Error = RaftKvError.Repairing };

@@ -13,6 +13,6 @@ public enum WriteOutcome : byte
     Unknown = 1,
 
     /// <summary>The write has happened; only its answer cannot be given. Do not try again.</summary>
-    /// <remarks>Of a transaction it says that it has run, not that its conditions held: read to learn that.</remarks>
+    /// <remarks>For a transaction, the branch that ran has written. If both branches write, read the keys to learn which one ran.</remarks>
     Applied = 2,
 }

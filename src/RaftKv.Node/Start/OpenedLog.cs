@@ -40,13 +40,19 @@ public sealed record OpenedLog(WriteAheadLog Log, StorageCorruptException? Unrea
     }
 
     /// <summary>The same for a log in an application's store, of which nothing can be set aside. It is closed when this throws.</summary>
-    internal static OpenedLog Of(WriteAheadLog log, int others, long number)
+    /// <param name="log">The log, just opened.</param>
+    /// <param name="others">How many other members there are.</param>
+    /// <param name="number">A number drawn for this opening.</param>
+    /// <exception cref="RaftKvException">The log has lost something, and too few other members exist to repair it.</exception>
+    public static OpenedLog Of(WriteAheadLog log, int others, long number)
     {
+        ArgumentNullException.ThrowIfNull(log);
+
         // Noting the doubt would write over what somebody might still put right by hand.
         if (others < 2 && log.Recovery.Damage.FirstOrDefault(damage => !damage.LossIsKnown) is { } lost)
         {
             log.Dispose();
-            throw StopReasons.Irreparable($"its term and vote ({lost.File}: {lost.What})");
+            throw StopReasons.Irreparable($"{(lost.Lost.Count == 0 ? "acknowledged writes" : "its term and vote")} ({lost.File}: {lost.What})");
         }
         return Begin(log, null, number, () => false);
     }

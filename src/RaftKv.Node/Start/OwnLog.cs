@@ -48,7 +48,7 @@ internal sealed class OwnLog : IDisposable
         {
             log._lock = options.LogDirectory is null ? null : DirectoryErrors.Lock(folder);
             log._store = OpenStore(options.OpenLog!, folder.Path);
-            log._found = WriteAheadLog.OpenExisting(log._store);
+            log._found = WriteAheadLog.OpenExisting(log._store, root);
             log.Check(identity);
             return log;
         }
@@ -112,7 +112,8 @@ internal sealed class OwnLog : IDisposable
             && one.TagRuns(group).SequenceEqual(other.TagRuns(group)));
 
     private WriteAheadLog Reopen() =>
-        WriteAheadLog.OpenExisting(_store!) ?? throw new StorageFailedException($"The log store {Name} does not return what it has just flushed.");
+        WriteAheadLog.OpenExisting(_store!, _root)
+        ?? throw new StorageFailedException($"The log store {Name} does not return what it has just flushed.");
 
     private void Check(NodeIdentity? identity)
     {

@@ -59,7 +59,18 @@ public sealed class WriteAheadLog : IDisposable
     public static WriteAheadLog? OpenExisting(ILogStore store)
     {
         ArgumentNullException.ThrowIfNull(store);
-        return StoredLog.OpenExisting(store) is { } log ? new WriteAheadLog(log) : null;
+        return StoredLog.OpenExisting(store, markDirectory: null) is { } log ? new WriteAheadLog(log) : null;
+    }
+
+    /// <summary>Opens the log in a store, and also detects whether the store has lost its last flushes.</summary>
+    /// <param name="store">Must outlive the log, and is used by nothing else meanwhile.</param>
+    /// <param name="markDirectory">Where the file <c>log.mark</c> counts the store's flushes. It must outlive the log.</param>
+    /// <inheritdoc cref="OpenExisting(ILogStore)"/>
+    public static WriteAheadLog? OpenExisting(ILogStore store, IStorageDirectory markDirectory)
+    {
+        ArgumentNullException.ThrowIfNull(store);
+        ArgumentNullException.ThrowIfNull(markDirectory);
+        return StoredLog.OpenExisting(store, markDirectory) is { } log ? new WriteAheadLog(log) : null;
     }
 
     /// <summary>Begins an empty log in a store, durably.</summary>

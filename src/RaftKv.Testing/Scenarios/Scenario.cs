@@ -44,6 +44,9 @@ public sealed class Scenario
     /// <value>Bytes; default 1 MiB. Where it is small, what lags behind is read back from the log.</value>
     public long EntryWindowBytes { get; init; } = SimulatedClusterOptions.UsualEntryWindowBytes;
 
+    /// <summary>What is turned on beside the usual. As text it is <c>layers</c> with the sum of the flags.</summary>
+    internal Layers Layers { get; set; }
+
     /// <summary>The steps, ascending by time.</summary>
     public required IReadOnlyList<ScenarioStep> Steps { get; init; }
 
@@ -55,6 +58,7 @@ public sealed class Scenario
     {
         Seed = Seed,
         Members = Members,
+        Layers = Layers,
         RunMicros = runMicros,
         Build = Build,
         AttestationTicks = AttestationTicks,
@@ -70,6 +74,8 @@ public sealed class Scenario
         text.Append(CultureInfo.InvariantCulture, $"{Header}\nseed {Seed}\nmembers {Members}\nrun {RunMicros}\n");
         if (Build != Builds.First)
             text.Append(CultureInfo.InvariantCulture, $"build {Build}\n");
+        if (Layers != Layers.None)
+            text.Append(CultureInfo.InvariantCulture, $"layers {(int)Layers}\n");
         if (AttestationTicks > 0)
             text.Append(CultureInfo.InvariantCulture, $"attests {AttestationTicks}\n");
         if (HoldsFormat)
@@ -102,7 +108,7 @@ public sealed class Scenario
                 hasHeader = true;
             else if (words is ["at", var at, var what] && long.TryParse(at, CultureInfo.InvariantCulture, out long micros))
                 steps.Add(new ScenarioStep(micros, what));
-            else if (words is ["seed" or "members" or "run" or "build" or "attests" or "holds" or "window", _])
+            else if (words is ["seed" or "members" or "run" or "layers" or "build" or "attests" or "holds" or "window", _])
                 settings[words[0]] = words[1];
             else
                 throw new FormatException($"Line {i + 1}: '{line}' is neither a setting nor a step.");
@@ -111,6 +117,7 @@ public sealed class Scenario
         {
             Seed = Setting<ulong>(settings, "seed"),
             Members = Setting<int>(settings, "members"),
+            Layers = settings.ContainsKey("layers") ? (Layers)Setting<int>(settings, "layers") : Layers.None,
             RunMicros = Setting<long>(settings, "run"),
             Build = settings.ContainsKey("build") ? Setting<int>(settings, "build") : Builds.First,
             AttestationTicks = settings.ContainsKey("attests") ? Setting<int>(settings, "attests") : 0,

@@ -29,7 +29,7 @@ internal static class ScenarioGenerator
     };
 
     public static Scenario Draw(ulong seed, Workload workload) =>
-        Draw(seed, workload, SwarmOptions.Generate(new SplittableRandom(seed).Fork("swarm")));
+        workload.Extend(Draw(seed, workload, SwarmOptions.Generate(new SplittableRandom(seed).Fork("swarm"))));
 
     public static Scenario Draw(ulong seed, Workload workload, SwarmOptions swarm)
     {

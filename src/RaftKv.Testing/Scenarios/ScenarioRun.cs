@@ -39,6 +39,7 @@ internal sealed class ScenarioRun : IDisposable
             Seed = scenario.Seed,
             Members = scenario.Members,
             OpenMachine = Open,
+            HasLogStores = scenario.Layers.HasFlag(Layers.LogStores),
             Formats = workload.Formats(scenario.Build),
             AttestationTicks = scenario.AttestationTicks,
             RaisesFormat = !scenario.HoldsFormat,
@@ -58,6 +59,10 @@ internal sealed class ScenarioRun : IDisposable
     }
 
     public SimulatedCluster Cluster { get; }
+
+    public Layers Layers => _scenario.Layers;
+
+    public bool WasDistorted => Cluster.Nodes.Any(node => _atlas.Distortions(node.Id) > 0);
 
     public void Dispose()
     {

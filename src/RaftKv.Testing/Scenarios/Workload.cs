@@ -93,6 +93,15 @@ public abstract class Workload
     /// <param name="micros">Microseconds.</param>
     protected Task DelayAsync(long micros) => Run.DelayAsync(micros);
 
+    /// <summary>Adds the workload's own layers and steps to a random scenario.</summary>
+    internal virtual Scenario Extend(Scenario scenario) => scenario;
+
+    /// <inheritdoc cref="Scenario.Layers"/>
+    internal Layers Layers => Run.Layers;
+
+    /// <summary>Whether any member's state has been distorted in this run.</summary>
+    internal bool WasDistorted => Run.WasDistorted;
+
     /// <summary>A tick by a clock that is right.</summary>
     internal long TickMicros => Run.Cluster.Options.TickMicros;
 

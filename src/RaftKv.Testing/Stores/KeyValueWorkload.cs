@@ -42,9 +42,6 @@ public sealed class KeyValueWorkload : Workload
         PageSizeBytes = 1024, CacheBytes = 1 << 20, CheckpointBytes = 2048, ReserveBytes = 0, SettledBytesMax = 0,
     };
 
-    // Longer than the members' own patience, so that writes of unknown fate are tried again. Watches find some of what they missed in memory.
-    private static readonly KeyValueStoreOptions Limits = new() { RequestTimeout = TimeSpan.FromSeconds(15), WatchCacheBytes = 4096 };
-
     private readonly SortedDictionary<NodeId, (IRaftNode Requests, KeyValueStore Store)> _stores = [];
     private readonly SortedDictionary<string, string?> _lastSeen = new(StringComparer.Ordinal);
     private readonly List<StoreWatcher> _watchers = [];
@@ -63,9 +60,14 @@ public sealed class KeyValueWorkload : Workload
     /// <inheritdoc/>
     protected override int FormatMax => Builds.KeyValueFormatMax;
 
+    private OutcomeWorkload Outcomes => field ??= new OutcomeWorkload(this);
+
     /// <inheritdoc/>
     public override IStateMachine Open(NodeId member, IStorageDirectory directory) =>
-        new KeyValueStateMachine(directory, member.Value % 2 == 0 ? FilesOfLarge : Files, wakesWatchesInline: true);
+        new KeyValueStateMachine(directory, member.Value % 2 == 0 ? FilesOfLarge : Files, wakesWatchesInline: true)
+        {
+            SessionsMax = StoreLayers.SessionsMax(Layers),
+        };
 
     /// <inheritdoc/>
     public override void Close(NodeId member, IStateMachine machine)
@@ -99,6 +101,7 @@ public sealed class KeyValueWorkload : Workload
         {
             ["watch", var pause] => Watch(client, pause).FollowAsync(node),
             ["open"] => OpenAccountsAsync(client, node),
+            ["outcome", var kind, var number] => Outcomes.ActAsync(client, node, kind, Number(number), random),
             ["put", var key, var value] => CallAsync(client, node, $"put {key} {value}"),
             ["del", var key] => CallAsync(client, node, $"del {key}"),
             ["get", var key] => CallAsync(client, node, $"get {key}"),
@@ -138,7 +141,8 @@ public sealed class KeyValueWorkload : Workload
     public override bool IsSettled()
     {
         long revision = Nodes.Where(node => node.IsWorking).Max(node => Machine(node).Store.Revision);
-        return _watchers.TrueForAll(watcher => watcher.Next == revision + 1) && HaveLeasesEnded();
+        return _watchers.TrueForAll(watcher => watcher.Next == revision + 1) && HaveLeasesEnded()
+            && SoundMembers().All(node => StoreLayers.IsHistoryBounded(Machine(node).Store, Layers));
     }
 
     /// <inheritdoc/>
@@ -157,6 +161,9 @@ public sealed class KeyValueWorkload : Workload
         {
             Record(State(node));
             breaches.AddRange(KeysLeft(node));
+            breaches.AddRange(Outcomes.Judge(Machine(node).Store));
+            if (!WasDistorted)
+                breaches.AddRange(StoreLayers.JudgeHistory(Machine(node).Store, _compacted));
             breaches.AddRange(Machine(node).Store.Check().Defects.Select(defect => $"member {node.Id}: {defect}"));
         }
         const long Total = StoreActions.Accounts * StoreActions.OpeningBalance;
@@ -166,6 +173,8 @@ public sealed class KeyValueWorkload : Workload
         IsUndecided = all.OfType<LinearizableCalls>().Any(calls => calls.Undecided > 0);
         return [.. breaches, .. found];
     }
+
+    internal override Scenario Extend(Scenario scenario) => OutcomeSteps.Extend(scenario);
 
     internal void Record(Func<long, HistoryEvent> happened) => History.Add(happened(NowMicros));
 
@@ -205,7 +214,7 @@ public sealed class KeyValueWorkload : Workload
     {
         if (_stores.TryGetValue(node.Id, out (IRaftNode Requests, KeyValueStore Store) known) && known.Requests == node.Requests)
             return known.Store;
-        KeyValueStore store = KeyValueStore.Over(node.Requests!, Machine(node), Limits);
+        KeyValueStore store = StoreLayers.Open(node.Requests!, Machine(node), Layers);
         _stores[node.Id] = (node.Requests!, store);
         return store;
     }
@@ -262,7 +271,7 @@ public sealed class KeyValueWorkload : Workload
     private string Seen(string key) => $"{key}={_lastSeen.GetValueOrDefault(key) ?? "-"}";
 
     // One call with its answer in the history; null when there was none.
-    private async Task<StoreAnswer?> CallAsync(string client, SimulatedNode node, string text)
+    internal async Task<StoreAnswer?> CallAsync(string client, SimulatedNode node, string text)
     {
         StoreCall call = StoreCall.Parse(text);
         if (!node.IsWorking)
@@ -291,7 +300,7 @@ public sealed class KeyValueWorkload : Workload
     }
 
     // Ends with the answer, or when the member's process is gone: what the library waits for there then never comes.
-    private static async Task AwaitAsync(Task asked, SimulatedNode node)
+    internal static async Task AwaitAsync(Task asked, SimulatedNode node)
     {
         TaskCompletionSource over = new();
         void End() => over.TrySetResult();
@@ -309,7 +318,8 @@ public sealed class KeyValueWorkload : Workload
             SimulationException => null,
             _ when !trust.IsGiven => !call.IsReadOnly,
             RaftKvException known => known.Outcome != WriteOutcome.NotApplied && !call.IsReadOnly,
-            CompactedException compacted when compacted.RequestedRevision == call.AtRevision && call.AtRevision < _compacted => false,
+            CompactedException compacted when compacted.RequestedRevision == call.AtRevision
+                && call.AtRevision < (Layers.HasFlag(Layers.BoundedHistory) ? compacted.CompactedRevision : _compacted) => false,
             ObjectDisposedException => !call.IsReadOnly,
             _ => null,
         };
@@ -407,7 +417,7 @@ public sealed class KeyValueWorkload : Workload
             view.Dispose();
     }
 
-    private async Task CompactAsync(SimulatedNode node, long revision)
+    internal async Task CompactAsync(SimulatedNode node, long revision)
     {
         _compacted = Math.Max(_compacted, revision);
         StateTrust trust = Trust(node);

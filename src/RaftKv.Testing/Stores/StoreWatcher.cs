@@ -34,13 +34,18 @@ internal sealed class StoreWatcher(string name, KeyValueWorkload workload, long 
             return;
         workload.Record(at => new WatchStarted(at, name, Next));
         WatchOptions options = new() { FromRevision = Next, BatchBytesMax = BatchBytes };
+
+        // Only a state transfer may take history from a watch that began in time and never pauses.
+        bool keepsUp = pauseMicros == 0 && Next > store.Status.CompactedRevision;
+        long transfers = store.Objects.Signal.Restarts;
         try
         {
             await foreach (WatchBatch batch in store.WatchAsync(KeyRange.All, options).ConfigureAwait(false))
             {
                 if (!trust.IsGiven)
                     return;
-                IEnumerable<HistoryChange> changes = StoreCalls.Changes(batch).Where(change => !LeaseLock.Owns(change.Key));
+                IEnumerable<HistoryChange> changes = StoreCalls.Changes(batch)
+                    .Where(change => !LeaseLock.Owns(change.Key) || OutcomeLedger.Owns(change.Key)).Select(OutcomeLedger.Hide);
                 workload.Record(at => new WatchDelivered(at, name, batch.Revision, [.. changes]));
                 Next = batch.Revision + 1;
                 if (pauseMicros > 0)
@@ -53,6 +58,8 @@ internal sealed class StoreWatcher(string name, KeyValueWorkload workload, long 
         }
         catch (CompactedException compacted)
         {
+            if (keepsUp && transfers == store.Objects.Signal.Restarts)
+                throw new SimulationException($"Watch {name} kept up, but the compaction of revision {compacted.CompactedRevision} ended it.");
             workload.Record(at => new WatchRefused(at, name, compacted.CompactedRevision));
             Next = compacted.CompactedRevision + 1;
         }

@@ -70,6 +70,9 @@ public sealed class SimulatedClusterOptions
 
     internal const long UsualEntryWindowBytes = 1L << 20;
 
+    /// <summary>Whether two members in three keep their log in a <see cref="SimulatedLogStore"/>.</summary>
+    internal bool HasLogStores { get; init; }
+
     // A log that is made anew at a later start has another identity, as in life.
     internal WalOptions Log(NodeId member, long boot) => new()
     {

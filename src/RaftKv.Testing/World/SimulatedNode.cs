@@ -72,6 +72,12 @@ public sealed class SimulatedNode : INetworkMember
 
     internal RaftCore? Core => _process?.Core;
 
+    /// <summary>Whether the member's log is in a <see cref="SimulatedLogStore"/>.</summary>
+    internal bool HasLogStore => _cluster.Options.HasLogStores && Id.Value % 3 != 0;
+
+    /// <summary>Until this time the member refuses proposals as busy, or stops waiting for their results.</summary>
+    internal long OverloadedUntilMicros { get; set; }
+
     internal bool IsPaused => _process is { IsPaused: true };
 
     /// <summary>Whether the member knows that its state is not the majority's and was not rebuilt since: it answers nothing from it.</summary>

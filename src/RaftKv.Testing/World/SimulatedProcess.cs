@@ -38,7 +38,9 @@ internal sealed class SimulatedProcess
         _arrivedInput = new MessagesInput(_arrived);
         IStorageDirectory root = node.Disk.Root;
         WalOptions walOptions = cluster.Options.Log(node.Id, node.Boot);
-        _log = OpenedLog.Open(root.OpenDirectory("wal"), walOptions, cluster.Options.Members - 1, node.Boot).Log;
+        _log = node.HasLogStore
+            ? OpenedLog.Of(SimulatedLogStore.OpenLog(root, walOptions.Identity), cluster.Options.Members - 1, node.Boot).Log
+            : OpenedLog.Open(root.OpenDirectory("wal"), walOptions, cluster.Options.Members - 1, node.Boot).Log;
         _store = new EntryStore(_log, default, founding);
         Machine = MachineFiles.Open(
             _store,

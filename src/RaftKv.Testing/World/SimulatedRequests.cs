@@ -12,6 +12,8 @@ namespace RaftKv.Testing.World;
 internal sealed class SimulatedRequests(
     SimulatedCluster cluster, SimulatedNode node, TimeProvider time, SplittableRandom random) : IRaftNode
 {
+    private const double BusyShare = 0.6;
+
     private readonly TaskCompletionSource<RaftKvException?> _stopped = new();
     private readonly LinkedList<Action<RaftKvException>> _open = new();
     private TaskCompletionSource<NodeId>? _leaderKnown;
@@ -44,8 +46,13 @@ internal sealed class SimulatedRequests(
     public ValueTask<CommandResult> ProposeAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken = default)
     {
         Pending<CommandResult> pending = new(this, WriteOutcome.Unknown);
-        if (_ended is null)
+        bool isOverloaded = _ended is null && cluster.NowMicros < node.OverloadedUntilMicros;
+        if (isOverloaded && random.Chance(BusyShare))
+            pending.Fail(new RaftKvException("The memory for requests is used up.", WriteOutcome.NotApplied) { Error = RaftKvError.Busy });
+        else if (_ended is null)
             node.Take(new Proposal(payload.Span, node.Envelopes, pending));
+        if (isOverloaded)
+            pending.Fail(new RaftKvException("The deadline passed.", WriteOutcome.Unknown) { Error = RaftKvError.Timeout });
         return new ValueTask<CommandResult>(pending.Task);
     }
 

@@ -89,10 +89,12 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
         if (unjudged is not null)
             rules.Check(unjudged);
         guard.Admit(command);
-        while (true)
+        long start = node.Time.GetTimestamp();
+        for (int round = 0; ; round++)
         {
             SessionStamp stamp = isGiven || node.Status.ActiveFormat.Machine < MachineFormat.Second ? given : _session.Take() ?? default;
-            bool wasAnswered = false;
+            (bool wasAnswered, bool pauses) = (false, false);
+
             // The command's memory is this call's alone: the node copies it each time that it is asked.
             WireWriter writer = _writers.Take();
             int counted = 0;
@@ -103,7 +105,6 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
                     return answer(new StoreResult { Status = StoreStatus.SessionForgotten, Revision = 0, CompactedRevision = 0 });
                 if (payload.Span[0] > node.Status.ActiveFormat.Machine)
                     await RequireAsync(payload.Span[0], cancellationToken).InPlace();
-                long start = node.Time.GetTimestamp();
                 StoreResult result;
                 bool mayHaveRun = false;
                 try
@@ -112,18 +113,19 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
                 }
                 catch (RaftKvException failure) when (MayTryAgain(failure, stamp.Session != 0))
                 {
-                    (result, mayHaveRun) =
-                        await AskAgainAsync(payload, stamp.Session != 0, failure, start, cancellationToken).InPlace();
+                    (result, mayHaveRun) = await AskAgainAsync(payload, stamp, failure, start, cancellationToken).InPlace();
                 }
-                wasAnswered = true;
-                if (result.Status != StoreStatus.SessionForgotten || (isGiven && !mayHaveRun))
+                wasAnswered = result.Status != StoreStatus.SessionForgotten;
+                if (!wasAnswered && !isGiven)
+                    pauses = !_session.Renew(stamp.Session);
+                if (IsFinal(result, payload, isGiven, mayHaveRun, start))
                 {
                     command.Answered();
                     return answer(result);
                 }
-                _session.Renew(stamp.Session);
-                if (mayHaveRun)
-                    throw Unknown("The members have forgotten the session in which the write was tried again.", null);
+
+                // The caller may have reused its memory since the call returned.
+                command = Decode(payload.ToArray());
             }
             finally
             {
@@ -133,7 +135,27 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
                 if (stamp.Session != 0 && !isGiven)
                     _session.Return(stamp, wasAnswered);
             }
+            if (pauses && round > 0)
+                await PauseAsync(_pauseMin, cancellationToken).InPlace();
         }
+    }
+
+    // False when the command has changed nothing and has no response to give, so that it is to be sent again as a new write.
+    private bool IsFinal(in StoreResult result, ReadOnlyMemory<byte> payload, bool isGiven, bool mayHaveRun, long start)
+    {
+        bool isEvicted = result.Status == StoreStatus.SessionForgotten;
+        if (isEvicted && mayHaveRun)
+            throw Unknown("The write was retried in a session that the members do not know; it may have happened.", null);
+        if (result is { Status: StoreStatus.AppliedUnanswered, Effect: WriteEffect.Unknown }
+            && Decode(payload) is OperationCommand run && !TransactionWrites.AreCertain(run.Operation))
+        {
+            throw TooLarge("The transaction has run, but its response was too large to keep; it may have taken either branch.", WriteOutcome.Unknown);
+        }
+        if (isGiven || !(isEvicted || result is { Status: StoreStatus.AppliedUnanswered, Effect: WriteEffect.Unchanged }))
+            return true;
+        if (node.Time.GetElapsedTime(start) >= requestTimeout)
+            throw Refusal(RaftKvError.Busy, "The cluster was too busy to run the write before the deadline; nothing was changed.");
+        return false;
     }
 
     /// <summary>Runs a command that may run twice, once: what fails is for the caller to try again.</summary>
@@ -177,8 +199,10 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
         StoreStatus.Compacted => throw new CompactedException(result.RequestedRevision, result.CompactedRevision),
         StoreStatus.FutureRevision => throw new FutureRevisionException(result.RequestedRevision, result.Revision),
         StoreStatus.AnswerTooLarge => throw TooLarge($"The answer would be larger than {AnswerSize.BytesMax} bytes; nothing was changed."),
-        StoreStatus.AppliedUnanswered => throw TooLarge(
-            "The write has run, but its answer was too large to be kept; a transaction may have taken either branch.", WriteOutcome.Applied),
+        StoreStatus.AppliedUnanswered when result.Effect == WriteEffect.Unchanged => throw TooLarge(
+            "The write has changed nothing, and its response was too large to keep.",
+            inner: Refusal(RaftKvError.Busy, "Send it again as a new write.")),
+        StoreStatus.AppliedUnanswered => throw TooLarge("The write has happened, but its response was too large to keep.", WriteOutcome.Applied),
         StoreStatus.GivenUp => throw new RaftKvException("A later write has had this one's place in its session.", WriteOutcome.Unknown),
         StoreStatus.LeaseNotFound => throw LeaseNotFound(result.RequestedRevision),
         StoreStatus.LeaseTaken => throw Refusal(RaftKvError.LeaseTaken, $"There is a lease {result.RequestedRevision} already."),
@@ -212,8 +236,9 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
     }
 
     private async Task<(StoreResult Result, bool MayHaveRun)> AskAgainAsync(
-        ReadOnlyMemory<byte> payload, bool isOnce, RaftKvException failure, long start, CancellationToken cancellationToken)
+        ReadOnlyMemory<byte> payload, SessionStamp stamp, RaftKvException failure, long start, CancellationToken cancellationToken)
     {
+        bool isOnce = stamp.Session != 0;
         bool mayHaveRun = failure.Outcome == WriteOutcome.Unknown;
         for (TimeSpan pause = _pauseMin; ; pause = pause * 2 < _pauseMax ? pause * 2 : _pauseMax)
         {
@@ -221,6 +246,10 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
             if (left <= TimeSpan.Zero || !MayTryAgain(failure, isOnce))
                 throw mayHaveRun && failure.Outcome == WriteOutcome.NotApplied ? Unknown(failure.Message, failure) : failure;
             await PauseAsync(pause, cancellationToken).InPlace();
+
+            // The session may have been created and evicted since. A retry that created it again would be applied a second time.
+            if (mayHaveRun && stamp.IsNew)
+                payload = CommandCodec.Write(Decode(payload), stamp = stamp with { IsNew = false });
             try
             {
                 Task<CommandResult> asked = node.ProposeAsync(payload, cancellationToken).AsTask();
@@ -247,6 +276,12 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
         failure.Error is RaftKvError.Busy or RaftKvError.NoLeader or RaftKvError.Timeout
         && (isOnce || failure.Outcome == WriteOutcome.NotApplied);
 
+    private static StoreCommand Decode(ReadOnlyMemory<byte> payload)
+    {
+        Invariant.Check(CommandCodec.TryRead(payload, MachineFormat.Newest, out StoreCommand? command) == OperationStatus.Done);
+        return command!;
+    }
+
     private static StoreResult Read(CommandResult applied)
     {
         Invariant.Check(ResultCodec.TryRead(applied.Payload, out StoreResult result) == OperationStatus.Done);
@@ -256,8 +291,8 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
     private RaftKvException Unknown(string message, RaftKvException? inner) =>
         new(message, WriteOutcome.Unknown, node.Leader, inner) { Error = inner?.Error ?? RaftKvError.Timeout };
 
-    private static RaftKvException TooLarge(string whatHappened, WriteOutcome outcome = WriteOutcome.NotApplied) =>
-        new($"{whatHappened} Ask for less at once, or for no previous pairs.", outcome)
+    private static RaftKvException TooLarge(string whatHappened, WriteOutcome outcome = WriteOutcome.NotApplied, Exception? inner = null) =>
+        new($"{whatHappened} Ask for less at once, or for no previous pairs.", outcome, inner: inner)
         {
             Error = RaftKvError.AnswerTooLarge,
         };

@@ -18,6 +18,11 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
 
     public long RecordGeneration => machine.RecordGeneration;
 
+    public long CompactedRevision => machine.Store.CompactedRevision;
+
+    /// <summary>Whether the member is a witness, whose store stays empty.</summary>
+    public bool IsWitness => node.Status.IsWitness;
+
     /// <summary>Waits until the store has every acknowledged write, and ends on a thread where a read may take long.</summary>
     public ValueTask BarrierAsync(CancellationToken cancellationToken) =>
         ReadThread.AfterAsync(node.ReadBarrierAsync(cancellationToken), node, cancellationToken);
@@ -49,7 +54,7 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
     }
 
     /// <summary>Whether what was read from a store before may still be told.</summary>
-    public bool Serves(MvccStore? store) => store == machine.Store && node.Status is { StopReason: null, IsRebuilding: false };
+    public bool Serves(MvccStore? store) => store == machine.Store && node.Status is { StopReason: null, IsRebuilding: false, IsWitness: false };
 
     /// <summary>Opens what the store holds now.</summary>
     public StoreImage OpenImage()
@@ -129,6 +134,8 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
     {
         if (status.StopReason is { } reason)
             throw new RaftKvException(reason.Message, WriteOutcome.NotApplied, null, reason) { Error = reason.Error };
+        if (status.IsWitness)
+            throw new RaftKvException(WitnessRefusal.Message, WriteOutcome.NotApplied, node.Leader) { Error = RaftKvError.Witness };
         if (status.IsRebuilding)
         {
             throw new RaftKvException("The member's state is being rebuilt from another member's.", WriteOutcome.NotApplied, node.Leader)

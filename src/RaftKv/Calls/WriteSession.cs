@@ -2,19 +2,30 @@ using RaftKv.Commands;
 
 namespace RaftKv.Calls;
 
-/// <summary>This run of a store as the others' machines know it: gives each write that is under way a place of its own.</summary>
+/// <summary>The session of this run of the store. It gives each write in flight a slot of its own.</summary>
 /// <param name="draw">Draws the session's number.</param>
+/// <remarks>
+/// Only one write of a session may create it (<see cref="SessionStamp.IsNew"/>). If a second one could, it would create the session again
+/// after an eviction, without its record of earlier writes, and a retry of one of those would be applied twice.
+/// </remarks>
 internal sealed class WriteSession(Func<long> draw)
 {
     private readonly Lock _lock = new();
 
-    // How many writes each place has had. Those given back last are taken first, so that few writers need few places.
+    // How many writes each slot has had. The slot released last is reused first, so that few writers need few slots.
     private readonly List<long> _sequences = [];
     private readonly Stack<int> _free = new();
     private long _id = draw() | 1;
-    private bool _isKnown;
+    private State _state;
 
-    /// <summary>Gives a write its place; null when all are taken.</summary>
+    private enum State : byte
+    {
+        Unused,
+        Creating,
+        Created,
+    }
+
+    /// <summary>Gives a write its slot; null when all are taken.</summary>
     public SessionStamp? Take()
     {
         lock (_lock)
@@ -26,14 +37,14 @@ internal sealed class WriteSession(Func<long> draw)
                 slot = _sequences.Count;
                 _sequences.Add(0);
             }
-            _sequences[slot]++;
-            return new SessionStamp(_id, slot, _sequences[slot], !_isKnown);
+            bool creates = _state == State.Unused;
+            if (creates)
+                _state = State.Creating;
+            return new SessionStamp(_id, slot, ++_sequences[slot], creates);
         }
     }
 
-    /// <summary>
-    /// The write has ended for whoever asked. If it is still on its way it is applied before the next one with its place, or never.
-    /// </summary>
+    /// <summary>The write has ended for its caller. If it is still in flight, it is applied before the next write of its slot, or never.</summary>
     /// <param name="stamp">The write.</param>
     /// <param name="wasAnswered">Whether a machine answered it.</param>
     public void Return(in SessionStamp stamp, bool wasAnswered)
@@ -41,17 +52,23 @@ internal sealed class WriteSession(Func<long> draw)
         lock (_lock)
         {
             _free.Push(stamp.Slot);
-            _isKnown |= wasAnswered && stamp.Session == _id;
+            if (stamp.IsNew && stamp.Session == _id)
+                (_id, _state) = wasAnswered ? (_id, State.Created) : (draw() | 1, State.Unused);
         }
     }
 
-    /// <summary>The machines have forgotten the session: begins another one, unless that has happened since.</summary>
-    public void Renew(long forgotten)
+    /// <summary>The machines do not know the session: begins another one, unless that has happened since.</summary>
+    /// <returns>False if the write that creates the session is still in flight, and has only been overtaken.</returns>
+    public bool Renew(long unknown)
     {
         lock (_lock)
         {
-            if (_id == forgotten)
-                (_id, _isKnown) = (draw() | 1, false);
+            if (_id != unknown)
+                return true;
+            if (_state == State.Creating)
+                return false;
+            (_id, _state) = (draw() | 1, State.Unused);
+            return true;
         }
     }
 }

@@ -118,6 +118,13 @@ internal static class CommandCodec
         return reader.Complete;
     }
 
+    /// <summary>Whether the bytes begin as a <see cref="CompactCommand"/> does.</summary>
+    public static bool IsCompaction(ReadOnlyMemory<byte> source, int format)
+    {
+        WireReader reader = new(source);
+        return ReadStart(ref reader, format, out _) == CompactTag;
+    }
+
     // The first command's tag; zero, which is no tag, when the format is not one that is active.
     private static byte ReadStart(ref WireReader reader, int format, out SessionStamp stamp)
     {

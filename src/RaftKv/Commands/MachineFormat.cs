@@ -20,8 +20,11 @@ internal static class MachineFormat
     /// <summary>Values that <see cref="TransientRecords"/> name are not kept in the history; <see cref="LoadCommand"/>.</summary>
     public const int Fourth = 4;
 
+    /// <summary>No command: a session that drops the response of a write keeps whether the write changed a key.</summary>
+    public const int Fifth = 5;
+
     /// <summary>The newest one that this build speaks.</summary>
-    public const int Newest = Fourth;
+    public const int Newest = Fifth;
 
     /// <summary>
     /// The format of the store's file while a format of the machine is active: one that whoever speaks the latter reads, so that state may be sent to

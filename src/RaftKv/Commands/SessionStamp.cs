@@ -6,7 +6,7 @@ namespace RaftKv.Commands;
 /// <param name="Session">The session; 0 for a write without one.</param>
 /// <param name="Slot">Its place among the writes that are under way in the session.</param>
 /// <param name="Sequence">How many have had that place, this one included.</param>
-/// <param name="IsNew">Whether no write of the session was answered yet, so that members may not know of it.</param>
+/// <param name="IsNew">Whether it creates the session if the members do not know it.</param>
 internal readonly record struct SessionStamp(long Session, int Slot, long Sequence, bool IsNew)
 {
     /// <summary>What it takes in a command at most.</summary>

@@ -21,7 +21,7 @@ internal enum StoreStatus : byte
     /// <summary>Its answer would be larger than <see cref="AnswerSize.BytesMax"/>; nothing was changed.</summary>
     AnswerTooLarge = 5,
 
-    /// <summary>It ran, but its answer would be larger than <see cref="AnswerSize.BytesMax"/> and was not built: so in the first format.</summary>
+    /// <summary>It ran, but its response was too large to build or to keep. <see cref="StoreResult.Effect"/> has what is known.</summary>
     AppliedUnanswered = 6,
 
     /// <summary>It names a lease that there is not, or no more; nothing was changed.</summary>
@@ -49,6 +49,19 @@ internal enum StoreStatus : byte
     Alarmed = 14,
 }
 
+/// <summary>What an operation did to the keys.</summary>
+internal enum WriteEffect : byte
+{
+    /// <summary>Not recorded.</summary>
+    Unknown = 0,
+
+    /// <summary>It created a revision.</summary>
+    Changed = 1,
+
+    /// <summary>It changed nothing, so running it again is safe.</summary>
+    Unchanged = 2,
+}
+
 /// <summary>The answer of the state machine to one command, the same on every member.</summary>
 internal readonly struct StoreResult
 {
@@ -65,6 +78,9 @@ internal readonly struct StoreResult
 
     /// <summary>A number that the command was answered with: the version that records have now.</summary>
     public long Number { get; init; }
+
+    /// <summary>With <see cref="StoreStatus.AppliedUnanswered"/>, what the operation did. It is encoded as <see cref="Number"/>.</summary>
+    public WriteEffect Effect => (WriteEffect)Number;
 
     /// <summary>Whether the answer is more than a session keeps (<see cref="Machine.SessionSlot.AnswerBytesMax"/>). Not told to anybody.</summary>
     public bool IsLarge { get; init; }

@@ -74,7 +74,7 @@ public sealed class Barriers
             {
                 // Of several who see that all are there, one says so.
                 byte[] next = Encoding.UTF8.GetBytes(present[participants - 1].CreateRevision.ToString(CultureInfo.InvariantCulture));
-                await _store.TransactAsync(
+                await _store.TryCommitAsync(
                     Transaction.When(Compare.ModRevision(mark).Equal(last?.ModRevision ?? 0)).Then(Operation.Put(mark.Start, next)),
                     cancellationToken).InPlace();
                 continue;

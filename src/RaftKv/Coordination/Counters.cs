@@ -93,11 +93,11 @@ public sealed class Counters
         {
             long before = Read(known);
             byte[] after = Encoding.UTF8.GetBytes(checked(before + amount).ToString(CultureInfo.InvariantCulture));
-            TransactionResult added = await _store.TransactAsync(
+            TransactionResult? added = await _store.TryCommitAsync(
                 Transaction.When(Compare.ModRevision(key).Equal(known?.ModRevision ?? 0))
                     .Then(Operation.Put(key.Start, after))
                     .Else(Operation.Range(key))).InPlace();
-            if (added.Succeeded)
+            if (added is null or { Succeeded: true })
                 return before;
             known = ((RangeResult)added.Results[0]).Items is [var present] ? present : null;
         }

@@ -53,12 +53,17 @@ internal sealed class StoreKeeper : IDisposable
     /// <summary>Tells up to which revision history may go now, of what is due; null for all of it.</summary>
     public Func<long, long>? AllowCompaction { get; init; }
 
+    /// <summary>Called at each pass while the member is a witness.</summary>
+    public Action? FoundWitness { get; set; }
+
     public void Dispose() => _passes.Dispose();
 
     // Every member notes how far the store is, so that whoever leads next knows what is old.
     private void Pass()
     {
         StoreCommand? due;
+        if (_node.Status.IsWitness)
+            FoundWitness?.Invoke();
         if (_machine.IsOpen && _node.Status.StopReason is null)
             _size.Update(_machine.Store.UsedBytes);
         lock (_lock)

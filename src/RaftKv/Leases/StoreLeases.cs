@@ -55,7 +55,7 @@ internal sealed class StoreLeases : ILeases, IDisposable
             StoreProposer.Accept(result);
             if (_advances is not null)
                 await UntilCountedAsync(lease, cancellationToken).InPlace();
-            return new LeaseGrant { Id = lease, TimeToLive = TimeSpan.FromMilliseconds(millis) };
+            return new LeaseGrant { Id = lease, TimeToLive = TimeSpan.FromMilliseconds(millis), Revision = result.Revision };
         }
     }
 

@@ -91,8 +91,11 @@ internal sealed class CommandRunner
             return _operations.Refuse(StoreStatus.GivenUp, 0);
         if (stamp.Sequence == last.Sequence)
             return last.Answer(_transaction.CompactedRevision);
+        long before = _transaction.Revision;
         StoreResult result = Run(command, entry, isAwaited, isStamped: true);
-        _sessions.Set(session, stamp.Slot, SessionSlot.Of(stamp.Sequence, result), entry.Position.Index.Value, _transaction);
+        bool keepsEffect = entry.Format >= MachineFormat.Fifth && command is OperationCommand;
+        SessionSlot slot = SessionSlot.Of(stamp.Sequence, result, keepsEffect ? _operations.EffectSince(before) : WriteEffect.Unknown);
+        _sessions.Set(session, stamp.Slot, slot, entry.Position.Index.Value, _transaction);
         return result;
     }
 

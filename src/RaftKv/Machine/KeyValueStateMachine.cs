@@ -15,8 +15,8 @@ namespace RaftKv;
 /// give equal stores and equal answers on every member.
 /// </summary>
 /// <remarks>
-/// Each batch of commands is one batch of the store, published as a whole. Bytes that are no command of this version change
-/// nothing and are answered so; they never stop the member.
+/// Each batch of commands is one batch of the store, published as a whole; a compaction begins a new batch. Bytes that are no command of
+/// this version change nothing and are answered so; they never stop the member.
 /// </remarks>
 public sealed class KeyValueStateMachine : ISnapshotMachine, IAttestedMachine, ISpaceAwareMachine, IRevisionedMachine, IDisposable
 {
@@ -111,8 +111,14 @@ public sealed class KeyValueStateMachine : ISnapshotMachine, IAttestedMachine, I
     /// <inheritdoc cref="OperationRunner.AnswerBytesLeft"/>
     internal long AnswerBytesMax { get; set; } = long.MaxValue;
 
+    /// <summary>How many sessions are kept. Simulations lower it, on all members, so that short runs evict some.</summary>
+    internal int SessionsMax { get; init; } = SessionTable.SessionsMax;
+
     /// <summary>Hears what each batch did to leases, once that can be read and before anybody is told that it happened.</summary>
     internal Action<IReadOnlyList<LeaseChange>>? LeasesChanged { get; set; }
+
+    /// <summary>Called on the applying thread before each compaction, once all earlier commands can be read.</summary>
+    internal Action<MvccStore>? Compacting { get; set; }
 
     /// <summary>Rises once a change of records can be read, and before anybody is told that it happened.</summary>
     internal long RecordGeneration => Volatile.Read(ref _recordGeneration);
@@ -152,16 +158,34 @@ public sealed class KeyValueStateMachine : ISnapshotMachine, IAttestedMachine, I
     public void Apply(ReadOnlySpan<Command> commands, ICommandResults results)
     {
         ArgumentNullException.ThrowIfNull(results);
+        int from = 0;
+        for (int i = 0; i < commands.Length; i++)
+        {
+            if (!CommandCodec.IsCompaction(commands[i].Payload, commands[i].Format))
+                continue;
+
+            // Watches get the changes that precede a compaction, also those of the same batch.
+            if (i > from)
+                ApplyFrom(commands[..i], from, results);
+            from = i;
+            Compacting?.Invoke(Store);
+        }
+        ApplyFrom(commands, from, results);
+    }
+
+    // The commands from an index on, in one transaction.
+    private void ApplyFrom(ReadOnlySpan<Command> commands, int from, ICommandResults results)
+    {
         IReadOnlyList<LeaseChange> leases;
         long bytes = 0;
         using (MvccWriteTransaction transaction = Store.BeginWrite())
         {
             transaction.RaiseFormat(MachineFormat.StoreFormat(commands[^1].Format));
             // A batch that is not committed leaves the sessions in memory ahead of the store: then they are read anew.
-            SessionTable sessions = _sessionsOf == Store ? _sessions : SessionTable.Load(transaction);
+            SessionTable sessions = _sessionsOf == Store ? _sessions : SessionTable.Load(transaction, SessionsMax);
             CommandRunner runner = new(transaction, sessions, _alarms, GoOn, AnswerBytesMax) { Transient = _sessionsOf == Store ? _transient : null };
             _sessionsOf = null;
-            for (int i = 0; i < commands.Length; i++)
+            for (int i = from; i < commands.Length; i++)
             {
                 GoOn();
                 results.Begin(i);
@@ -185,7 +209,7 @@ public sealed class KeyValueStateMachine : ISnapshotMachine, IAttestedMachine, I
         if (leases.Count > 0)
             LeasesChanged?.Invoke(leases);
         // The work keeps pace with the writing that makes it necessary.
-        Tidy(Math.Max(TidySteps / 4, commands.Length));
+        Tidy(Math.Max(TidySteps / 4, commands.Length - from));
         Signal.Publish(Store.Revision);
     }
 

@@ -1,5 +1,6 @@
 using RaftKv.Calls;
 using RaftKv.Machine;
+using RaftKv.Storage;
 using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Watch;
@@ -74,11 +75,46 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
 
     public void Join(Watcher watcher)
     {
+        // From here on a compaction takes nothing from it that the window has.
+        watcher.HasBegun = watcher.Next > reader.CompactedRevision;
+        bool begins;
         lock (_lock)
         {
             _watches++;
             _cover = _cover.With(watcher);
+            begins = BeginFollowing();
         }
+        if (begins)
+            _ = FollowAsync();
+    }
+
+    /// <summary>Reads the changes that a compaction is about to remove into the window, as far as they fit, on the applying thread.</summary>
+    public void ReadBeforeCompaction(MvccStore store)
+    {
+        if (Watches == 0)
+            return;
+        List<Watcher> woken = [];
+        try
+        {
+            for (long left = SharedRevisionBytesMax; left > 0 && IsBehind(store) && TryAdvance(store, woken);)
+                left -= ReadBytesMax;
+        }
+        catch (StorageException)
+        {
+            // Each watch meets it when it reads for itself.
+        }
+        foreach (Watcher watcher in woken)
+            watcher.Wake();
+    }
+
+    /// <summary>Wakes all waiting watches, so that each reads and learns why the store refuses.</summary>
+    public void Interrupt()
+    {
+        List<Watcher> woken = [];
+        lock (_lock)
+            _index.TakeAll(_window.End, woken);
+        foreach (Watcher watcher in woken)
+            watcher.Wake();
     }
 
     public void Leave(Watcher watcher)
@@ -119,12 +155,9 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
         bool waits;
         lock (_lock)
         {
-            if (signal.ClosedBy is not null)
+            if (signal.ClosedBy is not null || reader.IsWitness)
                 return false;
-            begins = !_isFollowing;
-            _isFollowing = true;
-            if (begins && _window.End <= signal.Revision)
-                Forget(signal.Revision + 1);
+            begins = BeginFollowing();
             waits = watcher.Next >= _window.End;
             if (waits)
                 _index.Add(watcher);
@@ -174,6 +207,22 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
         batch ??= ReadStore(watcher);
         (watcher.Next, watcher.HasBegun) = (batch.Revision + 1, true);
         return batch;
+    }
+
+    // Whether the caller has to start the loop that follows the store, once it has left the lock.
+    private bool BeginFollowing()
+    {
+        if (_isFollowing)
+            return false;
+        if (_window.End <= signal.Revision)
+            Forget(signal.Revision + 1);
+        return _isFollowing = true;
+    }
+
+    private bool IsBehind(MvccStore store)
+    {
+        lock (_lock)
+            return _isFollowing && _window.End <= store.Revision;
     }
 
     private WatchBatch ReadStore(Watcher watcher) => reader.Use(store =>

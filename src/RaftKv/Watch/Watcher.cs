@@ -25,7 +25,7 @@ internal sealed class Watcher
     /// <summary>The first revision that it was not given.</summary>
     public long Next { get; set; }
 
-    /// <summary>Whether it was given anything, or told that there is nothing.</summary>
+    /// <summary>Whether its first revision was in the history when it began, or it has been served since.</summary>
     public bool HasBegun { get; set; }
 
     /// <summary>The set that it belongs to, which is told when there may be something for it; null for a watch by itself.</summary>

@@ -60,6 +60,24 @@ public sealed class SessionTests : IDisposable
         Assert.Equal(StoreStatus.AppliedUnanswered, Apply(deletion, stamp).Status);
     }
 
+    [Theory]
+    [InlineData(MachineFormat.Fourth, 1, (int)WriteEffect.Unknown)]
+    [InlineData(MachineFormat.Fifth, 1, (int)WriteEffect.Changed)]
+    [InlineData(MachineFormat.Fifth, 2, (int)WriteEffect.Unchanged)]
+    public void From_the_fifth_format_on_a_session_keeps_whether_a_write_without_response_changed_a_key(int format, int version, int effect)
+    {
+        SessionStamp stamp = new(7, 0, 1, IsNew: false);
+        Apply(Operation.Put("k", new string('x', 2000)), new SessionStamp(7, 1, 1, IsNew: true));
+        Operation swap = Operation.Nested(
+            Transaction.When(Compare.Version("k").Equal(version)).Then(Operation.Get("k"), Operation.Put("k", "")).Else(Operation.Get("k")));
+        Apply(swap, stamp, format);
+        Restart();
+
+        StoreResult again = Apply(swap, stamp, MachineFormat.Newest);
+
+        Assert.Equal((StoreStatus.AppliedUnanswered, (WriteEffect)effect), (again.Status, again.Effect));
+    }
+
     [Fact]
     public void A_session_that_has_not_written_for_longest_makes_room_and_is_told_so()
     {
@@ -111,12 +129,12 @@ public sealed class SessionTests : IDisposable
         _machine = new KeyValueStateMachine(_disk.Root, _small);
     }
 
-    private StoreResult Apply(Operation operation, SessionStamp stamp)
+    private StoreResult Apply(Operation operation, SessionStamp stamp, int format = MachineFormat.Second)
     {
         OperationCommand command = new(operation);
         ReadOnlyMemory<byte> payload = CommandCodec.Write(command, stamp);
         CollectedResults results = new(1);
-        _machine.Apply([new Command(new LogPosition(new Term(1), new LogIndex(++_index)), payload, MachineFormat.Second)], results);
+        _machine.Apply([new Command(new LogPosition(new Term(1), new LogIndex(++_index)), payload, format)], results);
         return results[0];
     }
 }

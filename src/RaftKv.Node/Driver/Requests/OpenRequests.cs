@@ -47,6 +47,7 @@ internal sealed class OpenRequests(DriverContext context)
     public void Ask()
     {
         MustAskAgain = false;
+        RefuseOnWitness();
         Proposals.Flush(_core);
         Reads.Flush(_core);
         CatchUp.Work();
@@ -63,6 +64,7 @@ internal sealed class OpenRequests(DriverContext context)
     /// <summary>The machine has applied more: answers what waited for it.</summary>
     public void Applied(AppliedInput applied)
     {
+        RefuseOnWitness();
         Proposals.Applied(applied);
         Reads.Applied(_state.Applied);
     }
@@ -70,6 +72,7 @@ internal sealed class OpenRequests(DriverContext context)
     /// <summary>State took the place of the log. What this member proposed may be within it, answered by nobody.</summary>
     public void Superseded()
     {
+        RefuseOnWitness();
         Proposals.Superseded(_state.Leader);
         Reads.Applied(_state.Applied);
     }
@@ -87,5 +90,14 @@ internal sealed class OpenRequests(DriverContext context)
         Proposals.Stop(reason);
         Reads.Stop(reason);
         HandOver.Stop(reason);
+    }
+
+    // A witness applies no commands, so its machine has neither results nor state. Requests may have arrived before it learnt its role.
+    private void RefuseOnWitness()
+    {
+        if (Proposals.Count + Reads.Count == 0 || !_core.ConfigurationAt(_core.Commit).IsWitness(context.Options.Self))
+            return;
+        Proposals.Stop(StopReasons.Witness());
+        Reads.Stop(StopReasons.Witness());
     }
 }

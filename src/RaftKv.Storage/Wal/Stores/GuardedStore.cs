@@ -8,16 +8,30 @@ internal sealed class GuardedStore(ILogStore store)
 
     private byte[] _record = [];
     private StorageFailedException? _failure;
+    private FlushMark? _mark;
+    private long _flushes;
 
     /// <summary>What messages call it.</summary>
     public string Name { get; } = store.GetType().Name;
+
+    /// <summary>Counts flushes from now on, both in the store and in a mark outside it.</summary>
+    /// <returns>How many of the flushes in the mark the store has lost.</returns>
+    public long CountFlushes(FlushMark mark)
+    {
+        long kept = StoreRecords.ReadCount(ReadHardState(StoreRecords.CountGroup));
+        (_mark, _flushes) = (mark, Math.Max(kept, mark.Flushes));
+        return _flushes - kept;
+    }
 
     /// <summary>Makes some changes and flushes them.</summary>
     /// <exception cref="StorageFailedException">The store threw, now or before.</exception>
     public void Change(Action change)
     {
         change();
+        if (_mark is not null)
+            WriteHardState(StoreRecords.CountGroup, StoreRecords.WriteCount(++_flushes));
         Call(nameof(store.Flush), store.Flush);
+        RecordFlush();
         if (_record.Length > KeptBytesMax)
             _record = [];
     }
@@ -88,6 +102,19 @@ internal sealed class GuardedStore(ILogStore store)
         catch (Exception e)
         {
             throw Fail(nameof(store.Read), e);
+        }
+    }
+
+    private void RecordFlush()
+    {
+        try
+        {
+            _mark?.Record(_flushes);
+        }
+        catch (StorageException e)
+        {
+            // The store has the changes and the caller will not learn that, so the log cannot continue.
+            throw _failure = new StorageFailedException($"{_mark!.Path} could not be written: {e.Message}", e);
         }
     }
 

@@ -9,6 +9,10 @@ namespace RaftKv.Storage.Wal;
 /// throws stops the member, and only <see cref="IDisposable.Dispose"/> is called after it. The exception is an <see cref="InvalidDataException"/>
 /// from a read, which says that those bytes are damaged. Disposing drops what was not flushed.
 /// </para>
+/// <para>
+/// The member counts the flushes in its data directory, and so detects a store that comes back without its last ones. After a power cut,
+/// up to 16 of the newest flushes may be missing from that count.
+/// </para>
 /// <para><c>LogStoreConformance</c> in RaftKv.Testing checks an implementation.</para>
 /// </remarks>
 public interface ILogStore : IDisposable

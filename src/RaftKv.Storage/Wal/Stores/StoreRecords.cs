@@ -9,6 +9,9 @@ internal static class StoreRecords
     /// <summary>The group whose hard state is the log's identity and the list of the other groups.</summary>
     public const long ListGroup = long.MaxValue - 1;
 
+    /// <summary>The group whose hard state counts the flushes, for <see cref="FlushMark"/>. It is not in the list.</summary>
+    public const long CountGroup = long.MaxValue - 2;
+
     public const byte Version = 1;
 
     private const int ChecksumBytes = 4;
@@ -65,6 +68,17 @@ internal static class StoreRecords
         IEnumerable<int> places = Enumerable.Range(0, (record.Length - ListHeaderBytes) / sizeof(long));
         return (record[ChecksumBytes], Number(record, ChecksumBytes + 1), [.. places.Select(i => Number(record, ListHeaderBytes + (i * 8)))]);
     }
+
+    public static byte[] WriteCount(long flushes)
+    {
+        byte[] record = new byte[ChecksumBytes + sizeof(long)];
+        BinaryPrimitives.WriteInt64LittleEndian(record.AsSpan(ChecksumBytes), flushes);
+        Seal(record, CountGroup, 0);
+        return record;
+    }
+
+    /// <summary>0 when the record is missing or damaged.</summary>
+    public static long ReadCount(byte[]? record) => IsSound(record, ChecksumBytes + sizeof(long), CountGroup, 0) ? Number(record, ChecksumBytes) : 0;
 
     private static long Number(ReadOnlySpan<byte> record, int at) => BinaryPrimitives.ReadInt64LittleEndian(record[at..]);
 

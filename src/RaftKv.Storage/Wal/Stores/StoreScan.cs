@@ -5,8 +5,10 @@ internal sealed class StoreScan(GuardedStore store)
 {
     private readonly List<WalDamage> _damage = [];
     private readonly List<long> _doubtful = [];
+    private bool _hasLostFlushes;
 
-    public WalRecoveryReport Report => new() { Damage = _damage, DoubtfulGroups = _doubtful };
+    public WalRecoveryReport Report =>
+        new() { Damage = _damage, DoubtfulGroups = [.. _doubtful.Distinct().Order()], MayLackGroups = _hasLostFlushes };
 
     public static string Lacks(long group, long first, long last) =>
         (first == last ? $"entry {first} of group {group} is" : $"entries {first} to {last} of group {group} are") + " missing or damaged";
@@ -23,6 +25,17 @@ internal sealed class StoreScan(GuardedStore store)
             return (identity, groups);
         string what = $"the log has format {version}, but this version reads format {StoreRecords.Version}";
         throw new WalFormatException(new WalDamage(WalDamageKind.NewerFormat, store.Name, 0, 0, what, [], false));
+    }
+
+    /// <summary>Compares the store with a mark. If it has lost flushes, any group may lack entries or have an old hard state.</summary>
+    public void Compare(FlushMark mark, long[] groups)
+    {
+        if (store.CountFlushes(mark) is not (> 0 and var lost))
+            return;
+        _hasLostFlushes = true;
+        _doubtful.AddRange(groups);
+        string what = $"its last {lost} of the {mark.Flushes} flushes that {mark.Path} records are lost; deleting that file accepts the loss";
+        _damage.Add(new WalDamage(WalDamageKind.Records, store.Name, 0, 0, what, [], LossIsKnown: false));
     }
 
     public StoredGroup ReadGroup(long number)

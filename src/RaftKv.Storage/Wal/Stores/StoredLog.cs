@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using RaftKv.Storage.Disk;
 
 namespace RaftKv.Storage.Wal;
 
@@ -28,13 +29,18 @@ internal sealed class StoredLog : ILogBackend
     // A store tells of a lack of room only by throwing.
     public bool HasRoom => true;
 
-    public static StoredLog? OpenExisting(ILogStore given)
+    private FlushMark? Mark { get; init; }
+
+    public static StoredLog? OpenExisting(ILogStore given, IStorageDirectory? markDirectory)
     {
         GuardedStore store = new(given);
         StoreScan scan = new(store);
-        return scan.ReadList() is var (identity, groups)
-            ? new StoredLog(store, identity, groups.ToDictionary(group => group, scan.ReadGroup), scan.Report)
-            : null;
+        if (scan.ReadList() is not var (identity, groups))
+            return null;
+        FlushMark? mark = markDirectory is null ? null : new FlushMark(markDirectory, identity);
+        if (mark is not null)
+            scan.Compare(mark, groups);
+        return new StoredLog(store, identity, groups.ToDictionary(group => group, scan.ReadGroup), scan.Report) { Mark = mark };
     }
 
     /// <summary>Begins a log that is empty, or has all that another one has.</summary>
@@ -110,7 +116,10 @@ internal sealed class StoredLog : ILogBackend
     public void Dispose()
     {
         lock (_gate)
+        {
             _disposed = true;
+            Mark?.Dispose();
+        }
     }
 
     private static void Copy(ILogBackend source, long number, GuardedStore store)
@@ -140,7 +149,9 @@ internal sealed class StoredLog : ILogBackend
     private StoredGroup Find(long group) => _groups.GetValueOrDefault(group, StoredGroup.Empty);
 
     private StoredGroup Changeable(long group) =>
-        group != StoreRecords.ListGroup ? Find(group).Copy() : throw new ArgumentException($"Group {group} is the log's own.", nameof(group));
+        group is not (StoreRecords.ListGroup or StoreRecords.CountGroup)
+            ? Find(group).Copy()
+            : throw new ArgumentException($"Group {group} is the log's own.", nameof(group));
 
     private StoredGroup Require(long group, long first, long last)
     {

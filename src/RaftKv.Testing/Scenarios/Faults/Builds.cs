@@ -11,7 +11,7 @@ internal static class Builds
     public const int Last = 3;
 
     /// <summary>The newest format that <see cref="KeyValueStateMachine"/> speaks.</summary>
-    public const int KeyValueFormatMax = 4;
+    public const int KeyValueFormatMax = Commands.MachineFormat.Newest;
 
     /// <summary>What a build speaks: the first the machine's oldest format alone, the last all that the library and the machine speak.</summary>
     public static LogFormatRange Formats(int build, int machineMin, int machineMax)

@@ -62,6 +62,9 @@ internal sealed class DamageActions(SimulatedCluster cluster, FaultAtlas atlas)
             case "rot":
                 RotStore(node, number);
                 return true;
+            case "logrot" when node.HasLogStore:
+                RotLogStore(node, number);
+                return true;
             case "logrot":
                 RotLog(node, plan, number);
                 return true;
@@ -107,6 +110,14 @@ internal sealed class DamageActions(SimulatedCluster cluster, FaultAtlas atlas)
             }
             place -= length;
         }
+    }
+
+    // Flips a bit of the log store's file. At its next start the store silently lacks every flush from there on.
+    private void RotLogStore(SimulatedNode node, long place)
+    {
+        (long from, long to) = SimulatedLogStore.DetectableRange(node.Disk.Flushed());
+        if (to > from && atlas.TryDamage(node.Id))
+            node.Disk.Corrupt(SimulatedLogStore.Path, from + (place % (to - from)));
     }
 
     // Gives the member an empty disk.

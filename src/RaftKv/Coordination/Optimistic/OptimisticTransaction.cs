@@ -112,8 +112,7 @@ public sealed class OptimisticTransaction
                 ? Operation.Put(KeyRange.Bytes(write.Key), value, options)
                 : Operation.Delete(write.Key))])
             .Else([.. _reads.Keys.Select(Operation.Get)]);
-        TransactionResult result = await _store.TransactAsync(commit, _cancellationToken).InPlace();
-        if (result.Succeeded)
+        if (await _store.TryCommitAsync(commit, _cancellationToken).InPlace() is not { Succeeded: false } result)
             return null;
         OptimisticTransaction next = new(_store, _cancellationToken) { _revision = Task.FromResult(result.Revision) };
         foreach ((string key, OperationResult found) in _reads.Keys.Zip(result.Results))

@@ -30,7 +30,7 @@ public sealed class QueueItem : Hold
         monitor.ExpectsDeletion = true;
         try
         {
-            await TransactAsync(Transaction.Always(leaves), cancellationToken).InPlace();
+            await Commits.UnlessResponseLostAsync(TransactAsync(Transaction.Always(leaves), cancellationToken)).InPlace();
             await Place.ForgetAsync().InPlace();
         }
         finally

@@ -90,22 +90,36 @@ public sealed class Queues
             {
                 byte[] taken = KeyRange.Bytes(Taken(name) + oldest.KeyText[Items(name).Length..]);
                 KeyRange item = KeyRange.Single(oldest.Key);
-                TransactionResult took = await _store.TransactAsync(
+                TransactionResult? took = await _store.TryCommitAsync(
                     Transaction.When(place.Guard, Compare.Version(KeyRange.Single(taken)).Equal(0), Compare.Version(item).NotEqual(0)).Then(
                         Operation.Delete(KeyRange.Single(place.Key)),
                         Operation.Put(taken, default, new PutOptions { Lease = place.Lease.Id }),
                         Operation.Range(item)),
                     cancellationToken).InPlace();
-                if (!took.Succeeded)
+                if (took is { Succeeded: false })
+                    return null;
+
+                // A large item does not come with the response of a retry.
+                long? takenAt = took?.Revision ?? await TakenAtAsync(taken, place, cancellationToken).InPlace();
+                KeyValue? pair = took is null
+                    ? await _store.GetAsync(oldest.Key, cancellationToken: cancellationToken).InPlace()
+                    : ((RangeResult)took.Results[2]).Items[0];
+                if (takenAt is null || pair is null)
                     return null;
                 place.GoOn();
-                return new QueueItem(new Place(_store, _leases, place.Lease, taken, took.Revision), ((RangeResult)took.Results[2]).Items[0]);
+                return new QueueItem(new Place(_store, _leases, place.Lease, taken, takenAt.Value), pair);
             }
             if (patience.IsOver)
                 return null;
             await patience.UntilChangedAsync(_store, itemsAndTaken, revision, onlyDeletes: false, cancellationToken).InPlace();
         }
     }
+
+    // Null if the lease has expired meanwhile; another taker may have the item then.
+    private async ValueTask<long?> TakenAtAsync(byte[] taken, Place place, CancellationToken cancellationToken) =>
+        await _store.GetAsync(taken, cancellationToken: cancellationToken).InPlace() is { } mark && mark.Lease == place.Lease.Id
+            ? mark.CreateRevision
+            : null;
 
     // There are at most as many before it as are taken.
     private async ValueTask<(KeyValue? Oldest, long Revision)> FindAsync(string name, CancellationToken cancellationToken)

@@ -105,7 +105,8 @@ internal sealed class Place(IKeyValueStore store, LeasePool leases, HeldLease le
         return outcome;
     }
 
-    private async ValueTask<bool> TryLeaveAsync(Transaction leave) => (await store.TransactAsync(leave).InPlace()).Succeeded;
+    private async ValueTask<bool> TryLeaveAsync(Transaction leave) =>
+        await store.TryCommitAsync(leave).InPlace() is null or { Succeeded: true };
 
     // Once the deletion is committed the key is gone for whoever comes next, whether or not it was there: then the lease has ended too, as who takes
     // it from the pool finds out.

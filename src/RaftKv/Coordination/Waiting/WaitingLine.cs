@@ -136,12 +136,12 @@ internal sealed class WaitingLine(IKeyValueStore store, LeasePool leases, Neighb
     private async ValueTask<(Place? Place, long Count)> EnterAsync(HeldLease lease, ReadOnlyMemory<byte> value, CancellationToken cancellationToken)
     {
         byte[] key = [.. _prefix, .. KeyRange.Bytes(lease.Id.ToString("x", CultureInfo.InvariantCulture))];
-        TransactionResult entered = await store.TransactAsync(
+        TransactionResult? entered = await store.TryCommitAsync(
             Transaction.When(Compare.CreateRevision(KeyRange.Single(key)).Equal(0)).Then(
                 Operation.Put(key, value, new PutOptions { Lease = lease.Id }),
                 Operation.Range(Keys, new RangeOptions { CountOnly = true })),
             cancellationToken).InPlace();
-        if (!entered.Succeeded)
+        if (entered is not { Succeeded: true })
             return (null, 0);
         Place place = new(store, leases, lease, key, entered.Revision);
         place.Join(neighbours);
@@ -197,6 +197,6 @@ internal sealed class WaitingLine(IKeyValueStore store, LeasePool leases, Neighb
     {
         PutOptions kept = new() { Lease = place.Lease.Id, KeepsValue = true };
         Transaction tell = Transaction.When(place.Guard).Then(Operation.Put(place.Key, default, kept));
-        return (await store.TransactAsync(tell, cancellationToken).InPlace()).Succeeded;
+        return await store.TryCommitAsync(tell, cancellationToken).InPlace() is null or { Succeeded: true };
     }
 }

@@ -58,9 +58,20 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
         }
         if ((isAwaited || (isStamped && !isLarge)) && !isTooLarge)
             return Done(Execute(operation, path.FromStart()), isLarge: isLarge);
+        long before = view.Revision;
         Write(operation, path.FromStart());
-        return Done(null, isTooLarge ? StoreStatus.AppliedUnanswered : StoreStatus.Applied, isLarge: isLarge);
+        if (!isTooLarge)
+            return Done(null, isLarge: isLarge);
+        WriteEffect effect = EffectSince(before);
+
+        // No later attempt could get this response either.
+        if (effect == WriteEffect.Unchanged && size > AnswerSize.BytesMax)
+            return Refuse(StoreStatus.AnswerTooLarge, 0);
+        return Done(null, StoreStatus.AppliedUnanswered, (long)effect, isLarge);
     }
+
+    /// <summary>What has happened to the keys since the store was at a revision.</summary>
+    public WriteEffect EffectSince(long revision) => view.Revision == revision ? WriteEffect.Unchanged : WriteEffect.Changed;
 
     public StoreResult Done(OperationResult? operation, StoreStatus status = StoreStatus.Applied, long number = 0, bool isLarge = false) => new()
     {

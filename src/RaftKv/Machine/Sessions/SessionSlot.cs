@@ -7,15 +7,20 @@ namespace RaftKv.Machine;
 /// <summary>The last write that had a place in a session, with what it was answered.</summary>
 internal struct SessionSlot
 {
-    /// <summary>Answers beyond it are not kept: who asks again learns that the write has happened, and no more.</summary>
+    /// <summary>Answers beyond it are not kept: a retry learns only that the write has run, and its <see cref="WriteEffect"/>.</summary>
     public const int AnswerBytesMax = 1024;
 
     private const byte PutKind = 0;
     private const byte OtherKind = 1;
     private const byte LostKind = 2;
     private const byte RefusedKind = 3;
+    private const byte LostChangedKind = 4;
+    private const byte LostUnchangedKind = 5;
 
     private byte _kind;
+
+    // What the kind becomes if the answer is dropped, which is decided before the slot is stored.
+    private byte _lostKind;
 
     // The revision of a plain put, which is most of them.
     private long _revision;
@@ -27,9 +32,10 @@ internal struct SessionSlot
     /// <summary>What the answer takes; none for a plain put.</summary>
     public readonly int AnswerBytes => _answer.Length;
 
-    public static SessionSlot Of(long sequence, in StoreResult result)
+    public static SessionSlot Of(long sequence, in StoreResult result, WriteEffect effect = WriteEffect.Unknown)
     {
-        SessionSlot slot = new() { Sequence = sequence, _revision = result.Revision };
+        byte lostKind = effect switch { WriteEffect.Changed => LostChangedKind, WriteEffect.Unchanged => LostUnchangedKind, _ => LostKind };
+        SessionSlot slot = new() { Sequence = sequence, _revision = result.Revision, _lostKind = lostKind };
         if (result.IsLarge)
             return slot.WithoutAnswer();
         if (result.IsPlainPut || result is { Status: StoreStatus.Applied, Operation: PutResult { Previous: null } })
@@ -41,7 +47,7 @@ internal struct SessionSlot
 
     /// <summary>The same write, of which is only known that it has happened. What it was refused for is always kept, which is little.</summary>
     public readonly SessionSlot WithoutAnswer() =>
-        _kind == RefusedKind ? this : new SessionSlot { Sequence = Sequence, _revision = _revision, _kind = LostKind };
+        _kind == RefusedKind ? this : new SessionSlot { Sequence = Sequence, _revision = _revision, _kind = _lostKind, _lostKind = _lostKind };
 
     /// <summary>What the write was answered.</summary>
     /// <param name="compactedRevision">The oldest revision that can be read now.</param>
@@ -58,6 +64,12 @@ internal struct SessionSlot
             Revision = _revision,
             CompactedRevision = compactedRevision,
             IsPlainPut = _kind == PutKind,
+            Number = (long)(_kind switch
+            {
+                LostChangedKind => WriteEffect.Changed,
+                LostUnchangedKind => WriteEffect.Unchanged,
+                _ => WriteEffect.Unknown,
+            }),
         };
     }
 

@@ -11,7 +11,7 @@ namespace RaftKv.Machine;
 /// The session that has not written for longest is forgotten when there are more than <see cref="SessionsMax"/>, or when all together take more
 /// than <see cref="BytesMax"/>.
 /// </remarks>
-internal sealed class SessionTable
+internal sealed class SessionTable(int sessionsMax = SessionTable.SessionsMax)
 {
     /// <summary>Most sessions. Part of the format: every member must have the same.</summary>
     public const int SessionsMax = 1000;
@@ -30,9 +30,9 @@ internal sealed class SessionTable
     private long _bytes;
 
     /// <summary>Reads them from the store.</summary>
-    public static SessionTable Load(MvccWriteTransaction transaction)
+    public static SessionTable Load(MvccWriteTransaction transaction, int sessionsMax = SessionsMax)
     {
-        SessionTable table = new();
+        SessionTable table = new(sessionsMax);
         ReadOnlyMemory<byte> after = default;
         while (true)
         {
@@ -57,7 +57,7 @@ internal sealed class SessionTable
     /// <summary>Begins a session, in the place of the one that has not written for longest if there is no room.</summary>
     public Session Begin(long id, MvccWriteTransaction transaction)
     {
-        if (_sessions.Count == SessionsMax)
+        if (_sessions.Count == sessionsMax)
             ForgetOldest(transaction);
         Session begun = new(id);
         _sessions.Add(id, begun);

@@ -1,0 +1,95 @@
+using System.Buffers.Binary;
+using RaftKv.Storage.Disk;
+
+namespace RaftKv.Storage.Wal;
+
+/// <summary>
+/// Records outside an <see cref="ILogStore"/> how many flushes it has completed. A store that comes back with fewer has lost acknowledged
+/// changes, although all that it still holds is consistent.
+/// </summary>
+/// <remarks>
+/// Every flush is recorded before it is acknowledged, so the record is exact after a crash of the process. The file itself is flushed only
+/// every <see cref="FlushEvery"/> times, because that doubles the cost of a write. Those flushes alternate between two blocks, and the other
+/// records go to a third, so that a torn write destroys no more than itself.
+/// </remarks>
+internal sealed class FlushMark : IDisposable
+{
+    public const string FileName = "log.mark";
+
+    private const int FlushEvery = 16;
+    private const int BlockBytes = 4096;
+    private const int Blocks = 3;
+    private const int RecordBytes = 20;
+
+    private readonly IStorageDirectory _directory;
+    private readonly long _identity;
+    private IStorageFile? _file;
+    private bool _hasWritten;
+
+    // The block that the next flushed record may overwrite: the one with the older record.
+    private int _olderBlock;
+
+    /// <summary>Reads the record for a log. A missing or damaged file, or that of another log, counts as no flushes.</summary>
+    public FlushMark(IStorageDirectory directory, long identity)
+    {
+        (_directory, _identity) = (directory, identity);
+        if (!directory.Exists(FileName))
+            return;
+        using IStorageFile file = directory.Open(FileName);
+        long[] counts = [.. Enumerable.Range(0, Blocks).Select(block => Read(file, block))];
+        (Flushes, _olderBlock) = (counts.Max(), counts[0] <= counts[1] ? 0 : 1);
+    }
+
+    /// <summary>How many flushes the store is known to have completed.</summary>
+    public long Flushes { get; private set; }
+
+    public string Path => System.IO.Path.Combine(_directory.Path, FileName);
+
+    /// <summary>The store has completed a flush.</summary>
+    public void Record(long flushes)
+    {
+        _file ??= Open();
+        bool flushesFile = !_hasWritten || flushes % FlushEvery == 0;
+        Span<byte> record = stackalloc byte[RecordBytes];
+        BinaryPrimitives.WriteInt64LittleEndian(record[4..], _identity);
+        BinaryPrimitives.WriteInt64LittleEndian(record[12..], flushes);
+        BinaryPrimitives.WriteUInt32LittleEndian(record, Crc32C.Compute(record[4..]));
+        _file.Write((flushesFile ? _olderBlock : Blocks - 1) * BlockBytes, record);
+        if (flushesFile)
+        {
+            _file.Flush();
+            _olderBlock = 1 - _olderBlock;
+        }
+        (Flushes, _hasWritten) = (flushes, true);
+    }
+
+    public void Dispose() => _file?.Dispose();
+
+    private IStorageFile Open()
+    {
+        IStorageFile file = _directory.Exists(FileName) ? _directory.Open(FileName) : _directory.Create(FileName);
+        try
+        {
+            if (file.Length < Blocks * BlockBytes)
+                file.Write(file.Length, new byte[(Blocks * BlockBytes) - file.Length]);
+            _directory.Flush();
+            return file;
+        }
+        catch
+        {
+            file.Dispose();
+            throw;
+        }
+    }
+
+    private long Read(IStorageFile file, int block)
+    {
+        if (file.Length < (block * BlockBytes) + RecordBytes)
+            return 0;
+        Span<byte> record = stackalloc byte[RecordBytes];
+        file.ReadExactly(block * BlockBytes, record);
+        bool isOwn = BinaryPrimitives.ReadUInt32LittleEndian(record) == Crc32C.Compute(record[4..])
+            && BinaryPrimitives.ReadInt64LittleEndian(record[4..]) == _identity;
+        return isOwn ? BinaryPrimitives.ReadInt64LittleEndian(record[12..]) : 0;
+    }
+}

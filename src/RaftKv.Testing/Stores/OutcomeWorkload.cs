@@ -1,0 +1,170 @@
+using System.Globalization;
+using RaftKv.Coordination;
+using RaftKv.Raft;
+using RaftKv.Storage.Mvcc;
+using RaftKv.Testing.Scenarios;
+using RaftKv.Testing.World;
+using RaftKv.Transactions;
+
+namespace RaftKv.Testing.Stores;
+
+/// <summary>
+/// Writes through the APIs that are built on transactions, embedded and remote, and records what each caller is told in an
+/// <see cref="OutcomeLedger"/>. Several callers act at once, so that they conflict and share batches.
+/// </summary>
+internal sealed class OutcomeWorkload(KeyValueWorkload workload)
+{
+    private const int Callers = 3;
+    private const int OverloadMicrosMax = 2_500_000;
+    private const string Shared = OutcomeLedger.Prefix + "shared";
+    private const string Tally = OutcomeLedger.Prefix + "tally";
+
+    // A response with such a value is more than a session keeps.
+    private const int LargeBytes = 1100;
+
+    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(2);
+
+    private readonly OutcomeLedger _ledger = new();
+
+    // Clients that live for the whole run have sessions that are old enough to be evicted.
+    private readonly RemoteClient?[] _clients = new RemoteClient?[Callers];
+
+    public Task ActAsync(string client, SimulatedNode node, string kind, long number, SplittableRandom random)
+    {
+        if (kind == "overload")
+        {
+            node.OverloadedUntilMicros = workload.Now + random.Next(OverloadMicrosMax);
+            return Task.CompletedTask;
+        }
+        if (kind == "compact")
+            return CompactNewestAsync(client, node, number);
+        return Task.WhenAll(Enumerable.Range(0, kind is "take" or "guarded" ? 1 : Callers).Select(caller => CallAsync(
+            node, kind, FormattableString.Invariant($"{OutcomeLedger.Prefix}{kind}/{number}/"), caller, random.Fork($"{caller}"))));
+    }
+
+    public List<string> Judge(MvccStore store)
+    {
+        using MvccReadTransaction view = store.BeginRead();
+        List<string> breaches = [.. _ledger.Judge(view)];
+        long updates = OutcomeLedger.Puts(view, OutcomeLedger.Prefix + "update/");
+        if (!workload.WasDistorted && OutcomeLedger.Number(view, Tally) is var tally && tally != updates)
+            breaches.Add($"optimistic transactions are serializable: {updates} have committed an increment, but the sum is {tally}");
+        return breaches;
+    }
+
+    private static string Large(long number) => number.ToString(CultureInfo.InvariantCulture).PadLeft(LargeBytes, '0');
+
+    // Returns whether the store said that the caller's writes happened.
+    private static async Task<bool> WriteAsync(IKeyValueStore store, string kind, string action, string marker, int caller)
+    {
+        switch (kind)
+        {
+            case "put":
+                await store.PutAsync(marker, "").ConfigureAwait(false);
+                return true;
+            case "swap":
+                long seen = (await store.GetAsync(Shared).ConfigureAwait(false))?.ModRevision ?? 0;
+                Transaction swap = Transaction.When(Compare.ModRevision(Shared).Equal(seen))
+                    .Then(Operation.Get(Shared), Operation.Put(Shared, Large(seen)), Operation.Put(marker, "")).Else(Operation.Get(Shared));
+                return (await store.TransactAsync(swap).ConfigureAwait(false)).Succeeded;
+            case "update":
+                return await store.TransactAsync(async transaction =>
+                {
+                    transaction.Put(Tally, Large(OutcomeLedger.Number(await transaction.GetAsync(Tally).ConfigureAwait(false)) + 1));
+                    transaction.Put(marker, "");
+                    return true;
+                }).ConfigureAwait(false);
+            case "count":
+                await store.Counters.AddAsync(action, Digit(caller)).ConfigureAwait(false);
+                return true;
+            case "enqueue":
+                await store.Queues.EnqueueAsync(marker, "item"u8.ToArray()).ConfigureAwait(false);
+                return true;
+            case "take":
+                return await TakeAsync(store, action + "queue", marker).ConfigureAwait(false);
+            case "guarded":
+                return await WriteUnderLockAsync(store, action + "lock", marker).ConfigureAwait(false);
+            default:
+                throw new FormatException($"'{kind}' is no kind of write.");
+        }
+    }
+
+    // Each caller of a counter adds to a decimal digit of its own.
+    private static long Digit(int caller) => (long)Math.Pow(10, caller);
+
+    private static async Task<bool> TakeAsync(IKeyValueStore store, string queue, string marker)
+    {
+        // If the item is missing, the wait for it ends without one.
+        Task enqueued = store.Queues.EnqueueAsync(queue, KeyRange.Bytes(Large(0))).AsTask();
+        await enqueued.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (await HoldAsync(store.Queues.TakeAsync(queue, new WaitOptions { TimeToLive = Patience, WaitTimeout = Patience })).ConfigureAwait(false)
+            is not { } item)
+        {
+            return false;
+        }
+        await using (item.ConfigureAwait(false))
+            await item.CompleteAsync([Operation.Put(marker, ""), Operation.Get(Shared)]).ConfigureAwait(false);
+        return true;
+    }
+
+    private static async Task<bool> WriteUnderLockAsync(IKeyValueStore store, string name, string marker)
+    {
+        LockOptions options = new() { TimeToLive = Patience, WaitTimeout = Patience };
+        if (await HoldAsync(store.Locks.AcquireAsync(name, options)).ConfigureAwait(false) is not { } held)
+            return false;
+        await using (held.ConfigureAwait(false))
+            await held.TransactAsync(Transaction.Always(Operation.Put(marker, ""), Operation.Get(Shared))).ConfigureAwait(false);
+        return true;
+    }
+
+    // A caller that gets an exception holds nothing, so the exception must not say that the call was applied.
+    private static async Task<T?> HoldAsync<T>(ValueTask<T> taking)
+    {
+        try
+        {
+            return await taking.ConfigureAwait(false);
+        }
+        catch (RaftKvException failed) when (failed.Outcome != WriteOutcome.Applied)
+        {
+            return default;
+        }
+    }
+
+    // A member that lags applies the writes and their compaction in one batch, before any watch has seen them.
+    private async Task CompactNewestAsync(string client, SimulatedNode node, long number)
+    {
+        for (int put = 0; put < 2; put++)
+            await workload.CallAsync(client, node, FormattableString.Invariant($"put burst {number}.{put}")).ConfigureAwait(false);
+        if (node.IsWorking && workload.Trust(node).IsGiven)
+            await workload.CompactAsync(node, workload.Store(node).Status.Revision).ConfigureAwait(false);
+    }
+
+    private async Task CallAsync(SimulatedNode node, string kind, string action, int caller, SplittableRandom random)
+    {
+        if (kind == "sessions")
+        {
+            await new RemoteClient(workload, node, random).OpenSessionAsync().ConfigureAwait(false);
+            return;
+        }
+        bool isRemote = kind is not ("take" or "guarded") && random.Chance(0.5);
+        RemoteClient? client = isRemote ? _clients[caller] ??= new RemoteClient(workload, node, random) : null;
+        StateTrust trust = workload.Trust(node);
+        long misled = client?.MisleadingResponses ?? 0;
+        string marker = FormattableString.Invariant($"{action}{caller}");
+        OutcomeLedger.Entry entry = _ledger.Begin(
+            $"the {(isRemote ? "remote" : "embedded")} write {marker}",
+            view => kind == "count" ? OutcomeLedger.Number(view, action) / Digit(caller) % 10 : OutcomeLedger.Puts(view, marker));
+        Task<bool> writing = WriteAsync(client ?? (IKeyValueStore)workload.Store(node), kind, action, marker, caller);
+        await (client is null ? KeyValueWorkload.AwaitAsync(writing, node) : writing).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        bool isTrusted = client is null ? trust.IsGiven : client.MisleadingResponses == misled;
+        entry.IsJudged = () => isTrusted && !(kind == "count" && workload.WasDistorted);
+        entry.Outcome = writing.Exception?.InnerException switch
+        {
+            null when writing.IsCompletedSuccessfully => await writing.ConfigureAwait(false) ? WriteOutcome.Applied : WriteOutcome.NotApplied,
+            RaftKvException failed => failed.Outcome,
+            null or ObjectDisposedException => WriteOutcome.Unknown,
+            not SimulationException when workload.WasDistorted => WriteOutcome.Unknown,
+            var unexpected => throw new SimulationException($"{entry.What} failed: {unexpected}"),
+        };
+    }
+}

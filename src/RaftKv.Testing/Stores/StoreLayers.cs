@@ -1,0 +1,52 @@
+using RaftKv.Machine;
+using RaftKv.Node;
+using RaftKv.Storage.Mvcc;
+using RaftKv.Testing.Scenarios;
+
+namespace RaftKv.Testing.Stores;
+
+/// <summary>Sets a simulated store up for the <see cref="Layers"/> of a scenario, and checks the bound on its history.</summary>
+internal static class StoreLayers
+{
+    private const long HistoryBytesMax = 8192;
+
+    public static int SessionsMax(Layers layers) => layers.HasFlag(Layers.FewSessions) ? 3 : SessionTable.SessionsMax;
+
+    public static KeyValueStore Open(IRaftNode node, KeyValueStateMachine machine, Layers layers)
+    {
+        bool isTight = layers.HasFlag(Layers.TightBudget);
+        KeyValueStore store = KeyValueStore.Over(node, machine, new KeyValueStoreOptions
+        {
+            // The long timeout exceeds the node's own, so that writes in doubt are retried.
+            RequestTimeout = TimeSpan.FromSeconds(isTight ? 1 : 15),
+
+            // Watches find only some of what they missed in memory.
+            WatchCacheBytes = 4096,
+            HistoryBytesMax = layers.HasFlag(Layers.BoundedHistory) ? HistoryBytesMax : null,
+        });
+
+        // The smallest budget that the options allow would need megabytes of responses to use up.
+        if (isTight)
+            machine.AnswerBytesMax = 1;
+        return store;
+    }
+
+    /// <summary>Whether the history is within its bound. The leader measures it in steps, and before repairs, hence the margin.</summary>
+    public static bool IsHistoryBounded(MvccStore store, Layers layers) =>
+        !layers.HasFlag(Layers.BoundedHistory) || HistoryBytes(store) <= 2 * HistoryBytesMax;
+
+    /// <summary>Automatic compaction keeps seven eighths of the bound, less one measuring step and one revision.</summary>
+    /// <param name="store">A member's store.</param>
+    /// <param name="requested">The newest revision that a client has asked to compact.</param>
+    public static IEnumerable<string> JudgeHistory(MvccStore store, long requested)
+    {
+        if (store.CompactedRevision > Math.Max(1, requested) && HistoryBytes(store) is var kept && kept < HistoryBytesMax / 3)
+            yield return $"automatic compaction to revision {store.CompactedRevision} has left {kept} of {HistoryBytesMax} bytes of history";
+    }
+
+    private static long HistoryBytes(MvccStore store)
+    {
+        using MvccReadTransaction view = store.BeginRead();
+        return view.MeasureHistory(view.CompactedRevision + 1, long.MaxValue, out _);
+    }
+}

@@ -1,0 +1,150 @@
+using System.Security.Cryptography;
+using RaftKv.Storage.Disk;
+using RaftKv.Storage.Wal;
+using RaftKv.Testing.Disk;
+
+namespace RaftKv.Testing.World;
+
+/// <summary>
+/// An application's log store on a simulated disk. Like SQLite's write-ahead log, it writes each flush as one frame with a checksum, and takes
+/// the first damaged frame for the end.
+/// </summary>
+/// <remarks>It is never closed: the end of the simulated process closes its file.</remarks>
+internal sealed class SimulatedLogStore : ILogStore
+{
+    /// <summary>The file, from the root of the member's disk.</summary>
+    public const string Path = "journal";
+
+    private const int HeaderBytes = sizeof(int) + SHA256.HashSizeInBytes;
+
+    // The member's record of its flushes may be this far behind after a power cut.
+    private const int UnrecordedFramesMax = 17;
+
+    private readonly IStorageFile _file;
+    private readonly List<Change> _pending = [];
+    private readonly Dictionary<(long Group, long Index), byte[]> _entries = [];
+    private readonly Dictionary<long, byte[]> _states = [];
+    private readonly bool _hasLostFlushes;
+    private long _end;
+
+    private SimulatedLogStore(IStorageDirectory root)
+    {
+        _file = root.Exists(Path) ? root.Open(Path) : root.Create(Path);
+        root.Flush();
+        byte[] all = new byte[_file.Length];
+        _file.ReadExactly(0, all);
+        (int Start, int End) last = default;
+        foreach ((int start, int end) in Frames(all))
+        {
+            using BinaryReader reader = new(new MemoryStream(all, start + HeaderBytes, end - start - HeaderBytes));
+            while (reader.BaseStream.Position < reader.BaseStream.Length)
+                Apply(new Change((Kind)reader.ReadByte(), reader.ReadInt64(), reader.ReadInt64(), reader.ReadBytes(reader.ReadInt32())));
+            last = (start, end);
+        }
+
+        int damagedBytes = all.Length - last.End >= HeaderBytes ? BitConverter.ToInt32(all, last.End) : -1;
+        _hasLostFlushes = damagedBytes >= 0 && damagedBytes < all.Length
+            && Frames(all, last.End + HeaderBytes + damagedBytes).Count() >= UnrecordedFramesMax;
+
+        // After a failed flush, the last frame may be in the cache only.
+        _file.SetLength(_end = last.End);
+        _file.Write(last.Start, all.AsSpan(last.Start..last.End));
+        _file.Flush();
+    }
+
+    private enum Kind : byte
+    {
+        Append,
+        Truncate,
+        Release,
+        State,
+    }
+
+    /// <summary>Opens the log in the store of a member's disk, or creates it.</summary>
+    public static WriteAheadLog OpenLog(IStorageDirectory root, long identity)
+    {
+        SimulatedLogStore store = new(root);
+        if (store._end == 0)
+            WriteAheadLog.Create(store, identity);
+        WriteAheadLog log = WriteAheadLog.OpenExisting(store, root)!;
+        return store._hasLostFlushes && log.Recovery.Damage.Count == 0
+            ? throw new SimulationException("A log store has lost flushes that it had acknowledged, and the member has not noticed.")
+            : log;
+    }
+
+    /// <summary>The bytes of the file in which damage must be detected, even after a power cut. Without the first frame there is no log.</summary>
+    public static (long From, long To) DetectableRange(SimulatedDisk flushed) =>
+        flushed.Files().Contains(Path) && Frames(flushed.ReadFile(Path)).SkipLast(UnrecordedFramesMax).ToArray() is [var first, .., var last]
+            ? (first.End, last.End)
+            : default;
+
+    public void Append(long group, long index, ReadOnlySpan<byte> entry) => _pending.Add(new Change(Kind.Append, group, index, entry.ToArray()));
+
+    public void Truncate(long group, long first) => _pending.Add(new Change(Kind.Truncate, group, first, []));
+
+    public void Release(long group, long last) => _pending.Add(new Change(Kind.Release, group, last, []));
+
+    public void WriteHardState(long group, ReadOnlySpan<byte> state) => _pending.Add(new Change(Kind.State, group, 0, state.ToArray()));
+
+    public byte[]? ReadHardState(long group) => _states.GetValueOrDefault(group)?.ToArray();
+
+    public IEnumerable<byte[]> Read(long group, long first, long last)
+    {
+        for (long index = first; index <= last && _entries.TryGetValue((group, index), out byte[]? entry); index++)
+            yield return [.. entry];
+    }
+
+    public void Flush()
+    {
+        using MemoryStream body = new();
+        using BinaryWriter writer = new(body);
+        foreach (Change change in _pending)
+        {
+            writer.Write((byte)change.Kind);
+            writer.Write(change.Group);
+            writer.Write(change.Index);
+            writer.Write(change.Bytes.Length);
+            writer.Write(change.Bytes);
+            Apply(change);
+        }
+        _pending.Clear();
+        byte[] bytes = body.ToArray();
+        _file.Write(_end, [.. BitConverter.GetBytes(bytes.Length), .. SHA256.HashData(bytes), .. bytes]);
+        _end += HeaderBytes + bytes.Length;
+        _file.Flush();
+    }
+
+    public void Dispose() => _file.Dispose();
+
+    private static IEnumerable<(int Start, int End)> Frames(byte[] all, int from = 0)
+    {
+        for (int at = from; all.Length - at >= HeaderBytes;)
+        {
+            int length = BitConverter.ToInt32(all, at);
+            if (length < 0 || length > all.Length - at - HeaderBytes
+                || !all.AsSpan(at + sizeof(int), SHA256.HashSizeInBytes).SequenceEqual(SHA256.HashData(all.AsSpan(at + HeaderBytes, length))))
+            {
+                yield break;
+            }
+            yield return (at, at += HeaderBytes + length);
+        }
+    }
+
+    private void Apply(Change change)
+    {
+        if (change.Kind == Kind.State)
+            _states[change.Group] = change.Bytes;
+        else if (change.Kind == Kind.Append)
+            _entries.Add((change.Group, change.Index), change.Bytes);
+        else
+            Remove(change.Group, index => change.Kind == Kind.Release ? index <= change.Index : index >= change.Index);
+    }
+
+    private void Remove(long group, Func<long, bool> isRemoved)
+    {
+        foreach ((long, long) key in _entries.Keys.Where(key => key.Group == group && isRemoved(key.Index)).ToArray())
+            _entries.Remove(key);
+    }
+
+    private sealed record Change(Kind Kind, long Group, long Index, byte[] Bytes);
+}

@@ -1,0 +1,49 @@
+using RaftKv.Transactions;
+
+namespace RaftKv;
+
+/// <summary>The status texts by which a server reports the outcome of a remote write. Clients match them exactly, so none may change.</summary>
+internal static class WriteStatuses
+{
+    /// <summary>The write was not run, because its session is unknown or cannot be used for it.</summary>
+    public const string NoSession = "raftkv: the session of the write is not known";
+
+    /// <summary>The write has run and its response is lost. Servers of 0.1 also send this for a transaction that changed nothing.</summary>
+    public const string AnswerNotKept =
+        "raftkv: the write has run, but its answer was too large to be kept; a transaction may have taken either branch";
+
+    /// <summary>The write was refused because of the size of its response.</summary>
+    public const string AnswerTooLarge = "raftkv: the answer would be too large; nothing was changed";
+
+    /// <summary>The transaction has changed the store and its response is lost.</summary>
+    public const string Changed = "raftkv: the transaction has changed the store, but its response was too large to keep";
+
+    /// <summary>The write has changed nothing and its response is lost. It may be sent again under a new sequence number.</summary>
+    public const string Unchanged = "raftkv: the write has changed nothing, and its response was too large to keep; send it as a new write";
+
+    /// <summary>The transaction has run, and both its response and its effect are lost.</summary>
+    public const string BranchUnknown = "raftkv: the transaction has run, but its response was too large to keep; it may have taken either branch";
+
+    /// <summary>etcd's refusal under load.</summary>
+    public const string TooManyRequests = "etcdserver: too many requests";
+
+    /// <summary>A witness refuses every request.</summary>
+    public const string Witness = "etcdserver: rpc not supported for witness: it stores no data; use another member";
+
+    /// <summary>The status for a write in a session that failed with <see cref="RaftKvError.AnswerTooLarge"/>.</summary>
+    public static string OfLostResponse(RaftKvException failed, Operation write) => failed.Outcome switch
+    {
+        WriteOutcome.Applied => write is TransactionOperation ? Changed : AnswerNotKept,
+        WriteOutcome.Unknown => BranchUnknown,
+        _ => failed.InnerException is RaftKvException { Error: RaftKvError.Busy } ? Unchanged : AnswerTooLarge,
+    };
+
+    /// <summary>
+    /// The error to report in etcd's terms. Clients take most of etcd's errors as proof that nothing was written, so a write that may have
+    /// happened is reported as a timeout, whatever its last attempt failed with.
+    /// </summary>
+    public static RaftKvError ErrorToReport(RaftKvException failed) =>
+        failed.Outcome == WriteOutcome.NotApplied || failed.Error is RaftKvError.NoLeader or RaftKvError.Stopped or RaftKvError.AnswerTooLarge
+            ? failed.Error
+            : RaftKvError.Timeout;
+}

@@ -1,0 +1,22 @@
+using RaftKv.Etcd.Errors;
+
+namespace RaftKv.Etcd.Tests;
+
+/// <summary>Clients take most of etcd's errors as proof that nothing was written.</summary>
+public sealed class ErrorMapTests
+{
+    [Fact]
+    public void A_write_in_doubt_is_never_reported_as_refused()
+    {
+        RaftKvError[] ambiguous = [RaftKvError.NoLeader, RaftKvError.Stopped, RaftKvError.AnswerTooLarge];
+
+        Assert.All(Enum.GetValues<RaftKvError>().Except(ambiguous), static error => Assert.Equal(
+            (error, EtcdStatus.TimedOut),
+            (error, ErrorMap.Translate(new RaftKvException("In doubt.", WriteOutcome.Unknown) { Error = error }, isRead: false))));
+    }
+
+    [Fact]
+    public void A_write_that_was_refused_as_busy_is_reported_so() => Assert.Equal(
+        EtcdStatus.TooManyRequests,
+        ErrorMap.Translate(new RaftKvException("Busy.", WriteOutcome.NotApplied) { Error = RaftKvError.Busy }, isRead: false));
+}
