@@ -63,7 +63,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         Alarms = new StoreAlarms(node, machine, _proposer);
         History = new HistorySize(node, _reader, options);
         Records = new StoreRecords(_reader, _proposer);
-        if (options.Backup is { } backup && !HasOneThread)
+        if (options.Backup is { } backup)
             _backups = new BackupKeeper(node, machine, _reader, Records, new BackupSettings(options, backup));
         _keeper = new StoreKeeper(node, machine, guard, _proposer, History, options)
         {
@@ -99,6 +99,8 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     internal WatchHub Watches { get; }
 
     internal HistorySize History { get; }
+
+    internal BackupKeeper? Backups => _backups;
 
     internal ObjectHost Objects { get; }
 
@@ -687,7 +689,13 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     public ValueTask DisposeAsync()
     {
         Interlocked.CompareExchange(ref _closingSince, Math.Max(1, _time.GetTimestamp()), 0);
-        return new ValueTask(_node.StopAsync(CloseMachineAsync));
+        return new ValueTask(_backups is null || HasOneThread ? _node.StopAsync(CloseMachineAsync) : SaveAndStopAsync(_backups));
+    }
+
+    private async Task SaveAndStopAsync(BackupKeeper backups)
+    {
+        await backups.SaveLastAsync(_stopTimeout / 2).InPlace();
+        await _node.StopAsync(CloseMachineAsync).InPlace();
     }
 
     // Only once the node has stopped: until then somebody may wait for an answer.

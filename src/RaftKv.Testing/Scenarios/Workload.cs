@@ -93,7 +93,13 @@ public abstract class Workload
     /// <param name="micros">Microseconds.</param>
     protected Task DelayAsync(long micros) => Run.DelayAsync(micros);
 
-    /// <summary>Adds the workload's own layers and steps to a random scenario.</summary>
+    /// <summary>The cluster of the run.</summary>
+    internal SimulatedCluster Cluster => Run.Cluster;
+
+    /// <summary>Fails the run if a task that nobody awaits throws.</summary>
+    internal void Guard(Task task) => _ = Run.GuardAsync(task);
+
+    /// <summary>Adds steps to a scenario that was drawn.</summary>
     internal virtual Scenario Extend(Scenario scenario) => scenario;
 
     /// <inheritdoc cref="Scenario.Layers"/>

@@ -5,6 +5,7 @@ using RaftKv.Raft;
 using RaftKv.Storage;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;
+using RaftKv.Testing.Backups;
 using RaftKv.Testing.Checkers;
 using RaftKv.Testing.Histories;
 using RaftKv.Testing.Scenarios;
@@ -50,6 +51,7 @@ public sealed class KeyValueWorkload : Workload
     private readonly SplittableRandom _random = new(0x7761746368);
     private long _lastRevision = 1;
     private long _compacted;
+    private BackupRun? _backups;
 
     /// <inheritdoc/>
     public override bool IsUndecided { get; protected set; }
@@ -76,6 +78,7 @@ public sealed class KeyValueWorkload : Workload
         foreach (HeldView view in _views.Where(view => view.Member == member))
             view.Dispose();
         _views.RemoveAll(view => view.Member == member);
+        _backups?.Close(member);
         if (_stores.Remove(member, out (IRaftNode, KeyValueStore Store) open))
             _ = open.Store.DisposeAsync().AsTask();
         else
@@ -100,6 +103,7 @@ public sealed class KeyValueWorkload : Workload
         return words.Split(' ') switch
         {
             ["watch", var pause] => Watch(client, pause).FollowAsync(node),
+            ["backup", .. var step] => BackupAsync(step, node, random),
             ["open"] => OpenAccountsAsync(client, node),
             ["outcome", var kind, var number] => Outcomes.ActAsync(client, node, kind, Number(number), random),
             ["put", var key, var value] => CallAsync(client, node, $"put {key} {value}"),
@@ -141,7 +145,7 @@ public sealed class KeyValueWorkload : Workload
     public override bool IsSettled()
     {
         long revision = Nodes.Where(node => node.IsWorking).Max(node => Machine(node).Store.Revision);
-        return _watchers.TrueForAll(watcher => watcher.Next == revision + 1) && HaveLeasesEnded()
+        return _watchers.TrueForAll(watcher => watcher.Next == revision + 1) && HaveLeasesEnded() && _backups?.IsSettled() != false
             && SoundMembers().All(node => StoreLayers.IsHistoryBounded(Machine(node).Store, Layers));
     }
 
@@ -171,10 +175,21 @@ public sealed class KeyValueWorkload : Workload
         IReadOnlyList<IHistoryChecker> all = HistoryCheckers.All;
         IReadOnlyList<string> found = HistoryCheckers.Check(History, [.. all, .. more]);
         IsUndecided = all.OfType<LinearizableCalls>().Any(calls => calls.Undecided > 0);
+        if (breaches.Count + found.Count == 0)
+            _backups?.Judge();
         return [.. breaches, .. found];
     }
 
-    internal override Scenario Extend(Scenario scenario) => OutcomeSteps.Extend(scenario);
+    /// <inheritdoc/>
+    public override void Check(SimulatedNode node)
+    {
+        // Whoever leads saves the backups, which takes a store over each member.
+        if (_backups is not null && node is { IsWorking: true })
+            _ = Store(node);
+        _backups?.Look();
+    }
+
+    internal override Scenario Extend(Scenario scenario) => OutcomeSteps.Extend(BackupRun.Extend(scenario));
 
     internal void Record(Func<long, HistoryEvent> happened) => History.Add(happened(NowMicros));
 
@@ -214,9 +229,29 @@ public sealed class KeyValueWorkload : Workload
     {
         if (_stores.TryGetValue(node.Id, out (IRaftNode Requests, KeyValueStore Store) known) && known.Requests == node.Requests)
             return known.Store;
-        KeyValueStore store = StoreLayers.Open(node.Requests!, Machine(node), Layers);
+        KeyValueStore store = KeyValueStore.Over(node.Requests!, Machine(node), Options(node));
+        StoreLayers.LimitResponses(Machine(node), Layers);
         _stores[node.Id] = (node.Requests!, store);
         return store;
+    }
+
+    // Watches find some of what they missed in memory.
+    private KeyValueStoreOptions Options(SimulatedNode node) => new()
+    {
+        RequestTimeout = StoreLayers.RequestTimeout(Layers),
+        HistoryBytesMax = Layers.HasFlag(Layers.BoundedHistory) ? StoreLayers.HistoryBytesMax : null,
+        WatchCacheBytes = 4096,
+        Backup = _backups?.Site.Options(node),
+        TimeProvider = _backups?.Site.Clock(node) ?? TimeProvider.System,
+    };
+
+    private Task BackupAsync(string[] step, SimulatedNode node, SplittableRandom random)
+    {
+        if (step is ["on", var streams])
+            _backups = new BackupRun(this, canSeek: streams == "seeks");
+        else
+            _backups?.Act(step, node, Store(node), random);
+        return Task.CompletedTask;
     }
 
     // Whoever leads ends them, which takes a store over each member.

@@ -1,5 +1,4 @@
 using RaftKv.Machine;
-using RaftKv.Node;
 using RaftKv.Storage.Mvcc;
 using RaftKv.Testing.Scenarios;
 
@@ -8,27 +7,18 @@ namespace RaftKv.Testing.Stores;
 /// <summary>Sets a simulated store up for the <see cref="Layers"/> of a scenario, and checks the bound on its history.</summary>
 internal static class StoreLayers
 {
-    private const long HistoryBytesMax = 8192;
+    public const long HistoryBytesMax = 8192;
 
     public static int SessionsMax(Layers layers) => layers.HasFlag(Layers.FewSessions) ? 3 : SessionTable.SessionsMax;
 
-    public static KeyValueStore Open(IRaftNode node, KeyValueStateMachine machine, Layers layers)
+    /// <summary>The long timeout exceeds the node's own, so that writes in doubt are retried. The short one ends retries early.</summary>
+    public static TimeSpan RequestTimeout(Layers layers) => TimeSpan.FromSeconds(layers.HasFlag(Layers.TightBudget) ? 1 : 15);
+
+    /// <summary>The smallest budget that the options allow would take megabytes of responses to use up, so its share is set directly.</summary>
+    public static void LimitResponses(KeyValueStateMachine machine, Layers layers)
     {
-        bool isTight = layers.HasFlag(Layers.TightBudget);
-        KeyValueStore store = KeyValueStore.Over(node, machine, new KeyValueStoreOptions
-        {
-            // The long timeout exceeds the node's own, so that writes in doubt are retried.
-            RequestTimeout = TimeSpan.FromSeconds(isTight ? 1 : 15),
-
-            // Watches find only some of what they missed in memory.
-            WatchCacheBytes = 4096,
-            HistoryBytesMax = layers.HasFlag(Layers.BoundedHistory) ? HistoryBytesMax : null,
-        });
-
-        // The smallest budget that the options allow would need megabytes of responses to use up.
-        if (isTight)
+        if (layers.HasFlag(Layers.TightBudget))
             machine.AnswerBytesMax = 1;
-        return store;
     }
 
     /// <summary>Whether the history is within its bound. The leader measures it in steps, and before repairs, hence the margin.</summary>
