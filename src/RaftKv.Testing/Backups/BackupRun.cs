@@ -31,11 +31,11 @@ internal sealed class BackupRun
     private int _faults;
     private bool _areObjectsSound = true;
 
-    public BackupRun(Workload workload, bool canSeek)
+    public BackupRun(Workload workload, bool canSeek, int sessionsMax)
     {
         (_workload, _random) = (workload, workload.Cluster.Random.Fork("restores"));
         DateTimeOffset start = new(2030, 1, 1, 0, 0, 0, TimeSpan.Zero);
-        Site = new BackupSite(workload.Cluster, new SimulatedTarget { CanSeek = canSeek }, new StateLedger(null), start)
+        Site = new BackupSite(workload.Cluster, new SimulatedTarget { CanSeek = canSeek }, new StateLedger(null, sessionsMax), start)
         {
             IsTrusted = node => workload.Trust(node).IsGiven,
         };

@@ -1,4 +1,5 @@
 using RaftKv.Backups;
+using RaftKv.Machine;
 using RaftKv.Node;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;
@@ -7,7 +8,8 @@ namespace RaftKv.Testing.Backups;
 
 /// <summary>Every state that a cluster has had, found by applying its committed commands one at a time to a store that no fault touches.</summary>
 /// <param name="origin">The store's file when the cluster began; null for an empty store.</param>
-internal sealed class StateLedger(byte[]? origin) : ICommandResults
+/// <param name="sessionsMax">How many sessions the cluster keeps, which decides whether some commands run.</param>
+internal sealed class StateLedger(byte[]? origin, int sessionsMax = SessionTable.SessionsMax) : ICommandResults
 {
     public static readonly MvccOptions Files = new() { PageSizeBytes = 1024, CacheBytes = 1 << 20, ReserveBytes = 0 };
 
@@ -32,7 +34,7 @@ internal sealed class StateLedger(byte[]? origin) : ICommandResults
     /// <summary>The ledger of a copy of the cluster's directory that is made now.</summary>
     public StateLedger Copy()
     {
-        StateLedger copy = new(origin);
+        StateLedger copy = new(origin, sessionsMax);
         copy._commands.AddRange(_commands);
         return copy;
     }
@@ -53,7 +55,7 @@ internal sealed class StateLedger(byte[]? origin) : ICommandResults
             using IStorageFile file = directory.Create(MvccStore.FileName);
             file.Write(0, origin);
         }
-        using KeyValueStateMachine machine = new(directory, Files, wakesWatchesInline: true);
+        using KeyValueStateMachine machine = new(directory, Files, wakesWatchesInline: true) { SessionsMax = sessionsMax };
         for (int next = 0; next <= _commands.Count; next++)
         {
             if (next > 0)

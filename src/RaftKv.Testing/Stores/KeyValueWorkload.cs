@@ -248,7 +248,7 @@ public sealed class KeyValueWorkload : Workload
     private Task BackupAsync(string[] step, SimulatedNode node, SplittableRandom random)
     {
         if (step is ["on", var streams])
-            _backups = new BackupRun(this, canSeek: streams == "seeks");
+            _backups = new BackupRun(this, canSeek: streams == "seeks", StoreLayers.SessionsMax(Layers));
         else
             _backups?.Act(step, node, Store(node), random);
         return Task.CompletedTask;
