@@ -98,6 +98,9 @@ internal sealed class RemoteClient(KeyValueWorkload workload, SimulatedNode firs
     {
         WriteSlot slot = default;
         (bool usesSession, bool isInDoubt) = (true, false);
+
+        // Stands for the deadline, which may come after any attempt.
+        int attemptsMax = 1 + random.Next(AttemptsMax);
         try
         {
             for (int attempt = 1; ; attempt++)
@@ -121,7 +124,7 @@ internal sealed class RemoteClient(KeyValueWorkload workload, SimulatedNode firs
                 Verdict verdict =
                     status == NotSent ? Verdicts.Refusal(RaftKvError.Timeout, Retry.Later) : Verdicts.Find(status) ?? Verdicts.NoResponse;
                 isInDoubt = verdict.LeavesDoubt(isInDoubt);
-                if (verdict.Retry == Retry.Never || (isInDoubt && !usesSession) || attempt >= AttemptsMax)
+                if (verdict.Retry == Retry.Never || (isInDoubt && !usesSession) || attempt >= attemptsMax)
                     throw new RaftKvException(status, verdict.OutcomeFor(isInDoubt)) { Error = verdict.Error };
                 await workload.PauseAsync(random.Next(PauseMicrosMax)).ConfigureAwait(false);
             }
