@@ -77,15 +77,11 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
     {
         // From here on a compaction takes nothing from it that the window has.
         watcher.HasBegun = watcher.Next > reader.CompactedRevision;
-        bool begins;
         lock (_lock)
         {
             _watches++;
             _cover = _cover.With(watcher);
-            begins = BeginFollowing();
         }
-        if (begins)
-            _ = FollowAsync();
     }
 
     /// <summary>Reads the changes that a compaction is about to remove into the window, as far as they fit, on the applying thread.</summary>
@@ -157,7 +153,10 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
         {
             if (signal.ClosedBy is not null || reader.IsWitness)
                 return false;
-            begins = BeginFollowing();
+            begins = !_isFollowing;
+            _isFollowing = true;
+            if (begins && _window.End <= signal.Revision)
+                Forget(signal.Revision + 1);
             waits = watcher.Next >= _window.End;
             if (waits)
                 _index.Add(watcher);
@@ -207,16 +206,6 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
         batch ??= ReadStore(watcher);
         (watcher.Next, watcher.HasBegun) = (batch.Revision + 1, true);
         return batch;
-    }
-
-    // Whether the caller has to start the loop that follows the store, once it has left the lock.
-    private bool BeginFollowing()
-    {
-        if (_isFollowing)
-            return false;
-        if (_window.End <= signal.Revision)
-            Forget(signal.Revision + 1);
-        return _isFollowing = true;
     }
 
     private bool IsBehind(MvccStore store)
