@@ -84,6 +84,11 @@ internal sealed class RemoteClient(KeyValueWorkload workload, SimulatedNode firs
     private static async ValueTask<OperationResult?> WritePlainAsync(KeyValueStore store, Operation write) =>
         await store.Objects.Proposer.RunAsync<OperationResult>(write, default).ConfigureAwait(false);
 
+    // No run opens as many sessions as the table holds by default.
+    private string Evicted(WriteId id) => workload.Layers.HasFlag(Layers.FewSessions) || workload.WasDistorted
+        ? WriteStatuses.NoSession
+        : throw new SimulationException($"Session {id.Session} is unknown although the table has room for all sessions.");
+
     private async ValueTask<T> ReadAsync<T>(Func<KeyValueStore, ValueTask<T>> read)
     {
         for (int attempt = 0; attempt < AttemptsMax; attempt++)
@@ -115,7 +120,7 @@ internal sealed class RemoteClient(KeyValueWorkload workload, SimulatedNode firs
                     store => isOnce ? store.WriteOnceAsync(write, id) : WritePlainAsync(store, write), isOnce ? write : null).ConfigureAwait(false);
                 if (result is not null)
                     return result;
-                status ??= WriteStatuses.NoSession;
+                status ??= Evicted(id);
                 if (usesSession && slot.Failed(status, isInDoubt) is not Resend.ByVerdict and var next)
                 {
                     usesSession = next == Resend.InNewSession;
