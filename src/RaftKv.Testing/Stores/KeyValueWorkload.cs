@@ -62,9 +62,14 @@ public sealed class KeyValueWorkload : Workload
     /// <inheritdoc/>
     protected override int FormatMax => Builds.KeyValueFormatMax;
 
+    private OutcomeWorkload Outcomes => field ??= new OutcomeWorkload(this);
+
     /// <inheritdoc/>
     public override IStateMachine Open(NodeId member, IStorageDirectory directory) =>
-        new KeyValueStateMachine(directory, member.Value % 2 == 0 ? FilesOfLarge : Files, wakesWatchesInline: true);
+        new KeyValueStateMachine(directory, member.Value % 2 == 0 ? FilesOfLarge : Files, wakesWatchesInline: true)
+        {
+            SessionsMax = StoreLayers.SessionsMax(Layers),
+        };
 
     /// <inheritdoc/>
     public override void Close(NodeId member, IStateMachine machine)
@@ -100,6 +105,7 @@ public sealed class KeyValueWorkload : Workload
             ["watch", var pause] => Watch(client, pause).FollowAsync(node),
             ["backup", .. var step] => BackupAsync(step, node, random),
             ["open"] => OpenAccountsAsync(client, node),
+            ["outcome", var kind, var number] => Outcomes.ActAsync(client, node, kind, Number(number), random),
             ["put", var key, var value] => CallAsync(client, node, $"put {key} {value}"),
             ["del", var key] => CallAsync(client, node, $"del {key}"),
             ["get", var key] => CallAsync(client, node, $"get {key}"),
@@ -139,7 +145,8 @@ public sealed class KeyValueWorkload : Workload
     public override bool IsSettled()
     {
         long revision = Nodes.Where(node => node.IsWorking).Max(node => Machine(node).Store.Revision);
-        return _watchers.TrueForAll(watcher => watcher.Next == revision + 1) && HaveLeasesEnded() && _backups?.IsSettled() != false;
+        return _watchers.TrueForAll(watcher => watcher.Next == revision + 1) && HaveLeasesEnded() && _backups?.IsSettled() != false
+            && SoundMembers().All(node => StoreLayers.IsHistoryBounded(Machine(node).Store, Layers));
     }
 
     /// <inheritdoc/>
@@ -158,6 +165,9 @@ public sealed class KeyValueWorkload : Workload
         {
             Record(State(node));
             breaches.AddRange(KeysLeft(node));
+            breaches.AddRange(Outcomes.Judge(Machine(node).Store));
+            if (!WasDistorted)
+                breaches.AddRange(StoreLayers.JudgeHistory(Machine(node).Store, _compacted));
             breaches.AddRange(Machine(node).Store.Check().Defects.Select(defect => $"member {node.Id}: {defect}"));
         }
         const long Total = StoreActions.Accounts * StoreActions.OpeningBalance;
@@ -179,7 +189,7 @@ public sealed class KeyValueWorkload : Workload
         _backups?.Look();
     }
 
-    internal override Scenario Extend(Scenario scenario) => BackupRun.Extend(scenario);
+    internal override Scenario Extend(Scenario scenario) => OutcomeSteps.Extend(BackupRun.Extend(scenario));
 
     internal void Record(Func<long, HistoryEvent> happened) => History.Add(happened(NowMicros));
 
@@ -220,14 +230,16 @@ public sealed class KeyValueWorkload : Workload
         if (_stores.TryGetValue(node.Id, out (IRaftNode Requests, KeyValueStore Store) known) && known.Requests == node.Requests)
             return known.Store;
         KeyValueStore store = KeyValueStore.Over(node.Requests!, Machine(node), Options(node));
+        StoreLayers.LimitResponses(Machine(node), Layers);
         _stores[node.Id] = (node.Requests!, store);
         return store;
     }
 
-    // The timeout is longer than the members' own, so that writes of unknown outcome are retried. Watches find some of what they missed in memory.
+    // Watches find some of what they missed in memory.
     private KeyValueStoreOptions Options(SimulatedNode node) => new()
     {
-        RequestTimeout = TimeSpan.FromSeconds(15),
+        RequestTimeout = StoreLayers.RequestTimeout(Layers),
+        HistoryBytesMax = Layers.HasFlag(Layers.BoundedHistory) ? StoreLayers.HistoryBytesMax : null,
         WatchCacheBytes = 4096,
         Backup = _backups?.Site.Options(node),
         TimeProvider = _backups?.Site.Clock(node) ?? TimeProvider.System,
@@ -236,7 +248,7 @@ public sealed class KeyValueWorkload : Workload
     private Task BackupAsync(string[] step, SimulatedNode node, SplittableRandom random)
     {
         if (step is ["on", var streams])
-            _backups = new BackupRun(this, canSeek: streams == "seeks");
+            _backups = new BackupRun(this, canSeek: streams == "seeks", StoreLayers.SessionsMax(Layers));
         else
             _backups?.Act(step, node, Store(node), random);
         return Task.CompletedTask;
@@ -294,7 +306,7 @@ public sealed class KeyValueWorkload : Workload
     private string Seen(string key) => $"{key}={_lastSeen.GetValueOrDefault(key) ?? "-"}";
 
     // One call with its answer in the history; null when there was none.
-    private async Task<StoreAnswer?> CallAsync(string client, SimulatedNode node, string text)
+    internal async Task<StoreAnswer?> CallAsync(string client, SimulatedNode node, string text)
     {
         StoreCall call = StoreCall.Parse(text);
         if (!node.IsWorking)
@@ -323,7 +335,7 @@ public sealed class KeyValueWorkload : Workload
     }
 
     // Ends with the answer, or when the member's process is gone: what the library waits for there then never comes.
-    private static async Task AwaitAsync(Task asked, SimulatedNode node)
+    internal static async Task AwaitAsync(Task asked, SimulatedNode node)
     {
         TaskCompletionSource over = new();
         void End() => over.TrySetResult();
@@ -341,7 +353,8 @@ public sealed class KeyValueWorkload : Workload
             SimulationException => null,
             _ when !trust.IsGiven => !call.IsReadOnly,
             RaftKvException known => known.Outcome != WriteOutcome.NotApplied && !call.IsReadOnly,
-            CompactedException compacted when compacted.RequestedRevision == call.AtRevision && call.AtRevision < _compacted => false,
+            CompactedException compacted when compacted.RequestedRevision == call.AtRevision
+                && call.AtRevision < (Layers.HasFlag(Layers.BoundedHistory) ? compacted.CompactedRevision : _compacted) => false,
             ObjectDisposedException => !call.IsReadOnly,
             _ => null,
         };
@@ -439,7 +452,7 @@ public sealed class KeyValueWorkload : Workload
             view.Dispose();
     }
 
-    private async Task CompactAsync(SimulatedNode node, long revision)
+    internal async Task CompactAsync(SimulatedNode node, long revision)
     {
         _compacted = Math.Max(_compacted, revision);
         StateTrust trust = Trust(node);

@@ -1,0 +1,42 @@
+using RaftKv.Machine;
+using RaftKv.Storage.Mvcc;
+using RaftKv.Testing.Scenarios;
+
+namespace RaftKv.Testing.Stores;
+
+/// <summary>Sets a simulated store up for the <see cref="Layers"/> of a scenario, and checks the bound on its history.</summary>
+internal static class StoreLayers
+{
+    public const long HistoryBytesMax = 8192;
+
+    public static int SessionsMax(Layers layers) => layers.HasFlag(Layers.FewSessions) ? 3 : SessionTable.SessionsMax;
+
+    /// <summary>The long timeout exceeds the node's own, so that writes in doubt are retried. The short one ends retries early.</summary>
+    public static TimeSpan RequestTimeout(Layers layers) => TimeSpan.FromSeconds(layers.HasFlag(Layers.TightBudget) ? 1 : 15);
+
+    /// <summary>The smallest budget that the options allow would take megabytes of responses to use up, so its share is set directly.</summary>
+    public static void LimitResponses(KeyValueStateMachine machine, Layers layers)
+    {
+        if (layers.HasFlag(Layers.TightBudget))
+            machine.AnswerBytesMax = 1;
+    }
+
+    /// <summary>Whether the history is within its bound. The leader measures it in steps, and before repairs, hence the margin.</summary>
+    public static bool IsHistoryBounded(MvccStore store, Layers layers) =>
+        !layers.HasFlag(Layers.BoundedHistory) || HistoryBytes(store) <= 2 * HistoryBytesMax;
+
+    /// <summary>Automatic compaction keeps seven eighths of the bound, less one measuring step and one revision.</summary>
+    /// <param name="store">A member's store.</param>
+    /// <param name="requested">The newest revision that a client has asked to compact.</param>
+    public static IEnumerable<string> JudgeHistory(MvccStore store, long requested)
+    {
+        if (store.CompactedRevision > Math.Max(1, requested) && HistoryBytes(store) is var kept && kept < HistoryBytesMax / 3)
+            yield return $"automatic compaction to revision {store.CompactedRevision} has left {kept} of {HistoryBytesMax} bytes of history";
+    }
+
+    private static long HistoryBytes(MvccStore store)
+    {
+        using MvccReadTransaction view = store.BeginRead();
+        return view.MeasureHistory(view.CompactedRevision + 1, long.MaxValue, out _);
+    }
+}
