@@ -30,6 +30,9 @@ public static class CommandLine
         {
             case "serve":
                 return ServeCommand.RunAsync(args[1..], around);
+            case "version" or "help" when args[1..].FirstOrDefault(given => given is ['-', ..] and not ("--help" or "-h")) is { } option:
+                around.Errors.WriteLine($"raftkv {args[0]} has no option {option}.");
+                return Task.FromResult(2);
             case "--version" or "-version" or "version":
                 around.Output.Write(VersionText.Text(around.Variables["ETCD_STATED_VERSION"] as string));
                 return Task.FromResult(0);

@@ -32,6 +32,11 @@ internal static class ToolCommands
         // A key or a value may begin with @, which elsewhere names a file of arguments.
         ParserConfiguration? literal = KeyCommands.Names.Contains(args[0]) ? new() { ResponseFileTokenReplacer = null } : null;
         ParseResult parsed = Create(new ToolOutput(around.Output, around.Errors), around.Variables).Parse(args, literal);
+        if ((ArgumentCheck.UnknownOption(parsed, args) ?? ArgumentCheck.MisleadingPath(parsed)) is { } mistake)
+        {
+            around.Errors.WriteLine(mistake);
+            return Misused;
+        }
         if (parsed.Errors.Count > 0)
         {
             Command command = parsed.CommandResult.Command;
@@ -50,7 +55,7 @@ internal static class ToolCommands
         {
             const string Unknown = "The write may have happened.";
             bool isUnsaid = e is RaftKvException { Outcome: WriteOutcome.Unknown } && !e.Message.Contains(Unknown, StringComparison.Ordinal);
-            around.Errors.WriteLine(isUnsaid ? $"{e.Message} {Unknown}" : e.Message);
+            around.Errors.WriteLine(TerminalText.Escape(isUnsaid ? $"{e.Message} {Unknown}" : e.Message, keepsLines: true));
             if (e.Message.Contains("user name is empty", StringComparison.Ordinal))
                 around.Errors.WriteLine("This cluster has users: say --user name:password.");
             return Failed;
@@ -61,7 +66,8 @@ internal static class ToolCommands
         }
     }
 
-    private static RootCommand Unconnected() => Create(new ToolOutput(TextWriter.Null, TextWriter.Null), new Hashtable());
+    /// <summary>All commands, with no output.</summary>
+    public static RootCommand Unconnected() => Create(new ToolOutput(TextWriter.Null, TextWriter.Null), new Hashtable());
 
     private static RootCommand Create(ToolOutput output, IDictionary variables) => new("RaftKv")
     {
@@ -78,13 +84,13 @@ internal static class ToolCommands
         MaintenanceCommands.Disarm(output, new(variables)),
         MaintenanceCommands.ActivateFormat(output, new(variables)),
         SnapshotCommands.Create(output, new(variables)),
-        ExportCommand.Create(output),
-        CheckEtcdCommand.Create(output),
+        ExportCommand.Create(output, new(variables)),
+        CheckEtcdCommand.Create(output, new(variables)),
         DiscardCommand.Create(output),
         CheckCommand.Create(output),
         InspectCommand.Create(output),
         SalvageCommand.Create(output),
         ForceNewClusterCommand.Create(output),
-        BenchCommand.Create(output),
+        BenchCommand.Create(output, new(variables)),
     };
 }

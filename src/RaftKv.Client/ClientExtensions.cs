@@ -29,6 +29,8 @@ public static class ClientExtensions
                 Read(configuration.GetSection(Section), options);
             }
             configure?.Invoke(options);
+            if (options is { User: null, Password: "" })
+                options.Password = null;
             return new RaftKvClient(options);
         });
         return services.AddSingleton<IKeyValueStore>(provider => provider.GetRequiredService<RaftKvClient>());
@@ -38,14 +40,25 @@ public static class ClientExtensions
     {
         foreach (IConfigurationSection setting in section.GetChildren())
         {
-            if (setting.Value is { } value && !OptionReader.TrySet(options, setting.Key, value))
-            {
-                throw new RaftKvException(
-                    $"{setting.Path} is '{value}', which is no option of a client, or nothing that it can be set to.", WriteOutcome.NotApplied)
-                {
-                    Error = RaftKvError.InvalidOptions,
-                };
-            }
+            if (Set(setting, options) is { } mistake)
+                throw new RaftKvException(mistake, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
         }
+    }
+
+    private static string? Set(IConfigurationSection setting, RaftKvClientOptions options)
+    {
+        string? value = setting.Value;
+        if (setting.Key.Equals(nameof(options.EndPoints), StringComparison.OrdinalIgnoreCase))
+        {
+            options.EndPoints = ConfiguredList.Read(setting, withKeys: false, out string? ambiguous) ?? value ?? options.EndPoints;
+            return ambiguous;
+        }
+        if (setting.GetChildren().Any())
+            return $"{setting.Path} is a section or an array, but must be a single value.";
+        // Templates write an empty value for a setting that is not used. A password may be empty.
+        bool isPassword = setting.Key.Equals(nameof(options.Password), StringComparison.OrdinalIgnoreCase);
+        if (value is null || (value.Length == 0 && !isPassword))
+            return null;
+        return OptionReader.Set(options, setting.Key, value) is { } mistake ? $"{setting.Path} {mistake}" : null;
     }
 }

@@ -40,6 +40,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable
     private readonly SharedReads _reads;
     private readonly Writer _writer;
     private readonly WatchHub _watches;
+    private readonly CacheDeclarer _caches;
     private readonly PresentRevision _present;
     private int _isClosed;
 
@@ -56,6 +57,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable
         _login = new Login(read.User, read.Password, read.CertificateFile is not null);
         _calls = new CallRunner(_connections, _login, read.RequestTimeout, _metrics, _stopping.Token);
         _reads = new SharedReads(_calls);
+        _caches = new CacheDeclarer(_calls, log);
         _writer = new Writer(_calls, read.RequestTimeout, read.AnswerBytesMax, _stopping.Token);
         _watches = new WatchHub(_connections, _login, read.WatchBufferBytes, _metrics, log, _stopping.Token);
         _present = new PresentRevision(async range =>
@@ -83,6 +85,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options = null, CancellationToken cancellationToken = default)
     {
         PutRequest request = Requests.Put(key, value, options);
+        await _caches.BeforePutAsync(key, value, options, cancellationToken).ConfigureAwait(false);
         await _present.SettleAsync(cancellationToken).ConfigureAwait(false);
         PutResponse done = (await _writer.WriteAsync(new SessionWrite { Put = request }, cancellationToken).ConfigureAwait(false)).Put;
         return Answers.Put(done, done.Header.Revision);

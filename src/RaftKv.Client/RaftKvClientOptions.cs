@@ -97,7 +97,7 @@ public sealed class RaftKvClientOptions
         {
             string whole = part.Contains("://", StringComparison.Ordinal) ? part : $"{scheme}://{part}";
             if (!Uri.TryCreate(whole, UriKind.Absolute, out Uri? address) || address.Scheme is not ("http" or "https")
-                || address.Host.Length == 0 || address.PathAndQuery != "/" || address.UserInfo.Length > 0)
+                || address.Host.Length == 0 || address.PathAndQuery != "/" || address.UserInfo.Length > 0 || IsMisread(whole, address))
                 mistakes.Add(
                     $"The endpoint '{part[(part.LastIndexOf('@') + 1)..]}' is none; write host:port, http://host:port or https://host:port.");
             else
@@ -109,6 +109,10 @@ public sealed class RaftKvClientOptions
             ? addresses
             : throw new RaftKvException(string.Join(' ', mistakes), WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
     }
+
+    // Uri takes a port that stands alone, such as 2379, for the IP address 0.0.9.75.
+    private static bool IsMisread(string whole, Uri address) =>
+        address.HostNameType == UriHostNameType.IPv4 && !AddressText.IsHost(whole[(address.Scheme.Length + 3)..].Split(':', '/')[0]);
 
     // An address says 80 for none and for 80.
     private static bool HasPort(string whole)

@@ -29,6 +29,7 @@ internal static class ApiCalls
         calls.Add<OpenSessionRequest, OpenSessionResponse>("/raftkvpb.Writes/OpenSession", writes.OpenSession);
         calls.AddCarrier<SessionWrite, SessionResult>("/raftkvpb.Writes/Write", writes.Write);
         calls.AddDuplex<WriteBatch, ResultBatch>("/raftkvpb.Writes/Stream", writes.Stream);
+        calls.Add<DeclareCacheRequest, DeclareCacheResponse>("/raftkvpb.Writes/DeclareCache", writes.DeclareCache);
     }
 
     public static void AddMembers(CallTable calls, ClusterService cluster, MaintenanceService maintenance)

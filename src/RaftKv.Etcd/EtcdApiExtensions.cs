@@ -45,13 +45,13 @@ public static class EtcdApiExtensions
         ArgumentNullException.ThrowIfNull(services);
         services.Configure(configure ?? (static _ => { }));
         services.AddGrpc();
-        services.AddOptions<Grpc.AspNetCore.Server.GrpcServiceOptions>().Configure<IOptions<EtcdApiOptions>>(
+        services.AddOptions<Grpc.AspNetCore.Server.GrpcServiceOptions<CallTable>>().Configure<IOptions<EtcdApiOptions>>(
             (grpc, api) => grpc.MaxReceiveMessageSize = api.Value.RequestBytesMax + MessageSlack);
         services.TryAddSingleton(TimeProvider.System);
         services.AddSingleton<ConnectionLimit>().AddSingleton<SharedPortFactory>();
         services.AddSingleton<IConnectionListenerFactory>(static provider => provider.GetRequiredService<SharedPortFactory>());
         ApplicationUrls urls = new();
-        services.AddSingleton(urls).AddSingleton<IStartupFilter>(urls).AddSingleton<MatcherPolicy>(urls);
+        services.AddSingleton(urls).AddSingleton<IStartupFilter>(urls).AddSingleton<MatcherPolicy>(urls).AddSingleton<ApiLimits>();
         services.AddSingleton<CallGate>().AddSingleton<CallTable>().AddSingleton<MemberRegistry>().AddSingleton<Headers>();
         services.AddSingleton<IServiceMethodProvider<CallTable>>(static provider => provider.GetRequiredService<CallTable>());
         services.AddSingleton<EndlessStreams>().AddSingleton<Probes>().AddSingleton<JsonGateway>();
@@ -131,21 +131,25 @@ public static class EtcdApiExtensions
 
     /// <summary>Listens for gRPC and HTTP/1.1 on one port without TLS, as etcd's clients expect it.</summary>
     /// <remarks>
-    /// It also lifts Kestrel's limits that would hang or cut off clients of etcd: streams per connection, body sizes and rates. The application's
-    /// own <c>--urls</c> stay, without the API and with their limit on bodies.
+    /// On this port it lifts the limits of Kestrel that would block or disconnect etcd's clients: streams per connection, idle time, body size and
+    /// data rates. The application's own endpoints keep their limits. Its <c>--urls</c> stay, and do not serve the API.
     /// </remarks>
     public static void ListenEtcd(this KestrelServerOptions kestrel, EndPoint address)
     {
         ArgumentNullException.ThrowIfNull(kestrel);
-        LiftLimits(kestrel);
+        Func<ConnectionDelegate, ConnectionDelegate> lift = LiftLimits(kestrel);
         SharedPortFactory ports = kestrel.ApplicationServices.GetRequiredService<SharedPortFactory>();
         IServiceProvider services = kestrel.ApplicationServices;
-        kestrel.Listen(ports.Add(address, PortProtocol.Http1), static listen => listen.Protocols = HttpProtocols.Http1);
+        kestrel.Listen(ports.Add(address, PortProtocol.Http1), listen =>
+        {
+            listen.Protocols = HttpProtocols.Http1;
+            listen.Use(lift);
+        });
         kestrel.Listen(ports.Add(address, PortProtocol.Http2), listen =>
         {
             listen.Protocols = HttpProtocols.Http2;
             listen.Use(next => connection => HoldAsync(services.GetRequiredService<MemberPublication>(), connection, next));
-            listen.Use(HostRepairPipe.Use);
+            listen.Use(HostRepairPipe.Use).Use(lift);
         });
     }
 
@@ -163,7 +167,7 @@ public static class EtcdApiExtensions
     public static void ListenEtcd(this KestrelServerOptions kestrel, EndPoint address, EtcdTls tls)
     {
         ArgumentNullException.ThrowIfNull(kestrel);
-        LiftLimits(kestrel);
+        Func<ConnectionDelegate, ConnectionDelegate> lift = LiftLimits(kestrel);
         IServiceProvider services = kestrel.ApplicationServices;
         ServerCertificates certificates =
             new(tls, services.GetService<TimeProvider>() ?? TimeProvider.System, services.GetRequiredService<ILogger<EtcdTls>>());
@@ -176,7 +180,7 @@ public static class EtcdApiExtensions
                 OnConnection = context => ValueTask.FromResult(Offer(certificates.For(context.Connection), services)),
             });
             listen.Use(CertificateRefusal.Use);
-            listen.Use(HostRepairPipe.Use);
+            listen.Use(HostRepairPipe.Use).Use(lift);
         });
     }
 
@@ -212,15 +216,13 @@ public static class EtcdApiExtensions
         ApiCalls.AddOwn(calls, services.GetRequiredService<HealthService>(), reflection);
     }
 
-    private static void LiftLimits(KestrelServerOptions kestrel)
+    private static Func<ConnectionDelegate, ConnectionDelegate> LiftLimits(KestrelServerOptions kestrel)
     {
-        kestrel.ApplicationServices.GetService<ApplicationUrls>()?.Remember(kestrel);
-        KestrelServerLimits limits = kestrel.Limits;
-        limits.Http2.MaxStreamsPerConnection = int.MaxValue;
-        limits.KeepAliveTimeout = TimeSpan.FromHours(2);
-        limits.MaxRequestBodySize = null;
-        limits.MinRequestBodyDataRate = null;
-        limits.MinResponseDataRate = null;
-        kestrel.ApplicationServices.GetService<RequestAdmission>()?.Limit(limits.Http2);
+        IServiceProvider services = kestrel.ApplicationServices;
+        // With TLS the port can be used without the API's services.
+        ApiLimits limits = services.GetService<ApiLimits>() ?? new ApiLimits(null, services.GetRequiredService<ILogger<ApiLimits>>());
+        limits.Remember(kestrel.Limits);
+        services.GetService<ApplicationUrls>()?.Remember(kestrel, limits);
+        return limits.LiftForPort;
     }
 }

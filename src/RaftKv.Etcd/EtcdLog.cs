@@ -22,13 +22,17 @@ internal static partial class EtcdLog
         + "enable', or require certificates of clients")]
     public static partial void Open(ILogger logger);
 
+    [LoggerMessage(119, LogLevel.Warning, "The etcd API's ports use the application's Kestrel limits, because this build of Kestrel does not allow "
+        + "separate ones. Raise Limits.Http2.MaxStreamsPerConnection if clients open many streams")]
+    public static partial void LimitsKept(ILogger logger);
+
     // The very text that tools look for in etcd's log: what else is to tell goes beside it.
 #pragma warning disable SYSLIB1015
     [LoggerMessage(104, LogLevel.Warning, "apply request took too long")]
-    public static partial void SlowRequest(ILogger logger, string took, string expectedDuration, string prefix, string request);
+    public static partial void SlowRequest(ILogger logger, string took, string expectedDuration, string prefix, string request, long suppressed);
 
     [LoggerMessage(110, LogLevel.Warning, "request stats")]
-    public static partial void SlowCall(ILogger logger, string timeSpent, string remote, string responseType);
+    public static partial void SlowCall(ILogger logger, string timeSpent, string remote, string responseType, long suppressed);
 
     [LoggerMessage(105, LogLevel.Warning, "rejected connection")]
     public static partial void ConnectionRejected(ILogger logger, EndPoint? remoteAddr, string error);

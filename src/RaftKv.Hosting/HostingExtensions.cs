@@ -20,6 +20,9 @@ public static class HostingExtensions
     private const string Section = "RaftKv";
     private const string Clusters = "Clusters";
 
+    // The second one belongs to AddRaftKvClient.
+    private static readonly string[] OtherSections = [Clusters, "Client"];
+
     /// <summary>Adds a store that is set up by the section <c>RaftKv</c> of the configuration.</summary>
     /// <param name="builder">The application.</param>
     /// <param name="configure">Sets options by code, after the configuration.</param>
@@ -91,7 +94,7 @@ public static class HostingExtensions
             return;
         IConfigurationSection section = configuration.GetSection(Section);
         if (key is null)
-            OptionsReader.Read(section, options, static other => other.Equals(Clusters, StringComparison.OrdinalIgnoreCase));
+            OptionsReader.Read(section, options, static other => OtherSections.Contains(other, StringComparer.OrdinalIgnoreCase));
         else
             OptionsReader.Read(section.GetSection(Clusters).GetSection(key), options, static _ => false);
     }

@@ -50,7 +50,7 @@ public static class IntegrationExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentException.ThrowIfNullOrEmpty(prefix);
-        builder.Services.AddSingleton(new ConfidentialPrefix(prefix, builder.Key));
+        builder.Services.AddOptions().AddSingleton(new ConfidentialPrefix(prefix, builder.Key));
         builder.Services.AddSingleton<IDistributedCache>(provider => new StoreCache(builder.GetAny(provider), prefix, ClockOf(builder, provider)));
         return builder;
     }
@@ -105,7 +105,7 @@ public static class IntegrationExtensions
         RaftKvBuilder store = new(protection.Services, key);
         protection.Services.AddSingleton(new ConfidentialPrefix(prefix, key));
         protection.Services.AddOptions<KeyManagementOptions>().Configure<IServiceProvider>((options, provider) =>
-            options.XmlRepository = new StoreKeyRing(store.GetAny(provider), prefix));
+            options.XmlRepository = new StoreKeyRing(store.GetAny(provider), prefix, TimeProvider.System));
         KeyRingPreload.TurnOff(protection.Services);
         return protection;
     }

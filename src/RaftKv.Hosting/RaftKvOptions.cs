@@ -1,3 +1,5 @@
+using System.Net;
+using System.Net.Sockets;
 using RaftKv.Node;
 using RaftKv.Node.Transport;
 using RaftKv.Storage.Disk;
@@ -71,6 +73,16 @@ public sealed class RaftKvOptions
     /// member listens nowhere.
     /// </value>
     public string? Listen { get; set; }
+
+    /// <summary>More addresses to listen on, in addition to <see cref="Listen"/> or <see cref="ListenSocket"/>.</summary>
+    /// <value>Default none. IP addresses with ports, separated by commas; in a configuration also an array.</value>
+    public string? AlsoListen { get; set; }
+
+    /// <summary>A bound socket to listen on instead of <see cref="Listen"/>; only by code. The store closes it.</summary>
+    public Socket? ListenSocket { get; set; }
+
+    /// <inheritdoc cref="KeyValueStoreOptions.AlternativeAddresses"/>
+    public Func<EndPoint, IEnumerable<EndPoint>>? AlternativeAddresses { get; set; }
 
     /// <inheritdoc cref="KeyValueStoreOptions.JoinsExisting"/>
     public bool JoinsExisting { get; set; }

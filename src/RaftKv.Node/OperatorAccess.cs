@@ -55,6 +55,8 @@ public sealed class OperatorAccess
     {
         // Nobody connects to it: the operator has an end that listens only because members have one.
         using Socket unused = new(SocketType.Stream, ProtocolType.Tcp);
+        // Members of release 0.1.0 accept only their exact secret, which may or may not have the line break of the operator's file.
+        string? trimmed = SharedSecret?.TrimEnd('\r', '\n');
         TcpTransportOptions options = new()
         {
             Self = new NodeId(long.MaxValue),
@@ -63,7 +65,8 @@ public sealed class OperatorAccess
             Listener = unused,
             Connections = Connections,
             Certificates = isSecured ? Certificates : null,
-            SharedSecret = isSecured ? SharedSecret : null,
+            SharedSecret = isSecured ? trimmed : null,
+            PreviousSharedSecret = isSecured && trimmed != SharedSecret ? SharedSecret : null,
             EncryptsBySecret = isSecured && SharedSecret is not null,
             Seed = 0,
         };

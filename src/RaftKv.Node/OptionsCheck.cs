@@ -30,7 +30,8 @@ internal static class OptionsCheck
 
     /// <summary>One sentence for each mistake.</summary>
     public static IReadOnlyList<string> Find(RaftNodeOptions options) =>
-        [.. options.ConfigurationMistakes, .. Identity(options), .. Places(options), .. Peers(options), .. Times(options), .. Bounds(options)];
+        [.. options.ConfigurationMistakes, .. Identity(options), .. Places(options), .. Destinations(options), .. Peers(options), .. Times(options),
+            .. Bounds(options)];
 
     /// <summary>Whether a text can be the name of a cluster.</summary>
     public static bool IsClusterId(string? text) =>
@@ -43,6 +44,10 @@ internal static class OptionsCheck
             yield return "Set exactly one of DataDirectory and Storage.";
         else if (options.LogDirectory is { } log && !IsPlaceForLog(log, options.DataDirectory))
             yield return "LogDirectory must be a directory of its own, apart from DataDirectory, or be left out.";
+        if (PathText.MistakeUnlessPresent(nameof(options.DataDirectory), options.DataDirectory) is { } data)
+            yield return data;
+        if (PathText.MistakeUnlessPresent(nameof(options.LogDirectory), options.LogDirectory) is { } logs)
+            yield return logs;
     }
 
     private static bool IsPlaceForLog(string log, string? data)
@@ -117,6 +122,24 @@ internal static class OptionsCheck
             yield return "AlsoListen needs Listen or ListenSocket beside it, and must not be null.";
         if (options.TimeProvider is null)
             yield return "TimeProvider must not be null.";
+    }
+
+    // 0.0.0.0 is an address to listen on. A member that dials it reaches its own machine.
+    private static IEnumerable<string> Destinations(RaftNodeOptions options)
+    {
+        const string Wanted = "an address that other machines can connect to, such as 10.0.0.1:7001. To bind all interfaces, set Listen";
+        if (options.Connections is not null || options.OpenTransport is not null)
+            yield break;
+        if (options.Address is IPEndPoint or DnsEndPoint && !AddressText.IsDestination(options.Address))
+            yield return $"Address is {MemberEndPoint.Text(options.Address)}, but must be {Wanted}.";
+        if (options.JoinThrough is IPEndPoint or DnsEndPoint && !AddressText.IsDestination(options.JoinThrough))
+            yield return $"JoinThrough is {MemberEndPoint.Text(options.JoinThrough)}, but must be the address and port of a running member.";
+        EndPoint[] members = [.. options.Members.Values.Where(static address => address is IPEndPoint or DnsEndPoint)];
+        if (Array.Find(members, static address => !AddressText.IsDestination(address)) is { } wildcard
+            && !new Discovery.PeerList([.. members.Where(AddressText.IsDestination)]).IsLoopback)
+        {
+            yield return $"Members contains {MemberEndPoint.Text(wildcard)}, but each entry must be {Wanted}.";
+        }
     }
 
     private static IEnumerable<string> Peers(RaftNodeOptions options)

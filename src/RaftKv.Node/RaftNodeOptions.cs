@@ -164,10 +164,12 @@ public sealed class RaftNodeOptions
     /// Default 10 s; more than 0, and two election timeouts count at least. Too small: votes move during pauses. Too large: the cluster bears one
     /// failure less for longer.
     /// </value>
+    [ConfigurationKeyName(ConfiguredOptions.NoKey)]
     public TimeSpan ReplaceVoterAfter { get; init; } = TimeSpan.FromSeconds(10);
 
     /// <summary>Where membership is automatic, how long a member without a vote is silent before it is removed. It may join again.</summary>
     /// <value>Default 2 minutes; more than 0, and two election timeouts count at least. Until then the cluster is degraded.</value>
+    [ConfigurationKeyName(ConfiguredOptions.NoKey)]
     public TimeSpan RemoveMemberAfter { get; init; } = TimeSpan.FromMinutes(2);
 
     /// <summary>The unit of the protocol's time.</summary>
@@ -176,6 +178,7 @@ public sealed class RaftNodeOptions
     /// A leader is given up after <see cref="ElectionTicks"/> of these without a word from it. Too small: elections during
     /// pauses of the process or the disk. Too large: slow fail-over.
     /// </remarks>
+    [ConfigurationKeyName(ConfiguredOptions.NoKey)]
     public TimeSpan TickInterval { get; init; } = TimeSpan.FromMilliseconds(100);
 
     /// <summary>Ticks without word from a leader before this node campaigns (Raft 5.2).</summary>
@@ -226,6 +229,7 @@ public sealed class RaftNodeOptions
 
     /// <summary>How long a proposal or a read may take before it fails; counted in ticks, rounded up.</summary>
     /// <value>Default 5 s; at least one tick. Too small: writes end as <see cref="WriteOutcome.Unknown"/> during a fail-over.</value>
+    [ConfigurationKeyName(ConfiguredOptions.NoKey)]
     public TimeSpan RequestTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>
@@ -236,6 +240,7 @@ public sealed class RaftNodeOptions
     /// Default 5 s; 0 to one hour. Too small: writes under way end as <see cref="WriteOutcome.Unknown"/>, and the others notice the
     /// loss of their leader by its silence only. Too large: a stop without a majority of members lasts as long as its requests.
     /// </value>
+    [ConfigurationKeyName(ConfiguredOptions.NoKey)]
     public TimeSpan StopTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>The largest payload of one proposal.</summary>
@@ -372,6 +377,7 @@ public sealed class RaftNodeOptions
     /// Default 5 s; 0 for never, else a tick to one day. Too small: reading and hashing cost more. Too large: it takes longer until all of
     /// the state was compared. Set it alike on all members, for any may lead.
     /// </value>
+    [ConfigurationKeyName(ConfiguredOptions.NoKey)]
     public TimeSpan AttestationInterval { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>Where time comes from.</summary>
@@ -445,7 +451,7 @@ public sealed class RaftNodeOptions
 
     /// <summary><see cref="Peers"/> in a configuration. Not for programs.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(Peers))]
-    public IConfigurationSection? PeersSection { get => null; init => Peers = ConfiguredOptions.List(value) ?? Peers; }
+    public IConfigurationSection? PeersSection { get => null; init => Peers = _configured.List(value) ?? Peers; }
 
     /// <summary><see cref="JoinThrough"/> in a configuration. Not for programs.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(JoinThrough))]
@@ -458,6 +464,42 @@ public sealed class RaftNodeOptions
     /// <summary><see cref="Certificates"/> in a configuration, where they cannot be set. Not for programs.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(Certificates))]
     public IConfigurationSection? CertificatesSection { get => null; init => _configured.Refuse(value); }
+
+    /// <summary><see cref="TickInterval"/> in a configuration. Not for programs.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(TickInterval))]
+    public IConfigurationSection? TickIntervalSection { get => null; init => TickInterval = _configured.Duration(value, TickInterval); }
+
+    /// <summary><see cref="RequestTimeout"/> in a configuration. Not for programs.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(RequestTimeout))]
+    public IConfigurationSection? RequestTimeoutSection { get => null; init => RequestTimeout = _configured.Duration(value, RequestTimeout); }
+
+    /// <summary><see cref="StopTimeout"/> in a configuration. Not for programs.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(StopTimeout))]
+    public IConfigurationSection? StopTimeoutSection { get => null; init => StopTimeout = _configured.Duration(value, StopTimeout); }
+
+    /// <summary><see cref="ReplaceVoterAfter"/> in a configuration. Not for programs.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(ReplaceVoterAfter))]
+    public IConfigurationSection? ReplaceVoterAfterSection
+    {
+        get => null;
+        init => ReplaceVoterAfter = _configured.Duration(value, ReplaceVoterAfter);
+    }
+
+    /// <summary><see cref="RemoveMemberAfter"/> in a configuration. Not for programs.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(RemoveMemberAfter))]
+    public IConfigurationSection? RemoveMemberAfterSection
+    {
+        get => null;
+        init => RemoveMemberAfter = _configured.Duration(value, RemoveMemberAfter);
+    }
+
+    /// <summary><see cref="AttestationInterval"/> in a configuration. Not for programs.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(AttestationInterval))]
+    public IConfigurationSection? AttestationIntervalSection
+    {
+        get => null;
+        init => AttestationInterval = _configured.Duration(value, AttestationInterval);
+    }
 
     /// <summary>A sentence for each value that a configuration has and that cannot be read.</summary>
     internal IEnumerable<string> ConfigurationMistakes => _configured.Mistakes;

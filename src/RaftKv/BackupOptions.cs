@@ -1,3 +1,6 @@
+using System.ComponentModel;
+using Microsoft.Extensions.Configuration;
+
 namespace RaftKv;
 
 /// <summary>Where and how often the leader saves backups. Set them alike on all members.</summary>
@@ -5,6 +8,9 @@ public sealed record BackupOptions
 {
     private static readonly TimeSpan Shortest = TimeSpan.FromMilliseconds(10);
     private static readonly TimeSpan Longest = TimeSpan.FromDays(366);
+
+    // A string, because records compare their fields.
+    private string? _unreadable;
 
     /// <summary>The folder; created when absent. Best one that all members share, on other disks than theirs. Or set <see cref="Target"/>.</summary>
     public string? Folder { get; set; }
@@ -14,10 +20,12 @@ public sealed record BackupOptions
 
     /// <summary>How often what has changed is saved. About this much is lost with all disks.</summary>
     /// <value>Default 10 s; 10 ms to a year. Each interval with a change makes one file.</value>
+    [ConfigurationKeyName(ConfiguredOptions.NoKey)]
     public TimeSpan Interval { get; set; } = TimeSpan.FromSeconds(10);
 
     /// <summary>How often the whole store is saved.</summary>
     /// <value>Default one day; 10 ms to a year. Too large: a restore has many changes to apply.</value>
+    [ConfigurationKeyName(ConfiguredOptions.NoKey)]
     public TimeSpan FullInterval { get; set; } = TimeSpan.FromDays(1);
 
     /// <summary>How many full backups are kept, with all changes since the oldest of them.</summary>
@@ -26,10 +34,25 @@ public sealed record BackupOptions
 
     /// <summary>How long the target may make no progress before the backup is given up, and how long automatic compaction waits for one.</summary>
     /// <value>Default 30 s; 10 ms to a year.</value>
+    [ConfigurationKeyName(ConfiguredOptions.NoKey)]
     public TimeSpan Timeout { get; set; } = TimeSpan.FromSeconds(30);
+
+    /// <summary><see cref="Interval"/> in a configuration. Not for programs.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(Interval))]
+    public IConfigurationSection? IntervalSection { get => null; set => Interval = Read(value, Interval); }
+
+    /// <summary><see cref="FullInterval"/> in a configuration. Not for programs.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(FullInterval))]
+    public IConfigurationSection? FullIntervalSection { get => null; set => FullInterval = Read(value, FullInterval); }
+
+    /// <summary><see cref="Timeout"/> in a configuration. Not for programs.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(Timeout))]
+    public IConfigurationSection? TimeoutSection { get => null; set => Timeout = Read(value, Timeout); }
 
     internal IEnumerable<string> Mistakes()
     {
+        if ((_unreadable ?? PathText.Mistake("Backup:Folder", Folder)) is { } mistake)
+            yield return mistake;
         if (string.IsNullOrWhiteSpace(Folder) == Target is null)
             yield return "Backup needs either a Folder or a Target.";
         foreach ((string name, TimeSpan time) in
@@ -40,5 +63,13 @@ public sealed record BackupOptions
         }
         if (Keep < 1)
             yield return $"Backup:Keep is {Keep}, but must be 1 or more.";
+    }
+
+    private TimeSpan Read(IConfigurationSection? section, TimeSpan otherwise)
+    {
+        ConfiguredOptions configured = new();
+        TimeSpan time = configured.Duration(section, otherwise);
+        _unreadable ??= configured.Mistakes.FirstOrDefault();
+        return time;
     }
 }

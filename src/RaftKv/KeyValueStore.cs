@@ -42,6 +42,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     private readonly TimeSpan _stopTimeout;
     private long _closingSince;
     private readonly StoreProposer _proposer;
+    private readonly CacheDeclarations _caches = new(TimeProvider.System);
     private readonly StoreLeases _leases;
     private readonly StoreKeeper _keeper;
     private readonly BackupKeeper? _backups;
@@ -256,6 +257,21 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         LimitHistoryAsync = LimitHistoryOfObjectsAsync,
     };
 
+    private async ValueTask<PutResult> DeclareCacheAndPutAsync(
+        ReadOnlyMemory<byte> prefix, ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options, CancellationToken token)
+    {
+        try
+        {
+            await DropOldValuesAsync(prefix, CacheDeclarations.Mark, token).InPlace();
+            _caches.Declared(prefix);
+        }
+        catch (RaftKvException upgrading) when (upgrading.Error == RaftKvError.FormatNotActive)
+        {
+            // The next entry tries again.
+        }
+        return await _proposer.RunAsync(PutCommand.Of(key, value, options), token).InPlace();
+    }
+
     private async Task LimitHistoryOfObjectsAsync(long usedBytes)
     {
         await DropOldValuesAsync(KeyRange.Bytes(ObjectKeys.Root), ObjectValue.Transient).InPlace();
@@ -307,7 +323,9 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <summary>Stores a value under a key.</summary>
     public ValueTask<PutResult> PutAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options = null, CancellationToken cancellationToken = default) =>
-        _proposer.RunAsync(PutCommand.Of(key, value, options), cancellationToken);
+        _caches.Due(key, value, options) is { } prefix
+            ? DeclareCacheAndPutAsync(prefix, key, value, options, cancellationToken)
+            : _proposer.RunAsync(PutCommand.Of(key, value, options), cancellationToken);
 
     /// <summary>Stores a value under a key, both in UTF-8.</summary>
     public ValueTask<PutResult> PutAsync(

@@ -83,6 +83,7 @@ public sealed class KeyValueStoreOptions
 
     /// <summary>The unit of the protocol's time; elections start after ten of these without a word from the leader.</summary>
     /// <value>Default 100 ms; 1 ms to 10 s. Too small: elections during pauses. Too large: slow fail-over.</value>
+    [ConfigurationKeyName(ConfiguredOptions.NoKey)]
     public TimeSpan TickInterval { get; init; } = NodeDefaults.TickInterval;
 
     /// <summary>
@@ -93,6 +94,7 @@ public sealed class KeyValueStoreOptions
 
     /// <summary>How long one request may take before it fails. What fails in passing, busy or without a leader, is tried again until then.</summary>
     /// <value>Default 5 s. Too small: writes end as <see cref="WriteOutcome.Unknown"/> during a fail-over.</value>
+    [ConfigurationKeyName(ConfiguredOptions.NoKey)]
     public TimeSpan RequestTimeout { get; init; } = NodeDefaults.RequestTimeout;
 
     /// <summary>The longest key that may be written.</summary>
@@ -169,10 +171,12 @@ public sealed class KeyValueStoreOptions
 
     /// <summary>How long history is kept. The leader gives up older revisions by itself; reads and watches from there are refused.</summary>
     /// <value>Default 0: for ever; else at least a second. Some are kept a sixteenth longer, or longer still after members were restarted.</value>
+    [ConfigurationKeyName(ConfiguredOptions.NoKey)]
     public TimeSpan HistoryTimeMax { get; init; }
 
     /// <summary>The least time between two compactions for <see cref="HistoryRevisionsMax"/> or <see cref="HistoryTimeMax"/>.</summary>
     /// <value>Default 0: as soon as one is due. With more, a watch that was away for a moment goes on after a burst of writes too.</value>
+    [ConfigurationKeyName(ConfiguredOptions.NoKey)]
     public TimeSpan CompactionInterval { get; init; }
 
     /// <summary>How much space the history may take. The leader gives up the oldest revisions; reads and watches from there are refused.</summary>
@@ -184,6 +188,7 @@ public sealed class KeyValueStoreOptions
     public long? HistoryBytesMax { get; init; }
 
     /// <inheritdoc cref="RaftNodeOptions.StopTimeout"/>
+    [ConfigurationKeyName(ConfiguredOptions.NoKey)]
     public TimeSpan StopTimeout { get; init; } = NodeDefaults.StopTimeout;
 
     /// <summary>Whether this member founds nothing but waits until a cluster that exists adds it (<see cref="KeyValueStore.Members"/>).</summary>
@@ -232,15 +237,18 @@ public sealed class KeyValueStoreOptions
     public bool ActivatesFormats { get; init; } = NodeDefaults.ActivatesFormats;
 
     /// <inheritdoc cref="RaftNodeOptions.ReplaceVoterAfter"/>
+    [ConfigurationKeyName(ConfiguredOptions.NoKey)]
     public TimeSpan ReplaceVoterAfter { get; init; } = NodeDefaults.ReplaceVoterAfter;
 
     /// <inheritdoc cref="RaftNodeOptions.RemoveMemberAfter"/>
+    [ConfigurationKeyName(ConfiguredOptions.NoKey)]
     public TimeSpan RemoveMemberAfter { get; init; } = NodeDefaults.RemoveMemberAfter;
 
     /// <summary>
     /// How often the members compare a slice of their stores, of a few megabytes; one whose store differs from that of the majority is rebuilt.
     /// </summary>
     /// <value>Default 5 s; 0 for never, up to one day. Too large: it takes longer until the whole store was compared.</value>
+    [ConfigurationKeyName(ConfiguredOptions.NoKey)]
     public TimeSpan AttestationInterval { get; init; } = NodeDefaults.AttestationInterval;
 
     /// <summary>Has the leader save full backups and the changes between them, to a folder or another target.</summary>
@@ -284,7 +292,7 @@ public sealed class KeyValueStoreOptions
 
     /// <summary><see cref="Peers"/> in a configuration. Not for programs.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(Peers))]
-    public IConfigurationSection? PeersSection { get => null; init => Peers = ConfiguredOptions.List(value) ?? Peers; }
+    public IConfigurationSection? PeersSection { get => null; init => Peers = _configured.List(value) ?? Peers; }
 
     /// <summary><see cref="JoinThrough"/> in a configuration. Not for programs.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(JoinThrough))]
@@ -301,6 +309,54 @@ public sealed class KeyValueStoreOptions
     /// <summary><see cref="Certificates"/> in a configuration, where they cannot be set. Not for programs.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(Certificates))]
     public IConfigurationSection? CertificatesSection { get => null; init => _configured.Refuse(value); }
+
+    /// <summary><see cref="TickInterval"/> in a configuration. Not for programs.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(TickInterval))]
+    public IConfigurationSection? TickIntervalSection { get => null; init => TickInterval = _configured.Duration(value, TickInterval); }
+
+    /// <summary><see cref="RequestTimeout"/> in a configuration. Not for programs.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(RequestTimeout))]
+    public IConfigurationSection? RequestTimeoutSection { get => null; init => RequestTimeout = _configured.Duration(value, RequestTimeout); }
+
+    /// <summary><see cref="StopTimeout"/> in a configuration. Not for programs.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(StopTimeout))]
+    public IConfigurationSection? StopTimeoutSection { get => null; init => StopTimeout = _configured.Duration(value, StopTimeout); }
+
+    /// <summary><see cref="ReplaceVoterAfter"/> in a configuration. Not for programs.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(ReplaceVoterAfter))]
+    public IConfigurationSection? ReplaceVoterAfterSection
+    {
+        get => null;
+        init => ReplaceVoterAfter = _configured.Duration(value, ReplaceVoterAfter);
+    }
+
+    /// <summary><see cref="RemoveMemberAfter"/> in a configuration. Not for programs.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(RemoveMemberAfter))]
+    public IConfigurationSection? RemoveMemberAfterSection
+    {
+        get => null;
+        init => RemoveMemberAfter = _configured.Duration(value, RemoveMemberAfter);
+    }
+
+    /// <summary><see cref="AttestationInterval"/> in a configuration. Not for programs.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(AttestationInterval))]
+    public IConfigurationSection? AttestationIntervalSection
+    {
+        get => null;
+        init => AttestationInterval = _configured.Duration(value, AttestationInterval);
+    }
+
+    /// <summary><see cref="HistoryTimeMax"/> in a configuration. Not for programs.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(HistoryTimeMax))]
+    public IConfigurationSection? HistoryTimeMaxSection { get => null; init => HistoryTimeMax = _configured.Duration(value, HistoryTimeMax); }
+
+    /// <summary><see cref="CompactionInterval"/> in a configuration. Not for programs.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(CompactionInterval))]
+    public IConfigurationSection? CompactionIntervalSection
+    {
+        get => null;
+        init => CompactionInterval = _configured.Duration(value, CompactionInterval);
+    }
 
     internal const int KeyBytesLimit = 32 * 1024;
 

@@ -1,8 +1,14 @@
+using System.ComponentModel;
+using Microsoft.Extensions.Configuration;
+
 namespace RaftKv;
 
 /// <summary>Which state of the backups that <see cref="BackupOptions"/> saved is restored. By default it is the newest.</summary>
 public sealed record RestoreOptions
 {
+    // A string, because records compare their fields.
+    private string? _unreadable;
+
     /// <summary>The folder with the backups; it is only read. Or set <see cref="Target"/>.</summary>
     public string? Folder { get; set; }
 
@@ -15,14 +21,30 @@ public sealed record RestoreOptions
 
     /// <summary>Restores the last state that was saved at or before this time, by the clock of the member that saved it.</summary>
     /// <value>Default null: the newest.</value>
+    [ConfigurationKeyName(ConfiguredOptions.NoKey)]
     public DateTimeOffset? Time { get; set; }
 
     /// <summary>Whose backups are meant, where several clusters wrote to one place: the 16 digits that their names begin with.</summary>
     /// <value>Default null: there must be no doubt.</value>
     public string? History { get; set; }
 
+    /// <summary><see cref="Time"/> in a configuration. Not for programs.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(Time))]
+    public IConfigurationSection? TimeSection
+    {
+        get => null;
+        set
+        {
+            ConfiguredOptions configured = new();
+            Time = configured.Value(value, Moments.Parse, Moments.Wanted) ?? Time;
+            _unreadable = configured.Mistakes.FirstOrDefault();
+        }
+    }
+
     internal IEnumerable<string> Mistakes()
     {
+        if ((_unreadable ?? PathText.MistakeUnlessPresent("Restore:Folder", Folder)) is { } mistake)
+            yield return mistake;
         if (string.IsNullOrWhiteSpace(Folder) == Target is null)
             yield return "Restore needs either a Folder or a Target.";
         if (Revision < 0)

@@ -1,5 +1,8 @@
+using System.Buffers.Binary;
 using System.Net;
+using System.Net.Sockets;
 using Etcdserverpb;
+using Grpc.AspNetCore.Server;
 using Grpc.Core;
 using Grpc.Net.Client;
 using Microsoft.AspNetCore.Builder;
@@ -8,6 +11,7 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
 using RaftKv.Etcd.Tests.Support;
 using RaftKv.Tests.Support;
 
@@ -87,6 +91,44 @@ public sealed class ApplicationUrlsTests : IAsyncLifetime
         Assert.Equal(HttpStatusCode.OK, await PostAsync(_own, "/v3/kv/range", 0));
     }
 
+    [Theory]
+    [InlineData("urls", true)]
+    [InlineData("urls", false)]
+    [InlineData("configuration", true)]
+    [InlineData("configuration", false)]
+    [InlineData("code", true)]
+    [InlineData("code", false)]
+    public async Task The_applications_endpoints_keep_their_limits_and_the_APIs_port_has_none(string namedBy, bool limitsFirst)
+    {
+        string url = $"http://127.0.0.1:{_own}";
+        void Configure(KestrelServerOptions kestrel)
+        {
+            (kestrel.Limits.MaxRequestBodySize, kestrel.Limits.Http2.MaxStreamsPerConnection) = (100, 7);
+            if (namedBy == "code")
+                kestrel.Listen(IPAddress.Loopback, _own);
+        }
+        string[] arguments = namedBy switch { "urls" => [$"--urls={url}"], "code" => [], _ => [$"--Kestrel:Endpoints:Own:Url={url}"] };
+        await using WebApplication app = await StartAsync(arguments, limitsFirst ? Configure : null, limitsFirst ? null : Configure);
+
+        Assert.Equal(HttpStatusCode.RequestEntityTooLarge, await PostAsync(_own, "/own", 200));
+        Assert.Equal(HttpStatusCode.OK, await PostAsync(_etcd, "/v3/kv/range", 200));
+        Assert.Equal(int.MaxValue, await StreamsMaxAsync(_etcd));
+        KestrelServerLimits limits = app.Services.GetRequiredService<IOptions<KestrelServerOptions>>().Value.Limits;
+        KestrelServerLimits usual = new();
+        Assert.Equal((7, usual.Http2.InitialConnectionWindowSize), (limits.Http2.MaxStreamsPerConnection, limits.Http2.InitialConnectionWindowSize));
+        Assert.Equal(
+            (usual.KeepAliveTimeout, $"{usual.MinRequestBodyDataRate}", $"{usual.MinResponseDataRate}"),
+            (limits.KeepAliveTimeout, $"{limits.MinRequestBodyDataRate}", $"{limits.MinResponseDataRate}"));
+        Assert.Equal(4 << 20, app.Services.GetRequiredService<IOptions<GrpcServiceOptions>>().Value.MaxReceiveMessageSize);
+    }
+
+    [Fact]
+    public async Task Where_the_API_has_the_only_port_a_limit_that_is_set_after_it_applies()
+    {
+        await using WebApplication app = await StartAsync([], null, static kestrel => kestrel.Limits.Http2.MaxStreamsPerConnection = 7);
+        Assert.Equal(7, await StreamsMaxAsync(_etcd));
+    }
+
     public async ValueTask DisposeAsync()
     {
         _http.Dispose();
@@ -94,7 +136,19 @@ public sealed class ApplicationUrlsTests : IAsyncLifetime
         _folder.Dispose();
     }
 
-    private async Task<WebApplication> StartAsync(string[] arguments, Action<KestrelServerOptions>? before)
+    // SETTINGS_MAX_CONCURRENT_STREAMS of the server's first HTTP/2 frame.
+    private static async Task<int> StreamsMaxAsync(int port)
+    {
+        using TcpClient client = new("127.0.0.1", port);
+        await client.GetStream().WriteAsync((byte[])[.. "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8, 0, 0, 0, 4, 0, 0, 0, 0, 0]);
+        byte[] header = new byte[9];
+        await client.GetStream().ReadExactlyAsync(header);
+        byte[] settings = new byte[header[2]];
+        await client.GetStream().ReadExactlyAsync(settings);
+        return BinaryPrimitives.ReadInt32BigEndian(settings.Chunk(6).Single(setting => setting[1] == 3).AsSpan(2));
+    }
+
+    private async Task<WebApplication> StartAsync(string[] arguments, Action<KestrelServerOptions>? before, Action<KestrelServerOptions>? after = null)
     {
         WebApplicationBuilder builder = WebApplication.CreateBuilder(arguments);
         builder.Logging.ClearProviders();
@@ -103,6 +157,7 @@ public sealed class ApplicationUrlsTests : IAsyncLifetime
         {
             before?.Invoke(kestrel);
             kestrel.ListenEtcd(new IPEndPoint(IPAddress.Loopback, _etcd));
+            after?.Invoke(kestrel);
         });
         WebApplication app = builder.Build();
         app.MapPost("/own", (HttpContext context) => context.Request.Body.CopyToAsync(Stream.Null));

@@ -135,6 +135,78 @@ public sealed class SettingsTests : IDisposable
         Assert.DoesNotContain("hush", run.Log, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("client-transport-security:\n  allowed-cns: [a]", "client-transport-security has the unrecognized key allowed-cns")]
+    [InlineData("peer-transport-security:\n  tls-min-version: TLS1.3", "peer-transport-security has the unrecognized key tls-min-version")]
+    [InlineData("client_transport_security:\n  client-cert-auth: true", "write client-transport-security, or remove it")]
+    [InlineData("client-cert-atuh: true", "write client-cert-auth, or remove it")]
+    [InlineData("---\nclient-transport-security:\n  client-cert-auth: true", "looks like a security setting")]
+    [InlineData("client-transport-security:\n  allowed-cn: [a]\nclient-transport-security:\n  auto-tls: true", "appears twice")]
+    public async Task A_security_setting_is_never_skipped(string lines, string said)
+    {
+        await using ServerRun run = ServerRun.Here([$"--config-file={await FileAsync(new Seat(_folder.Path, "a"), lines)}"]);
+        Assert.Equal(1, await run.SettleAsync());
+        Assert.Contains(said, run.Log, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task The_security_sections_of_etcds_sample_file_are_accepted_and_a_restriction_without_TLS_is_reported()
+    {
+        const string Lines = "client-transport-security:\n  ca-file:\n  client-cert-auth: true\n  allowed-cn: []\n"
+            + "peer-transport-security:\n  ca-file: ''\n  peer-client-cert-auth: false\n  allowed-cn:\n  allowed-hostname:";
+        await using ServerRun run = await ServerRun.Here([$"--config-file={await FileAsync(new Seat(_folder.Path, "a"), Lines)}"]).ServesAsync();
+        Assert.Matches("--client-cert-auth: http://[^ ]+ has no TLS", run.Log);
+    }
+
+    [Fact]
+    public async Task A_misspelled_security_variable_stops_the_start()
+    {
+        await using ServerRun run = ServerRun.Here(new Seat(_folder.Path, "a").Flags(), new() { ["ETCD_CLIENT_CERT_AUHT"] = "true" });
+        Assert.Equal(1, await run.SettleAsync());
+        Assert.Contains("write ETCD_CLIENT_CERT_AUTH", run.Log, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_flag_without_its_value_does_not_swallow_the_next_flag()
+    {
+        await using ServerRun run = ServerRun.Here([.. new Seat(_folder.Path, "a").Flags(), "--client-crl-file", "--client-cert-auth"]);
+        Assert.Equal(2, await run.SettleAsync());
+        Assert.StartsWith("flag needs an argument: -client-crl-file", run.Log, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Only_clients_with_an_allowed_common_name_are_served()
+    {
+        using CertificateFolder files = new();
+        Seat a = new(_folder.Path, "a");
+        string url = $"https://127.0.0.1:{a.ClientPort}";
+        string lines = $"listen-client-urls: {url}\nclient-transport-security:\n  cert-file: {files["server.crt"]}\n"
+            + $"  key-file: {files["server.key"]}\n  trusted-ca-file: {files["ca.crt"]}\n  allowed-cn: [other, client]";
+        await using ServerRun run = await ServerRun.Here([$"--config-file={await FileAsync(a, lines)}"]).ServesAsync();
+        Task<(int ExitCode, string Output)> PutAsync(string name) => Tool.RunAsync(
+            "put", name, "v", $"--endpoints={url}", $"--cacert={files["ca.crt"]}", $"--cert={files[$"{name}.crt"]}", $"--key={files[$"{name}.key"]}");
+
+        Assert.Equal(0, (await PutAsync("client")).ExitCode);
+        Assert.Equal(1, (await PutAsync("peer")).ExitCode);
+        await run.SaysAsync("not other or client");
+    }
+
+    [Fact]
+    public async Task Two_members_that_are_added_before_either_starts_join_with_what_etcdctl_prints()
+    {
+        (Seat a, Seat b, Seat c) = (new(_folder.Path, "a"), new(_folder.Path, "b"), new(_folder.Path, "c"));
+        await using ServerRun first = await ServerRun.Here(a.Flags()).ServesAsync();
+        foreach (Seat added in (Seat[])[b, c])
+            await a.SucceedAsync("cluster/member/add", $$"""{"peerURLs":["{{added.PeerUrl}}"]}""");
+
+        await using ServerRun third = await ServerRun.Here(
+            [.. c.Places, $"--initial-cluster=={b.PeerUrl},{Seat.Cluster(a, c)}", "--initial-cluster-state=existing"]).ServesAsync();
+        await using ServerRun second =
+            await ServerRun.Here([.. b.Places, $"--initial-cluster={Seat.Cluster(a, b)}", "--initial-cluster-state=existing"]).ServesAsync();
+
+        Assert.Equal(3, (await c.SucceedAsync("cluster/member/list"))["members"]!.AsArray().Count);
+    }
+
     private async Task<string> FileAsync(Seat seat, string lines)
     {
         string path = Path.Combine(_folder.Path, "etcd.yml");

@@ -3,6 +3,7 @@ using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
 using RaftKv.Hosting.Caching;
 using RaftKv.Node.Tests.Support;
+using RaftKv.Tests.Coordination;
 using RaftKv.Tests.Support;
 
 namespace RaftKv.Hosting.Tests;
@@ -153,6 +154,75 @@ public sealed class CacheTests
             new RaftKvBuilder(services.AddSingleton<IKeyValueStore>(store)).AddDistributedCache().Services.AddHybridCache();
             return services.BuildServiceProvider();
         }
+    }
+
+    [Fact]
+    public async Task A_sliding_expiration_runs_on_while_the_application_is_down()
+    {
+        using TemporaryFolder folder = new();
+        ShiftedTime time = new();
+        await using (TestHost before = await TestHost.StartAsync(folder))
+        {
+            StoreCache cache = new(before.Store, "cache/", time);
+            await cache.SetAsync("short", Value, new DistributedCacheEntryOptions { SlidingExpiration = TimeSpan.FromHours(3) });
+            await cache.SetAsync("long", Value, new DistributedCacheEntryOptions { SlidingExpiration = TimeSpan.FromHours(9) });
+        }
+
+        time.Shift = TimeSpan.FromHours(8);
+        await using TestHost after = await TestHost.StartAsync(folder);
+
+        Assert.Null(await new StoreCache(after.Store, "cache/", time).GetAsync("short"));
+        Assert.Equal(Value, await new StoreCache(after.Store, "cache/", time).GetAsync("long"));
+    }
+
+    [Fact]
+    public async Task An_entry_in_use_never_expires_early_and_is_rewritten_at_most_ten_times_in_its_period()
+    {
+        await using KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions { Storage = new MemoryDirectory() });
+        ShiftedTime time = new();
+        StoreCache cache = new(store, "cache/", time);
+        await cache.SetAsync("k", Value, new DistributedCacheEntryOptions { SlidingExpiration = TimeSpan.FromMinutes(100) });
+
+        foreach (int minutes in Enumerable.Repeat(1, 100).Concat([99, 5, 99, 99]))
+        {
+            time.Shift += TimeSpan.FromMinutes(minutes);
+            Assert.Equal(Value, await cache.GetAsync("k"));
+        }
+
+        Assert.InRange((await store.GetAsync("cache/k"))!.Version, 2, 1 + 10 + 3);
+        time.Shift += TimeSpan.FromMinutes(111);
+        Assert.Null(await cache.GetAsync("k"));
+    }
+
+    [Fact]
+    public async Task Recording_a_use_does_not_bring_a_removed_entry_back()
+    {
+        await using KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions { Storage = new MemoryDirectory() });
+        (ShiftedTime time, Interposed slow) = (new(), new(store));
+        StoreCache cache = new(slow, "cache/", time);
+        await cache.SetAsync("k", Value, new DistributedCacheEntryOptions { SlidingExpiration = TimeSpan.FromHours(1) });
+        time.Shift = TimeSpan.FromMinutes(30);
+        slow.Before = call => call == "Transact" ? store.DeleteAsync("cache/k").AsTask() : Task.CompletedTask;
+
+        await cache.RefreshAsync("k");
+
+        Assert.Null(await store.GetAsync("cache/k"));
+    }
+
+    [Fact]
+    public async Task An_entry_of_format_1_is_served_and_keeps_the_header_that_its_release_reads()
+    {
+        await using KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions { Storage = new MemoryDirectory() });
+        // No absolute expiration, and a sliding one of 3,600,000 ms.
+        byte[] released = [.. Convert.FromHexString("01" + "0000000000000000" + "80EE360000000000"), .. Value];
+        long lease = (await store.Leases.GrantAsync(TimeSpan.FromHours(1))).Id;
+        await store.PutAsync("cache/k", released, new PutOptions { Lease = lease });
+
+        Assert.Equal(Value, await new StoreCache(store, "cache/", TimeProvider.System).GetAsync("k"));
+
+        KeyValue stamped = (await store.GetAsync("cache/k"))!;
+        Assert.Equal(lease, stamped.Lease);
+        Assert.Matches($"^01{new string('0', 16)}.{{8}}100E0080{Convert.ToHexString(Value)}$", Convert.ToHexString(stamped.Value.Span));
     }
 
     private sealed class ShiftedTime : TimeProvider

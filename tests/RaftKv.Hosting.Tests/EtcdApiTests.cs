@@ -2,10 +2,13 @@ using System.Net;
 using System.Net.Http.Json;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
+using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
+using RaftKv.Client;
 using RaftKv.Etcd;
 using RaftKv.Samples.Cluster.Processes;
+using RaftKv.Tests.Coordination;
 using RaftKv.Tests.Support;
 
 namespace RaftKv.Hosting.Tests;
@@ -34,5 +37,36 @@ public sealed class EtcdApiTests
         Assert.Equal(HttpStatusCode.OK, answer.StatusCode);
         Assert.Equal("hello", (await application.Services.GetRequiredService<IKeyValueStore>().GetAsync("greeting"))?.ValueText);
         await application.StopAsync(TestContext.Current.CancellationToken);
+    }
+
+    [Theory]
+    [InlineData(true, false)]
+    [InlineData(false, true)]
+    [InlineData(true, true)]
+    public async Task Removed_cache_entries_leave_the_history_over_a_client_and_through_a_decorator(bool isRemote, bool isDecorated)
+    {
+        await using KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions { Storage = new MemoryDirectory() });
+        IPEndPoint address = FreePorts.Pick(1)[0];
+        WebApplicationBuilder builder = WebApplication.CreateBuilder();
+        builder.Logging.ClearProviders();
+        builder.Services.AddSingleton(store).AddEtcdApi();
+        builder.WebHost.ConfigureKestrel(kestrel => kestrel.ListenEtcd(address));
+        await using WebApplication server = builder.Build();
+        server.MapEtcdApi();
+        await server.StartAsync(TestContext.Current.CancellationToken);
+        await using RaftKvClient client = new(new RaftKvClientOptions { EndPoints = $"{address}", RequestTimeout = TimeSpan.FromMinutes(1) });
+        IKeyValueStore used = isRemote ? client : store;
+        IServiceCollection services = new ServiceCollection().AddSingleton(isDecorated ? new Interposed(used) : used);
+        await using ServiceProvider application = new RaftKvBuilder(services).AddDistributedCache().Services.BuildServiceProvider();
+        IDistributedCache cache = application.GetRequiredService<IDistributedCache>();
+        await store.PutAsync("cache/own", "kept");
+
+        await cache.SetStringAsync("session", "secret", new DistributedCacheEntryOptions { SlidingExpiration = TimeSpan.FromHours(1) });
+        ReadOptions past = new() { Revision = (await store.GetAsync("cache/session"))!.ModRevision };
+        await cache.RemoveAsync("session");
+        await store.DeleteAsync("cache/own");
+
+        Assert.Equal("", (await store.GetAsync("cache/session", past))!.ValueText);
+        Assert.Equal("kept", (await store.GetAsync("cache/own", past))!.ValueText);
     }
 }

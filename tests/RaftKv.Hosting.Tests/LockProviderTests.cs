@@ -107,6 +107,30 @@ public sealed class LockProviderTests
     }
 
     [Fact]
+    public async Task A_handle_that_is_garbage_collected_releases_what_it_holds_and_one_that_is_kept_does_not()
+    {
+        using TemporaryFolder folder = new();
+        await using TestHost host = await StartAsync(folder);
+        IDistributedLockProvider locks = host.Services.GetRequiredService<IDistributedLockProvider>();
+        IDistributedSemaphore one = host.Services.GetRequiredService<IDistributedSemaphoreProvider>().CreateSemaphore("one", 1);
+        await using IDistributedSynchronizationHandle kept = await locks.AcquireLockAsync("kept");
+        CancellationToken lost = await Task.Run(() => locks.AcquireLock("dropped").HandleLostToken);
+        await Task.Run(() => one.Acquire().HandleLostToken);
+
+        await Until.True(
+            async () =>
+            {
+                GC.Collect();
+                await using IDistributedSynchronizationHandle? again = await locks.TryAcquireLockAsync("dropped");
+                await using IDistributedSynchronizationHandle? permit = await one.TryAcquireAsync();
+                return again is not null && permit is not null && lost.IsCancellationRequested;
+            },
+            "the lock and the semaphore are free");
+
+        Assert.Null(await locks.TryAcquireLockAsync("kept"));
+    }
+
+    [Fact]
     public async Task Without_a_server_nobody_is_told_that_a_lock_is_held()
     {
         ServiceCollection services = new();

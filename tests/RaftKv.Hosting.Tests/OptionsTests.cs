@@ -4,6 +4,7 @@ using Microsoft.Extensions.Configuration;
 using RaftKv.Hosting.Setup;
 using RaftKv.Node;
 using RaftKv.Raft;
+using RaftKv.Tests.Support;
 
 namespace RaftKv.Hosting.Tests;
 
@@ -15,14 +16,29 @@ public sealed class OptionsTests
     [Fact]
     public void Every_option_of_a_store_is_one_of_an_application()
     {
-        string[] missing =
-        [
-            .. Names(typeof(KeyValueStoreOptions)).Except(Names(typeof(RaftKvOptions)))
-                .Except([nameof(KeyValueStoreOptions.ListenSocket), nameof(KeyValueStoreOptions.LoggerFactory)])
-                .Except([nameof(KeyValueStoreOptions.AlsoListen), nameof(KeyValueStoreOptions.AlternativeAddresses)]),
-        ];
+        // The logger factory comes from the application's services.
+        Assert.Equal([nameof(KeyValueStoreOptions.LoggerFactory)], Names(typeof(KeyValueStoreOptions)).Except(Names(typeof(RaftKvOptions))));
+    }
 
-        Assert.Empty(missing);
+    [Fact]
+    public void More_addresses_to_listen_on_are_a_string_or_an_array()
+    {
+        IPEndPoint[] both = [new(IPAddress.Loopback, 7002), new(IPAddress.IPv6Loopback, 7003)];
+
+        Assert.Equal(both, Setup(new() { ["AlsoListen"] = "localhost:7002, [::1]:7003" }).Make(null).AlsoListen);
+        Assert.Equal(both, Setup(new() { ["AlsoListen:0"] = "127.0.0.1:7002", ["AlsoListen:1"] = "[::1]:7003" }).Make(null).AlsoListen);
+    }
+
+    [Fact]
+    public void Data_that_an_earlier_release_stored_under_a_literal_name_is_still_found_but_backups_do_not_go_there()
+    {
+        using TemporaryFolder root = new();
+        Directory.CreateDirectory(Path.Combine(root.Path, "~", "data"));
+        IReadOnlyList<string> Mistakes(RaftKvOptions options) => new StoreSetup(options, root.Path, "host").FindMistakes();
+
+        Assert.Empty(Mistakes(new() { DataDirectory = "~/data" }));
+        Assert.Single(Mistakes(new() { DataDirectory = "~/other" }));
+        Assert.Single(Mistakes(new() { Backup = new() { Folder = "~/data" } }));
     }
 
     [Theory]
@@ -100,7 +116,7 @@ public sealed class OptionsTests
     [InlineData("Backup:Folder=saved Backup:Keep=0", "RaftKv:Backup:Keep is 0, but must be 1 or more.")]
     [InlineData("Restore:Folder=saved Restore:Time=12:00", "RaftKv:Restore:Time is '12:00', but must be a time with its zone, such as "
         + "2026-03-01T12:00:00Z or 2026-03-01T13:00:00+01:00.")]
-    [InlineData("RequestTimeout=5", "RaftKv:RequestTimeout is '5', but must be a time, such as 00:00:05 for five seconds.")]
+    [InlineData("RequestTimeout=5", "RaftKv:RequestTimeout is '5', but must be a duration, such as 00:00:05, 5s, 24h or 7d.")]
     [InlineData("RequestTimeout=09:00:00", "RaftKv:RequestTimeout is 09:00:00, but must be at least RaftKv:TickInterval and at most one hour.")]
     [InlineData("Members=" + Trio, "RaftKv:NodeId is missing, and not exactly one of the members is on a host called elsewhere: "
         + "write this instance's number, one of 1, 2, 3.")]

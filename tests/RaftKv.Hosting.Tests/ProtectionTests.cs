@@ -1,5 +1,7 @@
 using Microsoft.AspNetCore.DataProtection;
+using Microsoft.AspNetCore.DataProtection.KeyManagement;
 using Microsoft.Extensions.DependencyInjection;
+using RaftKv.Tests.Coordination;
 using RaftKv.Tests.Support;
 
 namespace RaftKv.Hosting.Tests;
@@ -22,6 +24,40 @@ public sealed class ProtectionTests
 
         Assert.Equal("hello", second.Services.GetDataProtector("cookies").Unprotect(secret));
     }
+
+    [Fact]
+    public async Task Replicas_that_both_find_no_key_end_up_with_the_same_one()
+    {
+        await using KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions { Storage = new MemoryDirectory() });
+        Interposed slow = new(store);
+        await using ServiceProvider first = Replica(store), second = Replica(slow);
+        string? ofFirst = null;
+        // The first replica serves its visitor after the second one has read the empty key ring.
+        slow.After = _ => Task.FromResult(ofFirst ??= first.GetDataProtector("cookies").Protect("first"));
+
+        string ofSecond = second.GetDataProtector("cookies").Protect("second");
+
+        // Data protection would reload its keys for an unknown one, but only in the first two minutes.
+        Assert.Equal(1, await store.CountAsync(KeyRange.Prefix("data-protection/")));
+        Assert.Equal("second", first.GetDataProtector("cookies").Unprotect(ofSecond));
+        Assert.Equal("first", second.GetDataProtector("cookies").Unprotect(ofFirst!));
+    }
+
+    [Fact]
+    public async Task A_key_that_the_application_creates_is_stored_beside_the_others()
+    {
+        await using KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions { Storage = new MemoryDirectory() });
+        await using ServiceProvider replica = Replica(store);
+        replica.GetDataProtector("cookies").Protect("hello");
+        IKeyManager keys = replica.GetRequiredService<IKeyManager>();
+
+        IKey created = keys.CreateNewKey(DateTimeOffset.UtcNow, DateTimeOffset.UtcNow.AddDays(30));
+
+        Assert.Contains(keys.GetAllKeys(), key => key.KeyId == created.KeyId);
+    }
+
+    private static ServiceProvider Replica(IKeyValueStore store) =>
+        new ServiceCollection().AddSingleton(store).AddDataProtection().SetApplicationName("test").PersistKeysToRaftKv().Services.BuildServiceProvider();
 
     private static Task<TestHost> StartAsync(TemporaryFolder folder) => TestHost.StartAsync(
         folder, static builder => builder.Services.AddDataProtection().SetApplicationName("test").PersistKeysToRaftKv());

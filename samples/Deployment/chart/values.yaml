@@ -5,7 +5,7 @@ image:
 
 # To change it in a running cluster, add or remove the member first: see ../README.md.
 replicas: 3
-# "new" founds a cluster, "existing" joins one. Members that have data ignore it.
+# "new" bootstraps a cluster, "existing" joins one. Members that have data ignore it.
 clusterState: new
 
 storage:
@@ -29,9 +29,23 @@ networkPolicy:
     - podSelector:
         matchLabels: { raftkv-client: "true" }
 
-# More of etcd's flags.
-extraArgs:
-  - --auto-compaction-retention=1h
+# How much history is kept: --auto-compaction-retention. "0" keeps all of it, until the quota is reached.
+autoCompactionRetention: 1h
+
+# The leader saves backups to this claim. Any member can lead, so the claim must be ReadWriteMany.
+backup:
+  existingClaim: ""
+
+# Needs the Prometheus Operator. The labels are those that your Prometheus selects, such as { release: prometheus }.
+serviceMonitor:
+  enabled: false
+  labels: {}
+
+# More of etcd's flags. They override the flags that the chart sets.
+extraArgs: []
+# More volumes, such as an NFS export for --backup-folder or --restore-folder.
+extraVolumes: []
+extraVolumeMounts: []
 
 nodeSelector: {}
 tolerations: []

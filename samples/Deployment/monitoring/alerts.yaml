@@ -3,11 +3,21 @@ groups:
   - name: raftkv
     rules:
       - alert: RaftKvMemberDown
-        expr: up{job=~".*raftkv.*"} == 0
+        # A pod that is gone has no "up" series, so the targets are also counted and compared with the members. If no member reports
+        # the membership, they are compared with the most targets that the job had in the last day.
+        expr: |
+          up{job=~".*raftkv.*"} == 0
+          or (
+            max by (job) (count by (job, instance) (etcd_network_known_peers{job=~".*raftkv.*"}))
+            or max_over_time(count by (job) (up{job=~".*raftkv.*"})[1d:5m])
+          ) > (
+            count by (job) (up{job=~".*raftkv.*"})
+            or 0 * group by (job) (last_over_time(up{job=~".*raftkv.*"}[1d]))
+          )
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} does not answer, so the cluster bears one failure less. Start or replace it."
+          summary: "A member of {{ $labels.job }} is {{ with $labels.instance }}down ({{ . }}){{ else }}missing{{ end }}. Start or replace it."
       - alert: RaftKvNoLeader
         expr: etcd_server_has_leader{job=~".*raftkv.*"} == 0
         for: 1m
@@ -19,7 +29,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.job }} keeps changing its leader. Look for slow flushes, lost packets and throttled processors."
+          summary: "{{ $labels.job }} keeps changing its leader. Look for slow flushes, lost packets and CPU throttling."
       - alert: RaftKvSlowFlushes
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(etcd_disk_wal_fsync_duration_seconds_bucket{job=~".*raftkv.*"}[5m]))) > 0.1
         for: 10m
@@ -31,7 +41,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} applies writes slower than they come. Give it more processor time or memory."
+          summary: "{{ $labels.instance }} applies writes slower than they come. Give it more CPU or memory."
       - alert: RaftKvQuotaNearlyUsed
         expr: etcd_mvcc_db_total_size_in_use_in_bytes{job=~".*raftkv.*"} / (etcd_server_quota_backend_bytes > 0) > 0.8
         for: 10m

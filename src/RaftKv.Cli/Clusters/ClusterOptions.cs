@@ -31,7 +31,7 @@ internal sealed class ClusterOptions
     public ClusterOptions(IDictionary variables)
     {
         _variables = variables;
-        _server = new ServerOptions { Otherwise = VariableOf };
+        _server = new ServerOptions(variables);
     }
 
     /// <summary>What a command does with a cluster: it gets the command line and the format of its output, and returns its exit code.</summary>
@@ -91,7 +91,7 @@ internal sealed class ClusterOptions
         ?? VariableOf(_secret) ?? SecretIn(VariableOf(_secretFile)) ?? Variable("RaftKv__SharedSecret");
 
     private static string? SecretIn(string? file) => file is null ? null
-        : File.ReadAllText(file).TrimEnd('\r', '\n') is { Length: > 0 } secret ? secret
+        : File.ReadAllText(file) is var secret && secret.TrimEnd('\r', '\n').Length > 0 ? secret
         : throw new IOException($"{file} is empty, but has to hold the members' SharedSecret.");
 
     private static PemCertificateSource? Certificates(EtcdCredentials files) => files switch
@@ -108,17 +108,15 @@ internal sealed class ClusterOptions
         string place = UrlOf(peer) is { } url
             ? FormattableString.Invariant($"{url.Host}:{url.Port}")
             : peer[(peer.IndexOf('=', StringComparison.Ordinal) + 1)..].Trim();
-        return MemberEndPoint.TryParse(place, out EndPoint? address)
-            && (address is not DnsEndPoint name || Uri.CheckHostName(name.Host) == UriHostNameType.Dns)
-                ? address
-                : throw new IOException($"'{peer}' in --peers is no address of a member; write host:port. Servers are named by --endpoints.");
+        return AddressText.Parse(place)
+            ?? throw new IOException($"'{peer}' in --peers is no address of a member; write host:port. Servers are named by --endpoints.");
     }
 
     private static Uri? UrlOf(string peer) => Uri.TryCreate(peer, UriKind.Absolute, out Uri? url) && url.Scheme is "http" or "https" ? url : null;
 
     private string? Read(ParseResult parsed, Option<string?> option) => parsed.GetValue(option) ?? VariableOf(option);
 
-    private string? VariableOf(Option option) => Variable($"RAFTKV_{option.Name.TrimStart('-').Replace('-', '_').ToUpperInvariant()}");
+    private string? VariableOf(Option option) => _server.VariableOf(option);
 
     private string? Variable(string name) => _variables[name] is string { Length: > 0 } value ? value : null;
 }

@@ -1,10 +1,11 @@
+using System.Collections;
 using System.CommandLine;
 using RaftKv.Etcd.Clients;
 
 namespace RaftKv.Cli.Clusters;
 
 /// <summary>The options by which a command finds a running server, named as those of etcd's own client.</summary>
-internal sealed class ServerOptions
+internal sealed class ServerOptions(IDictionary variables)
 {
     public const string OneMember = "--endpoints must name one member, whose state is then taken.";
 
@@ -20,8 +21,9 @@ internal sealed class ServerOptions
     private readonly Option<string?> _key = new("--key") { Description = "a file with its private key" };
     private readonly Option<string?> _user = new("--user") { Description = "servers: a user with its password, name:password" };
 
-    /// <summary>Stands in for an option that is not on the command line.</summary>
-    public Func<Option, string?> Otherwise { get; init; } = static _ => null;
+    /// <summary>The environment variable that replaces an option that is not on the command line, such as RAFTKV_ENDPOINTS.</summary>
+    public string? VariableOf(Option option) =>
+        variables[$"RAFTKV_{option.Name.TrimStart('-').Replace('-', '_').ToUpperInvariant()}"] is string { Length: > 0 } value ? value : null;
 
     public void AddTo(Command command)
     {
@@ -66,5 +68,5 @@ internal sealed class ServerOptions
     public EtcdConnection ConnectToOne(ParseResult parsed) =>
         Urls(parsed) is [var url] ? new EtcdConnection(url, Credentials(parsed)) : throw new IOException(OneMember);
 
-    private string? Read(ParseResult parsed, Option<string?> option) => parsed.GetValue(option) ?? Otherwise(option);
+    private string? Read(ParseResult parsed, Option<string?> option) => parsed.GetValue(option) ?? VariableOf(option);
 }

@@ -12,7 +12,7 @@ internal static class BenchCommand
 {
     private const string Prefix = "raftkv-bench/";
 
-    public static Command Create(ToolOutput output)
+    public static Command Create(ToolOutput output, ServerOptions server)
     {
         Argument<string> kind = new("kind") { Description = "put, or get" };
         kind.AcceptOnlyFromAmong("put", "get");
@@ -20,7 +20,6 @@ internal static class BenchCommand
         Option<int> total = new("--total") { Description = "how many there are in all", DefaultValueFactory = _ => 10_000 };
         Option<int> bytes = new("--val-size") { Description = "how long each value is, in bytes", DefaultValueFactory = _ => 256 };
         Option<string> format = ToolOutput.Format();
-        ServerOptions server = new();
         Command command = new("bench", $"measure a running cluster; puts go to keys below {Prefix}") { kind, clients, total, bytes, format };
         server.AddTo(command);
         command.SetAction(async (parsed, cancellationToken) =>

@@ -13,6 +13,8 @@ internal static class KeyCommands
     // A server's answer has to hold a page of the largest values.
     private const int PageWithValues = 100;
 
+    private const string NoText = "The value is no text; use --file or -o json.";
+
     public static IReadOnlyList<string> Names { get; } = ["get", "list", "put", "delete"];
 
     public static Command Get(ToolOutput output, ClusterOptions options)
@@ -26,7 +28,7 @@ internal static class KeyCommands
             RangeOptions read = new() { Revision = parsed.GetValue(revision), Serializable = parsed.GetValue(isStale) };
             KeyValue? found = null;
             await cluster.ReadAsync(KeyRange.Single(name), read, pair => found = pair, cancellationToken).ConfigureAwait(false);
-            ReadOnlyMemory<byte> value = found?.Value ?? throw new IOException($"There is no key '{KeyText.Show(name)}'.");
+            ReadOnlyMemory<byte> value = found?.Value ?? throw new IOException($"There is no key '{TerminalText.Escape(name)}'.");
             if (parsed.GetValue(file) is { } path)
             {
                 await WholeFile.WriteAsync(path, part => part.WriteAsync(value, cancellationToken).AsTask()).ConfigureAwait(false);
@@ -35,9 +37,9 @@ internal static class KeyCommands
             else if (format == "json")
                 output.Write(format, KeyText.Describe(found, hasValue: true));
             else if (output.IsScreen)
-                output.WriteLine(KeyText.Show(value.Span, keepsLines: true));
+                output.WriteLine(TerminalText.Escape(value.Span, keepsLines: true));
             else
-                output.WriteLine(Utf8.IsValid(value.Span) ? found.ValueText : throw new IOException("The value is no text; use --file or -o json."));
+                output.WriteRawLine(Utf8.IsValid(value.Span) ? found.ValueText : throw new IOException(NoText));
         });
     }
 
@@ -65,7 +67,7 @@ internal static class KeyCommands
                 if (isJson)
                     output.Write((isFirst ? "{\"keys\":[" : ",") + ToolOutput.Json(KeyText.Describe(pair, values)));
                 else
-                    output.WriteLine(Show(pair.Key.Span, hex) + (values ? $"\t{KeyText.Show(pair.Value.Span)}" : ""));
+                    output.WriteLine(Show(pair.Key.Span, hex) + (values ? $"\t{TerminalText.Escape(pair.Value.Span)}" : ""));
                 isFirst = false;
             }
             KeyRange range = KeyRange.Prefix(KeyText.Parse(parsed.GetValue(prefix)!, hex));
@@ -110,7 +112,8 @@ internal static class KeyCommands
             if (!parsed.GetValue(isSure))
             {
                 long count = await cluster.CountAsync(range, cancellationToken).ConfigureAwait(false);
-                output.Confirm(isSure: false, $"This deletes {Keys(count)} {(range.IsSingle ? "named" : "beginning with")} '{KeyText.Show(name)}'.");
+                string which = range.IsSingle ? "named" : "beginning with";
+                output.Confirm(isSure: false, $"This deletes {Keys(count)} {which} '{TerminalText.Escape(name)}'.");
             }
             DeleteResult done = await cluster.DeleteAsync(range, cancellationToken).ConfigureAwait(false);
             JsonObject deleted = new() { ["deleted"] = done.Deleted, ["revision"] = done.Revision };
@@ -133,7 +136,7 @@ internal static class KeyCommands
         return value.ToArray();
     }
 
-    private static string Show(ReadOnlySpan<byte> key, bool isHex) => isHex ? Convert.ToHexStringLower(key) : KeyText.Show(key);
+    private static string Show(ReadOnlySpan<byte> key, bool isHex) => isHex ? Convert.ToHexStringLower(key) : TerminalText.Escape(key);
 
     private static string Keys(long count) => count == 1 ? "1 key" : $"{count} keys";
 

@@ -21,29 +21,6 @@ internal static class KeyText
         }
     }
 
-    /// <summary>Text as it is, but nothing that would steer a terminal or begin a line: such bytes are written as <c>\x1b</c>.</summary>
-    /// <param name="bytes">What is shown.</param>
-    /// <param name="keepsLines">Whether line feeds and tabs stay.</param>
-    public static string Show(ReadOnlySpan<byte> bytes, bool keepsLines = false)
-    {
-        StringBuilder shown = new();
-        while (!bytes.IsEmpty)
-        {
-            bool isText = Rune.DecodeFromUtf8(bytes, out Rune letter, out int length) == System.Buffers.OperationStatus.Done;
-            if (isText && (!Rune.IsControl(letter) || (keepsLines && letter.Value is '\n' or '\t')))
-            {
-                shown.Append(letter.ToString());
-            }
-            else
-            {
-                foreach (byte part in bytes[..length])
-                    shown.Append(CultureInfo.InvariantCulture, $"\\x{part:x2}");
-            }
-            bytes = bytes[length..];
-        }
-        return shown.ToString();
-    }
-
     /// <summary>A pair with all that is known of it. Text stays text; other bytes are in Base64, under another name.</summary>
     public static JsonObject Describe(KeyValue pair, bool hasValue)
     {

@@ -41,6 +41,8 @@ internal static class LogOutputs
 
     private static LogFile OpenFile(string path, LogRotation? rotation)
     {
+        if (PathText.MistakeUnlessPresent("--log-outputs", path) is { } mistake)
+            throw new SettingsException(mistake);
         try
         {
             return new LogFile(path, rotation, TimeProvider.System);

@@ -27,7 +27,7 @@ internal sealed class FoundingMembers
         bool isSole = !values.IsSet("initial-cluster") || values.Text("initial-cluster") == $"default={FlagTable.DefaultPeerUrls}";
         Dictionary<string, SortedSet<string>> cluster = isSole
             ? new() { [name] = new SortedSet<string>(own, StringComparer.Ordinal) }
-            : Parse(values.Text("initial-cluster"));
+            : Parse(values.Text("initial-cluster"), allowsUnnamed: values.Text("initial-cluster-state") == "existing");
         if (!cluster.TryGetValue(name, out SortedSet<string>? listed))
             throw new SettingsException($"couldn't find local name \"{name}\" in the initial cluster configuration");
         if (cluster.Values.SelectMany(urls => urls).CountBy(url => url).FirstOrDefault(url => url.Value > 1).Key is { } twice)
@@ -42,17 +42,20 @@ internal sealed class FoundingMembers
     }
 
     /// <summary>Reads members with their addresses, written as <c>name=url,name=url</c>.</summary>
+    /// <param name="given">The text.</param>
+    /// <param name="allowsUnnamed">Whether <c>=url</c> is valid. <c>etcdctl member add</c> prints that for a member that has not started yet.</param>
     /// <exception cref="SettingsException">They are not written so.</exception>
-    public static Dictionary<string, SortedSet<string>> Parse(string given)
+    public static Dictionary<string, SortedSet<string>> Parse(string given, bool allowsUnnamed = false)
     {
         Dictionary<string, SortedSet<string>> cluster = [];
         foreach (string part in given.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries))
         {
             int at = part.IndexOf('=', StringComparison.Ordinal);
-            if (at < 1 || at == part.Length - 1 || UrlList.Mistake(part[(at + 1)..]) is not null)
+            if (at < (allowsUnnamed ? 0 : 1) || at == part.Length - 1 || UrlList.Mistake(part[(at + 1)..]) is not null)
                 throw new SettingsException($"error setting up initial cluster: \"{part}\" is not of the form name=http://host:port");
-            if (!cluster.TryGetValue(part[..at], out SortedSet<string>? urls))
-                cluster.Add(part[..at], urls = new SortedSet<string>(StringComparer.Ordinal));
+            string name = at > 0 ? part[..at] : part;
+            if (!cluster.TryGetValue(name, out SortedSet<string>? urls))
+                cluster.Add(name, urls = new SortedSet<string>(StringComparer.Ordinal));
             urls.Add(part[(at + 1)..].TrimEnd('/'));
         }
         return cluster;
@@ -73,12 +76,14 @@ internal sealed class FoundingMembers
         }
     }
 
-    // The same place may be written as a name here and as an address there.
+    // The same place may be written as a name here and as an address there. A name may have several addresses, in any order.
     private static void Compare(string name, IEnumerable<string> listed, string[] own)
     {
-        if (listed.Select(Place).ToHashSet().SetEquals(own.Select(Place)))
+        Dictionary<string, EndPoint[]> places = listed.Union(own).ToDictionary(url => url, Places);
+        bool IsAmong(string url, IEnumerable<string> others) => others.Any(other => places[other].Intersect(places[url]).Any());
+        string missing = string.Join(',', listed.Where(url => !IsAmong(url, own)).Select(url => $"{name}={url}"));
+        if (missing.Length == 0 && own.All(url => IsAmong(url, listed)))
             return;
-        string missing = string.Join(',', listed.Where(url => !own.Select(Place).Contains(Place(url))).Select(url => $"{name}={url}"));
         string all = string.Join(',', own);
         string entries = string.Join(',', listed.Select(url => $"{name}={url}"));
         throw new SettingsException(missing.Length > 0
@@ -86,21 +91,20 @@ internal sealed class FoundingMembers
             : $"--initial-advertise-peer-urls has {all} but missing from --initial-cluster={entries}");
     }
 
-    private static string Place(string url)
+    private static EndPoint[] Places(string url)
     {
         EndPoint place = UrlList.ToReach(url);
-        if (place is DnsEndPoint named)
+        if (place is not DnsEndPoint named)
+            return [place];
+        try
         {
-            try
-            {
-                place = new IPEndPoint(Dns.GetHostAddresses(named.Host).First(), named.Port);
-            }
-            catch (Exception e) when (e is System.Net.Sockets.SocketException or InvalidOperationException)
-            {
-                // A name that cannot be looked up now is compared as it is written.
-            }
+            return [place, .. Dns.GetHostAddresses(named.Host).Select(address => new IPEndPoint(address, named.Port))];
         }
-        return place.ToString()!;
+        catch (System.Net.Sockets.SocketException)
+        {
+            // A name that cannot be resolved now is compared as it is written.
+            return [place];
+        }
     }
 
     private static EtcdMember Describe(string[] peerUrls, string token) =>

@@ -21,7 +21,7 @@ internal sealed record HistorySettings(long Revisions, TimeSpan Time, TimeSpan I
             return new HistorySettings(Math.Max(0, revisions), TimeSpan.Zero, RevisionInterval);
         // A number alone means hours.
         TimeSpan time = GoValues.Duration(number is null ? retention : $"{number}h")
-            ?? throw new SettingsException($"error parsing auto-compaction-retention: \"{retention}\"");
+            ?? throw new SettingsException($"error parsing auto-compaction-retention: \"{retention}\"; write hours, or a duration such as 30m");
         // For revisions etcd takes a duration's nanoseconds, so that it keeps everything.
         if (time <= TimeSpan.Zero || mode == "revision")
             return new HistorySettings(0, TimeSpan.Zero, TimeSpan.Zero);

@@ -16,6 +16,8 @@ internal sealed class ServerSettings
         ["max-request-bytes"] = (StoreLimits.RequestBytesMin, StoreLimits.RequestBytesMax),
     };
 
+    private static readonly string[] Folders = ["data-dir", "wal-dir", "restore-folder"];
+
     private readonly FlagValues _values;
     private readonly HistorySettings _history;
     private readonly BackupOptions? _backup;
@@ -84,6 +86,8 @@ internal sealed class ServerSettings
     [
         .. FlagTable.WithoutEffect.Where(flag => _values.Text(flag.Name).Length > 0).Select(flag => ($"--{flag.Name}", flag.Help)),
         .. _values.PassedOver,
+        .. Tls.Unenforced,
+        .. Overridden(),
     ];
 
     /// <summary>Where the store is, within the data directory.</summary>
@@ -212,6 +216,15 @@ internal sealed class ServerSettings
         return !Directory.Exists(meant) && Directories.DataLayout.HoldsMember(literal) ? literal : meant;
     }
 
+    // Values that etcd accepts and does not follow either.
+    private IEnumerable<(string, string)> Overridden()
+    {
+        if (_values.Number("bcrypt-cost") is < 4 or > 31)
+            yield return ("--bcrypt-cost", "it must be 4 to 31");
+        if (_values.Text("auto-compaction-mode") == "revision" && GoValues.Duration(_values.Text("auto-compaction-retention")) > TimeSpan.Zero)
+            yield return ("--auto-compaction-retention", "the mode revision takes a number of revisions, so all history is kept");
+    }
+
     private int Limited(string flag) => (int)Math.Min(_values.Number(flag), Limits[flag].Max);
 
     private void Check()
@@ -220,6 +233,12 @@ internal sealed class ServerSettings
         {
             if (_values.Number(flag) < min)
                 throw new SettingsException($"--{flag} must be at least {min} (set to {_values.Number(flag)})");
+        }
+        if ((PathText.Mistake("--backup-folder", _values.Path("backup-folder"))
+            ?? Folders.Select(flag => PathText.MistakeUnlessPresent($"--{flag}", _values.Path(flag))).FirstOrDefault(found => found is not null))
+            is { } mistake)
+        {
+            throw new SettingsException(mistake);
         }
         if (_values.Text("proxy") is not ("off" or ""))
             throw new SettingsException("--proxy is not offered by this server");

@@ -13,12 +13,11 @@ namespace RaftKv.Cli.Takeover;
 /// <summary><c>raftkv check-etcd</c>: a whole take-over into a temporary folder. The directory is only read, and etcd may run on it.</summary>
 internal static class CheckEtcdCommand
 {
-    public static Command Create(ToolOutput output)
+    public static Command Create(ToolOutput output, ServerOptions server)
     {
         Option<string> folder = new("--data-dir") { Description = "the data directory of an etcd", Required = true };
         Option<string?> logFolder = new("--wal-dir") { Description = "where its log is, if it has a place of its own" };
         Option<string> format = ToolOutput.Format();
-        ServerOptions server = new();
         Command command = new("check-etcd", "try the take-over of an etcd, which may still run, without changing anything")
         {
             folder, logFolder, format,

@@ -17,7 +17,7 @@ internal static class ExportCommand
     private const string OldLog =
         "If etcd has a --wal-dir, remove the files *.wal in it and move those of member/wal there, or etcd replays its old log.";
 
-    public static Command Create(ToolOutput output)
+    public static Command Create(ToolOutput output, ServerOptions server)
     {
         Option<string> target = new("--output")
         {
@@ -26,7 +26,6 @@ internal static class ExportCommand
         };
         Option<string?> source = new("--data-dir") { Description = "the directory of a stopped member; without it a running one is asked" };
         Option<string?> logs = LogFolder.Option();
-        ServerOptions server = new();
         Option<string> format = ToolOutput.Format();
         Command command = new("export", "write data directories for etcd: the way back") { target, source, logs, format };
         server.AddTo(command);

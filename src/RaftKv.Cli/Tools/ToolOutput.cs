@@ -44,7 +44,7 @@ internal sealed class ToolOutput(TextWriter output, TextWriter errors)
     public void Report(string format, JsonObject done, params IEnumerable<string> lines)
     {
         foreach (string line in format == "json" ? [done.ToJsonString(Plain)] : lines)
-            output.WriteLine(line);
+            WriteLine(line);
     }
 
     /// <summary>A value as JSON, for output that is too long to be held.</summary>
@@ -62,19 +62,25 @@ internal sealed class ToolOutput(TextWriter output, TextWriter errors)
         Report(format, done, note is null ? lines : lines.Append(note));
     }
 
-    public void WriteLine(string line) => output.WriteLine(line);
+    /// <summary>Writes a line with control characters escaped.</summary>
+    public void WriteLine(string line) => output.WriteLine(TerminalText.Escape(line, keepsLines: true));
 
+    /// <summary>Writes data unchanged, for a pipe or a file.</summary>
+    public void WriteRawLine(string data) => output.WriteLine(data);
+
+    /// <summary>Writes the program's own text unchanged: JSON, or a command for the terminal.</summary>
     public void Write(string text) => output.Write(text);
 
     /// <summary>Writes rows in columns under their names. A column in which no row has anything is left out, unless all are asked for.</summary>
     public void Table(IReadOnlyList<JsonObject> rows, string[] columns, bool showsEmpty = false)
     {
+        static string Cell(JsonObject row, string name) => TerminalText.Escape($"{row[name]}");
         string[] names = [.. columns.Where(name => showsEmpty || rows.Any(row => $"{row[name]}".Length > 0))];
-        int[] widths = [.. names.Select(name => rows.Select(row => $"{row[name]}".Length).Append(name.Length).Max())];
+        int[] widths = [.. names.Select(name => rows.Select(row => Cell(row, name).Length).Append(name.Length).Max())];
         string Line(Func<string, string> cell) => string.Join("  ", names.Select((name, at) => cell(name).PadRight(widths[at]))).TrimEnd();
         output.WriteLine(Line(name => name));
         foreach (JsonObject row in rows)
-            output.WriteLine(Line(name => $"{row[name]}"));
+            output.WriteLine(Line(name => Cell(row, name)));
     }
 
     /// <summary>The option by which scripts answer <see cref="Confirm"/>.</summary>
@@ -85,7 +91,7 @@ internal sealed class ToolOutput(TextWriter output, TextWriter errors)
     {
         if (!_isWatched || Console.IsInputRedirected)
             return false;
-        errors.Write($"{warning}\nGo on? [y/N] ");
+        errors.Write($"{TerminalText.Escape(warning, keepsLines: true)}\nGo on? [y/N] ");
         return Console.ReadLine()?.Trim() is "y" or "Y" or "yes";
     }
 
@@ -100,7 +106,7 @@ internal sealed class ToolOutput(TextWriter output, TextWriter errors)
     public void Waiting(string reason)
     {
         if (_isWatched && reason != _awaited)
-            errors.WriteLine($"waiting: {_awaited = reason}");
+            errors.WriteLine($"waiting: {TerminalText.Escape(_awaited = reason)}");
     }
 
     /// <summary>Tells how far something is.</summary>
@@ -117,11 +123,11 @@ internal sealed class ToolOutput(TextWriter output, TextWriter errors)
     {
         if (value is not JsonArray list)
         {
-            output.WriteLine($"{name}: {value}");
+            WriteLine($"{name}: {value}");
             return;
         }
         output.WriteLine($"{name}:{(list.Count == 0 ? " none" : "")}");
         foreach (JsonNode? item in list)
-            output.WriteLine($"  {(item is JsonObject entry ? string.Join(", ", entry.Select(part => $"{part.Key} {part.Value}")) : item)}");
+            WriteLine($"  {(item is JsonObject entry ? string.Join(", ", entry.Select(part => $"{part.Key} {part.Value}")) : item)}");
     }
 }

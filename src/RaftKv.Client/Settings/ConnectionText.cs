@@ -29,10 +29,10 @@ internal static class ConnectionText
         {
             (string name, string value) = Part(setting, setting.IndexOf('=', StringComparison.Ordinal));
             (name, value) = (Uri.UnescapeDataString(name), Uri.UnescapeDataString(value));
-            if (name.Equals(Tls, StringComparison.OrdinalIgnoreCase) && bool.TryParse(value, out bool isSecure))
-                scheme = isSecure ? "https://" : "http://";
-            else if (!OptionReader.TrySet(read, name, value))
-                throw Mistake($"'{name}' after the '?' is no option of a client, or is set to something that it cannot be.");
+            if (name.Equals(Tls, StringComparison.OrdinalIgnoreCase))
+                scheme = (ValueText.Switch(value) ?? throw Mistake("'tls' after the '?' must be true or false.")) ? "https://" : "http://";
+            else if (OptionReader.Set(read, name, value) is { } mistake)
+                throw Mistake($"'{name}' after the '?' {mistake}");
         }
         read.EndPoints = string.Join(',', address.TrimEnd('/').Split(',').Select(endPoint => scheme + endPoint.Trim()));
         return read;

@@ -2,60 +2,53 @@ using System.Globalization;
 
 namespace RaftKv.Client.Settings;
 
-/// <summary>Sets options by their names, which may be written in any case.</summary>
+/// <summary>Sets options by name. Names are case-insensitive.</summary>
 internal static class OptionReader
 {
-    /// <summary>Sets an option; false if there is none of that name, or it cannot have that value.</summary>
-    public static bool TrySet(RaftKvClientOptions options, string name, string value)
+    // Each setter returns what to write if the value is invalid, and null otherwise.
+    private static readonly Dictionary<string, Func<RaftKvClientOptions, string, string?>> Setters = new(StringComparer.OrdinalIgnoreCase)
     {
-        switch (name.ToUpperInvariant())
-        {
-            case "ENDPOINTS":
-                options.EndPoints = value;
-                return true;
-            case "USER":
-                options.User = value;
-                return true;
-            case "PASSWORD":
-                options.Password = value;
-                return true;
-            case "TRUSTEDCAFILE":
-                options.TrustedCaFile = value;
-                return true;
-            case "CERTIFICATEFILE":
-                options.CertificateFile = value;
-                return true;
-            case "KEYFILE":
-                options.KeyFile = value;
-                return true;
-            case "REQUESTTIMEOUT":
-                return TryTime(value, time => options.RequestTimeout = time);
-            case "CONNECTTIMEOUT":
-                return TryTime(value, time => options.ConnectTimeout = time);
-            case "KEEPALIVEINTERVAL":
-                return TryTime(value, time => options.KeepAliveInterval = time);
-            case "ANSWERBYTESMAX":
-                return TryNumber(value, number => options.AnswerBytesMax = number);
-            case "WATCHBUFFERBYTES":
-                return TryNumber(value, number => options.WatchBufferBytes = number);
-            default:
-                return false;
-        }
+        [nameof(RaftKvClientOptions.EndPoints)] = Text(static (options, value) => options.EndPoints = value),
+        [nameof(RaftKvClientOptions.User)] = Text(static (options, value) => options.User = value),
+        [nameof(RaftKvClientOptions.Password)] = Text(static (options, value) => options.Password = value),
+        [nameof(RaftKvClientOptions.TrustedCaFile)] = Text(static (options, value) => options.TrustedCaFile = value),
+        [nameof(RaftKvClientOptions.CertificateFile)] = Text(static (options, value) => options.CertificateFile = value),
+        [nameof(RaftKvClientOptions.KeyFile)] = Text(static (options, value) => options.KeyFile = value),
+        [nameof(RaftKvClientOptions.RequestTimeout)] = Duration(static (options, value) => options.RequestTimeout = value),
+        [nameof(RaftKvClientOptions.ConnectTimeout)] = Duration(static (options, value) => options.ConnectTimeout = value),
+        [nameof(RaftKvClientOptions.KeepAliveInterval)] = Duration(static (options, value) => options.KeepAliveInterval = value),
+        [nameof(RaftKvClientOptions.AnswerBytesMax)] = Size(static (options, value) => options.AnswerBytesMax = value),
+        [nameof(RaftKvClientOptions.WatchBufferBytes)] = Size(static (options, value) => options.WatchBufferBytes = value),
+    };
+
+    /// <summary>Sets an option.</summary>
+    /// <returns>What is wrong, as the rest of a sentence that begins with the option's name; null on success.</returns>
+    public static string? Set(RaftKvClientOptions options, string name, string value)
+    {
+        if (!Setters.TryGetValue(name, out Func<RaftKvClientOptions, string, string?>? set))
+            return $"is no option of a client. The options are {string.Join(", ", Setters.Keys)}.";
+        return set(options, value) is { } wanted ? $"is '{value}', but must be {wanted}." : null;
     }
 
-    private static bool TryTime(string value, Action<TimeSpan> set)
+    private static Func<RaftKvClientOptions, string, string?> Text(Action<RaftKvClientOptions, string> set) => (options, value) =>
     {
-        bool isTime = TimeSpan.TryParse(value, CultureInfo.InvariantCulture, out TimeSpan time);
-        if (isTime)
-            set(time);
-        return isTime;
-    }
+        set(options, value);
+        return null;
+    };
 
-    private static bool TryNumber(string value, Action<int> set)
+    private static Func<RaftKvClientOptions, string, string?> Duration(Action<RaftKvClientOptions, TimeSpan> set) => (options, value) =>
     {
-        bool isNumber = int.TryParse(value, CultureInfo.InvariantCulture, out int number);
-        if (isNumber)
-            set(number);
-        return isNumber;
-    }
+        if (DurationText.Parse(value) is not { } time)
+            return DurationText.Wanted;
+        set(options, time);
+        return null;
+    };
+
+    private static Func<RaftKvClientOptions, string, string?> Size(Action<RaftKvClientOptions, int> set) => (options, value) =>
+    {
+        if (!int.TryParse(ValueText.InBytes(value), CultureInfo.InvariantCulture, out int bytes))
+            return ValueText.SizeWanted;
+        set(options, bytes);
+        return null;
+    };
 }

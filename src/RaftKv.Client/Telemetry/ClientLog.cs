@@ -13,4 +13,8 @@ internal static partial class ClientLog
 
     [LoggerMessage(92, LogLevel.Information, "The connection with the watches has ended and they go on at {EndPoint}: {Count}")]
     public static partial void WatchesGoOn(ILogger logger, string endPoint, int count);
+
+    [LoggerMessage(99, LogLevel.Warning, "Replaced and removed cache entries stay readable in the history until it is compacted, because the servers "
+        + "refused to drop them: {Reason}")]
+    public static partial void CacheStaysInHistory(ILogger logger, string reason);
 }

@@ -25,6 +25,9 @@ internal sealed class CallGate(
     // Methods that etcd serves as reads: without a leader they time out, where a write never begins.
     private static readonly string[] Reads = ["/etcdserverpb.KV/Range", "/etcdserverpb.KV/RangeStream", "/etcdserverpb.Cluster/MemberList"];
 
+    private readonly LogThrottle _slowCalls = new(time);
+    private readonly LogThrottle _slowRequests = new(time);
+
     /// <summary>Runs a call with one request and one answer.</summary>
     /// <exception cref="RpcException">It failed.</exception>
     public async Task<TResponse> RunAsync<TRequest, TResponse>(
@@ -133,14 +136,15 @@ internal sealed class CallGate(
     private void TellSlow(ServerCallContext context, TimeSpan took)
     {
         string method = context.Method;
-        if (options.Value.SlowCallTime is { Ticks: > 0 } slow && took >= slow)
-            EtcdLog.SlowCall(logger, Milliseconds(took), context.Peer, method);
+        if (options.Value.SlowCallTime is { Ticks: > 0 } slow && took >= slow && _slowCalls.Allows(out long calls))
+            EtcdLog.SlowCall(logger, Milliseconds(took), context.Peer, method, calls);
         TimeSpan expected = options.Value.SlowRequestTime;
         if (took < expected || expected <= TimeSpan.Zero || !method.StartsWith(Keys, StringComparison.Ordinal))
             return;
         metrics.Calls.Slow.Add();
         string prefix = method == Reads[0] ? "read-only range " : "";
-        EtcdLog.SlowRequest(logger, Milliseconds(took), Milliseconds(expected), prefix, method[Keys.Length..]);
+        if (_slowRequests.Allows(out long requests))
+            EtcdLog.SlowRequest(logger, Milliseconds(took), Milliseconds(expected), prefix, method[Keys.Length..], requests);
     }
 
     private static string Milliseconds(TimeSpan time) => string.Create(CultureInfo.InvariantCulture, $"{time.TotalMilliseconds:0.###}ms");

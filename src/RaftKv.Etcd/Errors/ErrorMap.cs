@@ -46,6 +46,12 @@ internal static class ErrorMap
         RaftKvError.FormatNotActive => EtcdStatus.NotCapable,
         RaftKvError.InvalidTarget => EtcdStatus.BadTransferee,
         RaftKvError.NoSpace => EtcdStatus.NoSpace,
+        // Clients retry Unavailable, so a refusal that would be repeated needs another code.
+        RaftKvError.AnswerTooLarge => failed.Outcome == WriteOutcome.Applied
+            ? new Status(StatusCode.ResourceExhausted, SessionWrites.AnswerNotKept)
+            : new Status(StatusCode.InvalidArgument, SessionWrites.AnswerTooLarge),
+        RaftKvError.MembershipRefused or RaftKvError.InvalidOptions => new Status(StatusCode.FailedPrecondition, $"etcdserver: {failed.Message}"),
+        RaftKvError.AccessDenied => EtcdStatus.PermissionDenied,
         _ => new Status(StatusCode.Unavailable, $"etcdserver: {failed.Message}"),
     };
 }

@@ -5,46 +5,39 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Hosting.Server.Features;
 using Microsoft.AspNetCore.Http;
-using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.AspNetCore.Routing.Matching;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
-using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 
 namespace RaftKv.Etcd.Listening;
 
 /// <summary>
-/// Keeps the application's own addresses (<c>--urls</c>), which Kestrel drops as soon as anybody listens by code. The API is not served there,
-/// and requests there keep the limits that its ports do without. As metadata it marks the API's endpoints, as a feature those connections.
+/// Keeps the application's own addresses (<c>--urls</c>), which Kestrel drops as soon as anybody listens by code. The API is not served there.
+/// As metadata it marks the API's endpoints, and as a feature the connections to those addresses.
 /// </summary>
 internal sealed class ApplicationUrls : MatcherPolicy, IStartupFilter, IEndpointSelectorPolicy
 {
-    private KestrelServerOptions? _kestrel;
-    private (long? BodyBytes, MinDataRate? BodyRate, MinDataRate? ResponseRate) _limits;
+    private (KestrelServerOptions Kestrel, ApiLimits Limits)? _server;
     private bool _isListening;
 
     public override int Order => 0;
 
-    /// <summary>Hears that the API has a port, before Kestrel's limits are lifted for it.</summary>
-    public void Remember(KestrelServerOptions kestrel)
-    {
-        if (_kestrel is null)
-            _limits = (kestrel.Limits.MaxRequestBodySize, kestrel.Limits.MinRequestBodyDataRate, kestrel.Limits.MinResponseDataRate);
-        _kestrel = kestrel;
-    }
+    /// <summary>Notes that the API has a port.</summary>
+    public void Remember(KestrelServerOptions kestrel, ApiLimits limits) => _server = (kestrel, limits);
 
     // It runs when the host has collected the addresses, and before Kestrel binds.
     public Action<IApplicationBuilder> Configure(Action<IApplicationBuilder> next) => app =>
     {
-        if (_kestrel is { } kestrel && app.ServerFeatures.Get<IServerAddressesFeature>() is { PreferHostingUrls: false, Addresses.Count: > 0 } urls
+        IServerAddressesFeature? urls = app.ServerFeatures.Get<IServerAddressesFeature>();
+        if (_server is var (kestrel, limits) && urls is not { PreferHostingUrls: true, Addresses.Count: > 0 }
             && PortsIfOnlyTheApis(kestrel) is { } ports)
         {
-            foreach (BindingAddress url in urls.Addresses.Select(BindingAddress.Parse).Where(url => !ports.Any(port => IsAt(url, port))))
+            foreach (BindingAddress url in (urls?.Addresses ?? []).Select(BindingAddress.Parse).Where(url => !ports.Any(port => IsAt(url, port))))
                 Listen(kestrel, url);
-            urls.Addresses.Clear();
+            urls?.Addresses.Clear();
+            if (!_isListening)
+                limits.LiftForServer(kestrel.Limits);
         }
-        if (_isListening)
-            app.Use(LimitAsync);
         next(app);
     };
 
@@ -113,21 +106,5 @@ internal sealed class ApplicationUrls : MatcherPolicy, IStartupFilter, IEndpoint
             kestrel.Listen(address, url.Port, Mark);
         else
             kestrel.ListenAnyIP(url.Port, Mark);
-    }
-
-    private Task LimitAsync(HttpContext context, RequestDelegate next)
-    {
-        IFeatureCollection features = context.Features;
-        if (features.Get<ApplicationUrls>() is null)
-            return next(context);
-        if (features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false, MaxRequestBodySize: null } size)
-            size.MaxRequestBodySize = _limits.BodyBytes;
-        // Later versions of HTTP have the rates for a whole server only.
-        if (HttpProtocol.IsHttp11(context.Request.Protocol) || HttpProtocol.IsHttp10(context.Request.Protocol))
-        {
-            features.Get<IHttpMinRequestBodyDataRateFeature>()?.MinDataRate ??= _limits.BodyRate;
-            features.Get<IHttpMinResponseDataRateFeature>()?.MinDataRate ??= _limits.ResponseRate;
-        }
-        return next(context);
     }
 }

@@ -30,6 +30,12 @@ internal sealed class WritesService(
         await streams.RunAsync(context, stream.ServeAsync).ConfigureAwait(false);
     }
 
+    public override async Task<DeclareCacheResponse> DeclareCache(DeclareCacheRequest request, ServerCallContext context)
+    {
+        await store.DropOldValuesAsync(request.KeyPrefix.Memory, CacheDeclarations.Mark, context.CancellationToken).ConfigureAwait(false);
+        return new DeclareCacheResponse();
+    }
+
     private async Task<SessionResult> RunAsync(SessionWrite write, ServerCallContext carrier, DateTime deadline, CancellationToken token)
     {
         if (write is not { Session: not 0, Slot: >= 0 and < SessionWrites.SlotsMax, Sequence: > 0 })

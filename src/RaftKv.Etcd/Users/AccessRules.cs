@@ -28,6 +28,9 @@ internal sealed class AccessRules(Access access, ConfidentialAccess confidential
             case RangeRequest or PutRequest or DeleteRangeRequest or TxnRequest:
                 CheckKeys(context, request);
                 break;
+            case DeclareCacheRequest cache:
+                access.Require(context, Kind.Write, cache.KeyPrefix, Conversions.Bytes(KeyRange.Prefix(cache.KeyPrefix.Memory).End ?? new byte[1]));
+                break;
             case LeaseRevokeRequest revoke:
                 await CheckLeaseAsync(context, revoke.ID, Kind.Write).ConfigureAwait(false);
                 break;

@@ -4,20 +4,26 @@ using RaftKv.Leases;
 
 namespace RaftKv.Hosting.Caching;
 
-/// <summary>A cached value as it is stored: a byte for the form, the moment at which it ends, the time it may lie unused, the value.</summary>
-/// <param name="EndsAt">Milliseconds since 1970; 0 for no end.</param>
-/// <param name="UnusedMax">Milliseconds; 0 for any time.</param>
+/// <summary>A cached value as it is stored. docs/format.md describes the bytes.</summary>
+/// <param name="EndsAt">The absolute expiration in milliseconds since 1970; 0 for none.</param>
+/// <param name="Sliding">The sliding expiration; zero for none. It is stored in whole seconds.</param>
+/// <param name="UsedUntil">A time in seconds since 1970 after which the entry has not been used; 0 if unknown.</param>
 /// <param name="Value">The value.</param>
-internal readonly record struct CacheEntry(long EndsAt, long UnusedMax, ReadOnlyMemory<byte> Value)
+internal readonly record struct CacheEntry(long EndsAt, TimeSpan Sliding, long UsedUntil, ReadOnlyMemory<byte> Value)
 {
-    private const byte Form = 1;
     private const int HeaderBytes = 17;
 
-    /// <summary>What every entry begins with, and no text, JSON or protobuf does.</summary>
-    public static ReadOnlyMemory<byte> Mark { get; } = new byte[] { Form };
+    // An entry in constant use is rewritten this many times in each sliding period.
+    private const int StampsPerPeriod = 10;
 
-    /// <summary>What is asked for, counted from now. Of two ends the earlier one counts, and a time beyond any lease is for ever.</summary>
-    /// <exception cref="ArgumentOutOfRangeException">It would have ended already.</exception>
+    /// <summary>The sliding expiration, rounded up.</summary>
+    public long SlidingSeconds => (long)Math.Ceiling(Sliding.TotalSeconds);
+
+    // 68 years. An entry with a longer sliding expiration is stored without the time of its last use.
+    private bool TracksUse => SlidingSeconds is > 0 and <= int.MaxValue;
+
+    /// <summary>Of two absolute expirations the earlier one applies. A sliding expiration beyond the longest lease is none.</summary>
+    /// <exception cref="ArgumentOutOfRangeException">The entry would already have expired.</exception>
     public static CacheEntry Make(ReadOnlyMemory<byte> value, DistributedCacheEntryOptions options, DateTimeOffset now)
     {
         DateTimeOffset? end = options.AbsoluteExpiration;
@@ -25,29 +31,42 @@ internal readonly record struct CacheEntry(long EndsAt, long UnusedMax, ReadOnly
             end = now + time;
         if (end <= now)
             throw new ArgumentOutOfRangeException(nameof(options), end, "The absolute expiration must be in the future.");
-        long unused = options.SlidingExpiration is { } sliding && sliding <= ILeases.TimeToLiveMax
-            ? Math.Max(1, (long)sliding.TotalMilliseconds)
-            : 0;
-        return new CacheEntry(end?.ToUnixTimeMilliseconds() ?? 0, unused, value);
+        long sliding = options.SlidingExpiration is { } given && given <= ILeases.TimeToLiveMax ? Math.Max(1, (long)given.TotalMilliseconds) : 0;
+        return new CacheEntry(end?.ToUnixTimeMilliseconds() ?? 0, TimeSpan.FromMilliseconds(sliding), 0, value).UsedAt(now);
     }
 
-    /// <summary>Reads what is stored; null when it was not stored by a cache.</summary>
-    public static CacheEntry? Read(ReadOnlyMemory<byte> stored) => stored.Length < HeaderBytes || stored.Span[0] != Form
-        ? null
-        : new CacheEntry(
-            BinaryPrimitives.ReadInt64LittleEndian(stored.Span[1..]),
-            BinaryPrimitives.ReadInt64LittleEndian(stored.Span[9..]),
-            stored[HeaderBytes..]);
+    /// <summary>Returns null if the bytes are not a cache entry.</summary>
+    public static CacheEntry? Read(ReadOnlyMemory<byte> stored)
+    {
+        if (stored.Length < HeaderBytes || !stored.Span.StartsWith(CacheDeclarations.Mark.Span))
+            return null;
+        long endsAt = BinaryPrimitives.ReadInt64LittleEndian(stored.Span[1..]);
+        long sliding = BinaryPrimitives.ReadInt64LittleEndian(stored.Span[9..]);
+        return sliding < 0
+            ? new CacheEntry(endsAt, TimeSpan.FromSeconds((sliding >> 32) & int.MaxValue), sliding & uint.MaxValue, stored[HeaderBytes..])
+            : new CacheEntry(endsAt, TimeSpan.FromMilliseconds(Math.Min(sliding, ILeases.TimeToLiveMax.TotalMilliseconds)), 0, stored[HeaderBytes..]);
+    }
 
     public byte[] Write()
     {
         byte[] stored = new byte[HeaderBytes + Value.Length];
-        stored[0] = Form;
+        CacheDeclarations.Mark.CopyTo(stored);
         BinaryPrimitives.WriteInt64LittleEndian(stored.AsSpan(1), EndsAt);
-        BinaryPrimitives.WriteInt64LittleEndian(stored.AsSpan(9), UnusedMax);
+        // Release 0.1.0 asks only whether this field is zero, so replicas of both releases can share entries.
+        long sliding = UsedUntil == 0 ? (long)Sliding.TotalMilliseconds : long.MinValue | (SlidingSeconds << 32) | UsedUntil;
+        BinaryPrimitives.WriteInt64LittleEndian(stored.AsSpan(9), sliding);
         Value.CopyTo(stored.AsMemory(HeaderBytes));
         return stored;
     }
 
-    public bool HasEnded(DateTimeOffset now) => EndsAt != 0 && EndsAt <= now.ToUnixTimeMilliseconds();
+    public bool HasExpired(DateTimeOffset now) => (EndsAt != 0 && EndsAt <= now.ToUnixTimeMilliseconds())
+        || (UsedUntil != 0 && UsedUntil + SlidingSeconds <= now.ToUnixTimeSeconds());
+
+    /// <summary>Whether <see cref="UsedUntil"/> must be moved forward for a use at this time.</summary>
+    public bool NeedsStamp(DateTimeOffset now) => TracksUse && UsedUntil <= now.ToUnixTimeSeconds();
+
+    /// <summary>Records a use. The time is set ahead, so that the next uses need no write and the entry never expires early.</summary>
+    public CacheEntry UsedAt(DateTimeOffset now) => TracksUse && (now + (Sliding / StampsPerPeriod)).ToUnixTimeSeconds() + 1 is var until
+        ? this with { UsedUntil = until is > 0 and <= uint.MaxValue ? until : 0 }
+        : this;
 }

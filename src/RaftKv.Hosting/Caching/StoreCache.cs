@@ -1,27 +1,34 @@
+using System.Text;
 using Microsoft.Extensions.Caching.Distributed;
-using RaftKv.Leases;
+using RaftKv.Transactions;
 
 namespace RaftKv.Hosting.Caching;
 
 /// <summary>
-/// A cache in the cluster. An entry ends at its time by the clock of whoever reads it, and is removed by a lease a little later; one that may lie
-/// unused for some time only has a lease of its own, which each use keeps alive at no cost to the log.
+/// A cache in the cluster. An entry expires by the clock of the replica that reads it, and a lease removes it a little later. An entry with a sliding
+/// expiration has its own lease, which each use keeps alive. Leases do not run down while the cluster is stopped, so the entry also records
+/// its last use.
 /// </summary>
 internal sealed class StoreCache(IKeyValueStore store, string prefix, TimeProvider time) : IDistributedCache
 {
     private readonly SharedLeases _leases = new(store.Leases, time);
-    private volatile bool _dropsOldValues;
+    private readonly byte[] _prefix = Encoding.UTF8.GetBytes(prefix);
 
     public byte[]? Get(string key) => GetAsync(key).GetAwaiter().GetResult();
 
     public async Task<byte[]?> GetAsync(string key, CancellationToken token = default)
     {
-        if (await store.GetAsync(Place(key), cancellationToken: token).InPlace() is not { } pair
-            || CacheEntry.Read(pair.Value) is not { } entry || entry.HasEnded(time.GetUtcNow()))
+        string place = Place(key);
+        if (await store.GetAsync(place, cancellationToken: token).InPlace() is not { } pair
+            || CacheEntry.Read(pair.Value) is not { } entry || entry.HasExpired(time.GetUtcNow()))
         {
             return null;
         }
-        return entry.UnusedMax == 0 || await KeepAsync(pair.Lease, token).InPlace() ? entry.Value.ToArray() : null;
+        if (entry.Sliding > TimeSpan.Zero && await KeepAsync(pair.Lease, token).InPlace() is null)
+            return null;
+        if (entry.NeedsStamp(time.GetUtcNow()))
+            await RecordUseAsync(place, pair, entry, token).InPlace();
+        return entry.Value.ToArray();
     }
 
     public void Refresh(string key) => RefreshAsync(key).GetAwaiter().GetResult();
@@ -41,14 +48,12 @@ internal sealed class StoreCache(IKeyValueStore store, string prefix, TimeProvid
         string place = Place(key);
         CacheEntry entry = CacheEntry.Make(value, options, time.GetUtcNow());
         byte[] stored = entry.Write();
-        if (!_dropsOldValues && store is KeyValueStore member)
-            await DropOldValuesAsync(member, token).InPlace();
         for (bool isNew = false; ; isNew = true)
         {
             long lease = await LeaseForAsync(place, entry, isNew, token).InPlace();
             try
             {
-                await store.PutAsync(place, stored, new PutOptions { Lease = lease }, token).InPlace();
+                await store.PutAsync(place, stored, new PutOptions { Lease = lease, CachePrefix = _prefix }, token).InPlace();
                 return;
             }
             catch (RaftKvException gone) when (gone.Error == RaftKvError.LeaseNotFound && !isNew)
@@ -58,17 +63,18 @@ internal sealed class StoreCache(IKeyValueStore store, string prefix, TimeProvid
         }
     }
 
-    // Or each entry that was ever set would stay in the history. Over the network there is no such call.
-    private async Task DropOldValuesAsync(KeyValueStore member, CancellationToken token)
+    // The condition keeps a concurrent Set or Remove from being undone.
+    private async Task RecordUseAsync(string place, KeyValue pair, CacheEntry entry, CancellationToken token)
     {
+        Transaction stamp = Transaction.When(Compare.ModRevision(place).Equal(pair.ModRevision))
+            .Then(Operation.Put(place, entry.UsedAt(time.GetUtcNow()).Write(), new PutOptions { KeepsLease = true }));
         try
         {
-            await member.DropOldValuesAsync(System.Text.Encoding.UTF8.GetBytes(prefix), CacheEntry.Mark, token).InPlace();
-            _dropsOldValues = true;
+            await store.TransactAsync(stamp, token).InPlace();
         }
-        catch (RaftKvException upgrading) when (upgrading.Error == RaftKvError.FormatNotActive)
+        catch (Exception e) when (e is InvalidRequestException or RaftKvException { Error: RaftKvError.NoSpace or RaftKvError.AccessDenied })
         {
-            // The next entry asks again.
+            // Reads still work in a full store and for a read-only user. The entry then expires as if this read had not happened.
         }
     }
 
@@ -80,32 +86,31 @@ internal sealed class StoreCache(IKeyValueStore store, string prefix, TimeProvid
 
     private async ValueTask<long> LeaseForAsync(string place, CacheEntry entry, bool isNew, CancellationToken token)
     {
-        if (entry.UnusedMax == 0)
+        if (entry.Sliding == TimeSpan.Zero)
         {
             TimeSpan life = DateTimeOffset.FromUnixTimeMilliseconds(entry.EndsAt) - time.GetUtcNow();
             return entry.EndsAt == 0 ? 0 : await _leases.TakeAsync(life, isNew, token).InPlace();
         }
         // A session is stored again and again: its lease is used on.
         if (!isNew && await store.GetAsync(place, cancellationToken: token).InPlace() is { } before
-            && CacheEntry.Read(before.Value) is { } old && old.UnusedMax == entry.UnusedMax
-            && await KeepAsync(before.Lease, token).InPlace())
+            && CacheEntry.Read(before.Value) is { } old && old.SlidingSeconds == entry.SlidingSeconds
+            && await KeepAsync(before.Lease, token).InPlace() >= entry.Sliding)
         {
             return before.Lease;
         }
-        return (await store.Leases.GrantAsync(TimeSpan.FromMilliseconds(entry.UnusedMax), cancellationToken: token).InPlace()).Id;
+        return (await store.Leases.GrantAsync(entry.Sliding, cancellationToken: token).InPlace()).Id;
     }
 
-    // False when the lease has ended, and the entry with it.
-    private async ValueTask<bool> KeepAsync(long lease, CancellationToken token)
+    // Returns the lease's time to live, or null if it has expired and taken the entry with it.
+    private async ValueTask<TimeSpan?> KeepAsync(long lease, CancellationToken token)
     {
         try
         {
-            await store.Leases.KeepAliveAsync(lease, token).InPlace();
-            return true;
+            return (await store.Leases.KeepAliveAsync(lease, token).InPlace()).TimeToLive;
         }
         catch (RaftKvException gone) when (gone.Error == RaftKvError.LeaseNotFound)
         {
-            return false;
+            return null;
         }
     }
 }

@@ -16,12 +16,16 @@ internal sealed class ClaimHandle : IDistributedSynchronizationHandle
         _told = hold.Lost.UnsafeRegister(static lost => ((CancellationTokenSource)lost!).Cancel(), _lost);
     }
 
+    // As with DistributedLock's own providers, a handle that is garbage collected releases its lock. Code that kept only the token sees it cancelled.
+    ~ClaimHandle() => ThreadPool.UnsafeQueueUserWorkItem(static hold => _ = hold.DisposeAsync().AsTask(), _hold, preferLocal: false);
+
     public CancellationToken HandleLostToken => _lost.Token;
 
     public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
 
     public async ValueTask DisposeAsync()
     {
+        GC.SuppressFinalize(this);
         _told.Unregister();
         await _hold.DisposeAsync().InPlace();
     }

@@ -1,23 +1,54 @@
 using System.Xml.Linq;
 using Microsoft.AspNetCore.DataProtection.Repositories;
+using RaftKv.Transactions;
 
 namespace RaftKv.Hosting.Protection;
 
-/// <summary>Keeps the keys of data protection in the cluster, so that what one instance protects all others can read.</summary>
-/// <param name="store">The store.</param>
-/// <param name="prefix">Where they are.</param>
-internal sealed class StoreKeyRing(IKeyValueStore store, string prefix) : IXmlRepository
+/// <summary>Keeps the keys of data protection in the cluster, so that every replica can read what another one protects.</summary>
+/// <remarks>
+/// A replica that finds no usable key creates one, reads the keys again, and caches them for a day. If two replicas did that at once, the first would
+/// not know the second one's key. So only one of them stores its key, and the other finds that key when it reads again.
+/// </remarks>
+internal sealed class StoreKeyRing(IKeyValueStore store, string prefix, TimeProvider time) : IXmlRepository
 {
+    // Data protection uses a key this long before its activation date.
+    private static readonly TimeSpan ClockSkew = TimeSpan.FromMinutes(5);
+
+    // A key that is stored later than this after the read is the application's own, and is always stored.
+    private static readonly TimeSpan CreationTimeMax = TimeSpan.FromMinutes(1);
+
+    private Reading? _withoutKey;
+
     public IReadOnlyCollection<XElement> GetAllElements()
     {
-        RangeResult found = store.RangeAsync(KeyRange.Prefix(prefix)).AsTask().GetAwaiter().GetResult();
-        return [.. found.Items.Select(pair => XElement.Parse(pair.ValueText))];
+        (XElement[] elements, long revision) = Read();
+        _withoutKey = Array.Exists(elements, IsActiveKey) ? null : new Reading(revision, time.GetTimestamp());
+        return elements;
     }
 
     public void StoreElement(XElement element, string friendlyName)
     {
         ArgumentNullException.ThrowIfNull(element);
-        string name = string.IsNullOrEmpty(friendlyName) ? Guid.NewGuid().ToString() : friendlyName;
-        store.PutAsync(prefix + name, element.ToString(SaveOptions.DisableFormatting)).AsTask().GetAwaiter().GetResult();
+        string key = prefix + (string.IsNullOrEmpty(friendlyName) ? Guid.NewGuid().ToString() : friendlyName);
+        string value = element.ToString(SaveOptions.DisableFormatting);
+        if (Interlocked.Exchange(ref _withoutKey, null) is { } read && time.GetElapsedTime(read.At) < CreationTimeMax && IsActiveKey(element))
+        {
+            Transaction first = Transaction.When(Compare.ModRevision(KeyRange.Prefix(prefix)).Less(read.Revision + 1)).Then(Operation.Put(key, value));
+            if (store.TransactAsync(first).AsTask().GetAwaiter().GetResult().Succeeded || Array.Exists(Read().Elements, IsActiveKey))
+                return;
+        }
+        store.PutAsync(key, value).AsTask().GetAwaiter().GetResult();
     }
+
+    private (XElement[] Elements, long Revision) Read()
+    {
+        RangeResult found = store.RangeAsync(KeyRange.Prefix(prefix)).AsTask().GetAwaiter().GetResult();
+        return ([.. found.Items.Select(pair => XElement.Parse(pair.ValueText))], found.Revision);
+    }
+
+    private bool IsActiveKey(XElement element) => element.Name == "key"
+        && (DateTimeOffset?)element.Element("activationDate") <= time.GetUtcNow() + ClockSkew
+        && (DateTimeOffset?)element.Element("expirationDate") > time.GetUtcNow();
+
+    private sealed record Reading(long Revision, long At);
 }

@@ -10,18 +10,18 @@ internal static class OptionsReader
 {
     private const string Number = "a whole number";
 
-    // For each type that can be written down: what to write, and its value, or null if the text is none.
+    // For each supported type: what to write, and a parser that returns null for invalid text.
     private static readonly Dictionary<Type, (string Wanted, Func<string, object?> Parse)> Types = new()
     {
-        [typeof(string)] = ("a text", static text => text),
-        [typeof(bool)] = ("true or false", static text => bool.TryParse(text, out bool value) ? value : null),
+        [typeof(string)] = ("a string", static text => text),
+        [typeof(bool)] = ("true or false", static text => ValueText.Switch(text)),
         [typeof(int)] = (Number, static text => int.TryParse(text, CultureInfo.InvariantCulture, out int value) ? value : null),
         [typeof(long)] = (Number, static text => long.TryParse(text, CultureInfo.InvariantCulture, out long value) ? value : null),
-        // A number alone would be read as days.
-        [typeof(TimeSpan)] = ("a time, such as 00:00:05 for five seconds", static text =>
-            TimeSpan.TryParse(text, CultureInfo.InvariantCulture, out TimeSpan value) && text.Contains(':', StringComparison.Ordinal) ? value : null),
+        [typeof(TimeSpan)] = (DurationText.Wanted, static text => DurationText.Parse(text)),
         [typeof(DateTimeOffset)] = (Moments.Wanted, static text => Moments.Parse(text)),
     };
+
+    private static readonly string[] Lists = [nameof(RaftKvOptions.Members), nameof(RaftKvOptions.Peers), nameof(RaftKvOptions.AlsoListen)];
 
     private static readonly Dictionary<string, PropertyInfo> All = Settable(typeof(RaftKvOptions));
 
@@ -40,13 +40,8 @@ internal static class OptionsReader
         options.Section = section.Path;
         foreach (IConfigurationSection setting in section.GetChildren())
         {
-            string? text = setting.Value;
-            if (setting.Key.Equals(nameof(RaftKvOptions.Members), StringComparison.OrdinalIgnoreCase) && setting.GetChildren().Any())
-                text = string.Join(',', setting.GetChildren().Select(member => $"{member.Key}={member.Value}"));
-            if (setting.Key.Equals(nameof(RaftKvOptions.Peers), StringComparison.OrdinalIgnoreCase) && setting.GetChildren().Any())
-                text = string.Join(',', setting.GetChildren().Select(peer => peer.Value ?? peer.Path));
             if (All.TryGetValue(setting.Key, out PropertyInfo? option))
-                Set(options, options, option, setting, text);
+                Set(options, options, option, setting);
             else if (setting.Key.Equals(nameof(RaftKvOptions.Backup), StringComparison.OrdinalIgnoreCase))
                 options.Backup = ReadGroup(options, options.Backup, setting);
             else if (setting.Key.Equals(nameof(RaftKvOptions.Restore), StringComparison.OrdinalIgnoreCase))
@@ -68,7 +63,7 @@ internal static class OptionsReader
             if (!known.TryGetValue(setting.Key, out PropertyInfo? option))
                 options.Unreadable.Add(Unknown(setting, known.Keys));
             else if (!string.IsNullOrEmpty(setting.Value) || setting.GetChildren().Any())
-                Set(options, group ??= new T(), option, setting, setting.Value);
+                Set(options, group ??= new T(), option, setting);
         }
         return group;
     }
@@ -81,13 +76,21 @@ internal static class OptionsReader
     private static string Unknown(IConfigurationSection setting, IEnumerable<string> names) =>
         $"{setting.Path} is no option of RaftKv; {Nearest(setting.Key, names)} is the one of the nearest name.";
 
-    private static void Set(RaftKvOptions options, object owner, PropertyInfo option, IConfigurationSection setting, string? text)
+    private static void Set(RaftKvOptions options, object owner, PropertyInfo option, IConfigurationSection setting)
     {
+        bool isList = Lists.Contains(option.Name);
+        bool isSize = option.Name.Contains("Bytes", StringComparison.Ordinal);
         (string wanted, Func<string, object?> parse) = Types[TypeOf(option)];
-        if (!string.IsNullOrEmpty(text) && parse(text) is { } value)
+        string? mistake = null;
+        string? text = isList ? ConfiguredList.Read(setting, option.Name == nameof(RaftKvOptions.Members), out mistake) : setting.Value;
+        if (mistake is not null)
+            options.Unreadable.Add(mistake);
+        else if (!string.IsNullOrEmpty(text) && parse(isSize ? ValueText.InBytes(text) : text) is { } value)
             option.SetValue(owner, value);
-        else if (!string.IsNullOrEmpty(text) || setting.GetChildren().Any())
-            options.Unreadable.Add($"{setting.Path} is '{text}', but must be {wanted}.");
+        else if (!string.IsNullOrEmpty(text))
+            options.Unreadable.Add($"{setting.Path} is '{text}', but must be {(isSize ? ValueText.SizeWanted : wanted)}.");
+        else if (!isList && setting.GetChildren().Any())
+            options.Unreadable.Add($"{setting.Path} is a section or an array, but must be {wanted}.");
     }
 
     private static Type TypeOf(PropertyInfo option) => Nullable.GetUnderlyingType(option.PropertyType) ?? option.PropertyType;

@@ -18,6 +18,7 @@ internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, stri
     /// <summary>One sentence for each mistake, which names the key.</summary>
     public IReadOnlyList<string> FindMistakes()
     {
+        _mistakes.AddRange(PathMistakes());
         if (_mistakes.Count > 0)
             return _mistakes;
         KeyValueStoreOptions store = Make(null);
@@ -47,6 +48,9 @@ internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, stri
             Zone = options.Zone,
             MayFound = options.MayFound,
             Listen = FindListen(members.GetValueOrDefault(self) ?? address, isNeeded: members.Count > 1 || IsJoining),
+            AlsoListen = ReadAlsoListen(),
+            ListenSocket = options.ListenSocket,
+            AlternativeAddresses = options.AlternativeAddresses,
             JoinsExisting = options.JoinsExisting,
             JoinThrough = ReadAddress(nameof(options.JoinThrough), options.JoinThrough),
             Address = address,
@@ -96,6 +100,15 @@ internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, stri
 
     private string Key(string name) => $"{options.Section}:{name}";
 
+    // Checked as written: once the content root is prepended, every text looks like a local path.
+    private IEnumerable<string> PathMistakes() => new[]
+    {
+        PathText.MistakeUnlessPresent(Key(nameof(options.DataDirectory)), options.Storage is null ? options.DataDirectory : null, contentRoot),
+        PathText.MistakeUnlessPresent(Key(nameof(options.LogDirectory)), options.LogDirectory, contentRoot),
+        PathText.Mistake(Key("Backup:Folder"), options.Backup?.Folder),
+        PathText.MistakeUnlessPresent(Key("Restore:Folder"), options.Restore?.Folder, contentRoot),
+    }.OfType<string>();
+
     private string Place(string path) => Path.GetFullPath(path, contentRoot);
 
     private string? PlaceOrNone(string? path) => string.IsNullOrWhiteSpace(path) ? null : Place(path);
@@ -144,17 +157,26 @@ internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, stri
     private IPEndPoint? FindListen(EndPoint? own, bool isNeeded)
     {
         if (options.Listen is { } text)
-        {
-            if (ReadAddress(nameof(options.Listen), text) is not { } given)
-                return null;
-            if (Local(given) is { } listen)
-                return listen;
-            _mistakes.Add($"{Key(nameof(options.Listen))} is '{text}', but must be an IP address of this machine with a port, such as 0.0.0.0:7001.");
-            return null;
-        }
-        if (!isNeeded || options.OpenTransport is not null || options.Connections is not null || own is null)
+            return ReadLocal(nameof(options.Listen), text);
+        if (!isNeeded || options.OpenTransport is not null || options.Connections is not null || options.ListenSocket is not null || own is null)
             return null;
         return Local(own) ?? new IPEndPoint(IPAddress.Any, ((DnsEndPoint)own).Port);
+    }
+
+    private IPEndPoint[] ReadAlsoListen() =>
+    [
+        .. (options.AlsoListen ?? "").Split([',', ';'], StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries)
+            .Select(text => ReadLocal(nameof(options.AlsoListen), text)).OfType<IPEndPoint>(),
+    ];
+
+    private IPEndPoint? ReadLocal(string name, string text)
+    {
+        if (ReadAddress(name, text) is not { } given)
+            return null;
+        if (Local(given) is { } listen)
+            return listen;
+        _mistakes.Add($"{Key(name)} is '{text}', but must be an IP address of this machine with a port, such as 0.0.0.0:7001.");
+        return null;
     }
 
     private static IPEndPoint? Local(EndPoint address) => address switch
@@ -169,9 +191,9 @@ internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, stri
     {
         if (string.IsNullOrEmpty(text))
             return null;
-        if (MemberEndPoint.TryParse(text, out EndPoint? address))
+        if (AddressText.Parse(text) is { } address)
             return address;
-        _mistakes.Add($"{Key(name)} is '{text}', but must be an address with a port, such as 127.0.0.1:7001 or db1.example:7001.");
+        _mistakes.Add($"{Key(name)} is '{text}', but must be {AddressText.Wanted}.");
         return null;
     }
 

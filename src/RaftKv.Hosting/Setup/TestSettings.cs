@@ -13,6 +13,7 @@ internal static class TestSettings
         options.LogDirectory = options.Members = options.Peers = options.Zone = options.JoinThrough = options.Listen = options.Address = null;
         options.SharedSecret = options.PreviousSharedSecret = options.CertificateFile = options.CertificateKeyFile = options.TrustedRootsFile = null;
         (options.Backup, options.Restore) = (null, null);
+        (options.AlsoListen, options.ListenSocket, options.AlternativeAddresses) = (null, null, null);
         (options.PeerSource, options.Certificates, options.OpenTransport, options.OpenLog, options.Connections) = (null, null, null, null, null);
     }
 

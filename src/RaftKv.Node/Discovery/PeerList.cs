@@ -16,11 +16,12 @@ internal sealed class PeerList(IReadOnlyList<EndPoint> entries) : IPeerSource
         List<EndPoint> entries = [];
         foreach (string entry in text.Split([',', ';'], StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries))
         {
-            bool isAddress = MemberEndPoint.TryParse(entry, out EndPoint? address) && MemberEndPoint.IsValid(address) && address switch
+            EndPoint? address = AddressText.Parse(entry);
+            bool isAddress = address is not null && MemberEndPoint.IsValid(address) && address switch
             {
                 // Without brackets the end of an IPv6 address would be taken for the port.
                 IPEndPoint ip => ip.Port > 0 && !IsAny(ip.Address) && (entry[0] == '[' || entry.Count(static c => c == ':') == 1),
-                DnsEndPoint name => name.Port > 0 && Uri.CheckHostName(name.Host) == UriHostNameType.Dns,
+                DnsEndPoint name => name.Port > 0,
                 _ => false,
             };
             if (!isAddress)

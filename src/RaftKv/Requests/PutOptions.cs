@@ -1,3 +1,5 @@
+using System.ComponentModel;
+
 namespace RaftKv;
 
 /// <summary>What a put keeps, on which lease the key hangs, and what is returned besides the revision.</summary>
@@ -20,4 +22,12 @@ public sealed class PutOptions
     /// <summary>Whether the key keeps the lease that it hangs on.</summary>
     /// <value>Default false. When true <see cref="Lease"/> must be 0, and the key must exist.</value>
     public bool KeepsLease { get; init; }
+
+    /// <summary>
+    /// Set by the distributed cache: the key prefix of its entries. The store or client then drops replaced and removed entries from the history.
+    /// A decorator only has to pass these options on.
+    /// </summary>
+    /// <value>Default empty. It is ignored in a transaction.</value>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public ReadOnlyMemory<byte> CachePrefix { get; init; }
 }

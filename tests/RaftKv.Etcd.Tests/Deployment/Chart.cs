@@ -26,12 +26,17 @@ internal static class Chart
         return output;
     }
 
-    /// <summary>The container of its pods.</summary>
-    public static async Task<YamlNode> ContainerAsync(string values)
+    /// <summary>Its manifests of one kind.</summary>
+    public static async Task<YamlNode[]> ManifestsAsync(string values, string kind)
     {
         YamlStream manifests = [];
         manifests.Load(new StringReader(await RenderAsync(values)));
-        YamlNode set = manifests.Select(manifest => manifest.RootNode).Single(root => root["kind"].ToString() == "StatefulSet");
-        return set["spec"]["template"]["spec"]["containers"][0];
+        return [.. manifests.Select(manifest => manifest.RootNode).Where(root => root["kind"].ToString() == kind)];
     }
+
+    /// <summary>The specification of its pods.</summary>
+    public static async Task<YamlNode> PodAsync(string values) => (await ManifestsAsync(values, "StatefulSet")).Single()["spec"]["template"]["spec"];
+
+    /// <summary>The container of its pods.</summary>
+    public static async Task<YamlNode> ContainerAsync(string values) => (await PodAsync(values))["containers"][0];
 }

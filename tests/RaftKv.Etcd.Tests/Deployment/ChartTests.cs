@@ -16,7 +16,7 @@ public sealed class ChartTests
         string[] manifests =
         [
             await Chart.RenderAsync("replicas=3"),
-            await Chart.RenderAsync($"replicas=5,storage.className=fast,{Chart.Tls}"),
+            await Chart.RenderAsync($"replicas=5,storage.className=fast,backup.existingClaim=saved,{Chart.Tls}"),
             await File.ReadAllTextAsync(Chart.PathOf("orders.yaml")),
         ];
         await using ControlPlane cluster = await ControlPlane.StartAsync();
@@ -25,6 +25,42 @@ public sealed class ChartTests
 
         foreach (string manifest in manifests)
             await cluster.KubectlAsync("apply -n prod --dry-run=server --validate=strict --warnings-as-errors -f -", manifest);
+    }
+
+    [Fact]
+    public async Task Backups_go_to_a_mounted_claim_and_other_volumes_can_be_added()
+    {
+        YamlNode pod = await Chart.PodAsync(
+            "backup.existingClaim=saved,extraVolumes[0].name=old,extraVolumes[0].nfs.path=/old,extraVolumeMounts[0].name=old,"
+            + $"extraVolumeMounts[0].mountPath=/old,{Chart.Tls}");
+        YamlNode[] volumes = [.. (YamlSequenceNode)pod["volumes"]];
+        Dictionary<string, string> mounts = ((YamlSequenceNode)pod["containers"][0]["volumeMounts"])
+            .ToDictionary(mount => $"{mount["name"]}", mount => $"{mount["mountPath"]}");
+
+        Assert.Equal(["backup", "old", "client-tls", "peer-tls"], volumes.Select(volume => $"{volume["name"]}"));
+        Assert.Equal("saved", $"{volumes[0]["persistentVolumeClaim"]["claimName"]}");
+        Assert.Contains($"--backup-folder={mounts["backup"]}", Arguments(pod["containers"][0]));
+        Assert.Equal("/old", mounts["old"]);
+    }
+
+    [Fact]
+    public async Task Extra_arguments_keep_automatic_compaction_and_can_override_it()
+    {
+        Assert.Contains("--auto-compaction-retention=1h", Arguments(await Chart.ContainerAsync("extraArgs={--log-level=warn}")));
+        Assert.Equal("--auto-compaction-retention=5m", Arguments(await Chart.ContainerAsync("extraArgs={--auto-compaction-retention=5m}"))[^1]);
+    }
+
+    [Fact]
+    public async Task The_service_monitor_selects_the_service_with_the_metrics_under_a_job_that_the_alerts_match()
+    {
+        YamlNode monitor = Assert.Single(await Chart.ManifestsAsync("serviceMonitor.enabled=true", "ServiceMonitor"))["spec"];
+        YamlMappingNode wanted = (YamlMappingNode)monitor["selector"]["matchLabels"];
+
+        YamlNode service = Assert.Single(
+            await Chart.ManifestsAsync("replicas=3", "Service"), one => wanted.All(label => one["metadata"]["labels"][label.Key].Equals(label.Value)));
+
+        Assert.Contains((YamlSequenceNode)service["spec"]["ports"], port => port["name"].Equals(monitor["endpoints"][0]["port"]));
+        Assert.Equal("raftkv-shop", $"{service["metadata"]["labels"][monitor["jobLabel"]]}");
     }
 
     [Theory]
@@ -79,6 +115,8 @@ public sealed class ChartTests
             return asked.Log;
         }
     }
+
+    private static string[] Arguments(YamlNode container) => [.. ((YamlSequenceNode)container["args"]).Select(argument => $"{argument}")];
 
     private static async Task<bool> AnswersAsync(TestNetwork network, Uri address)
     {

@@ -20,4 +20,22 @@ public sealed class SystemdUnitTests
         Assert.True(exitCode == 0, output);
         Assert.DoesNotContain("raftkv.service", output, StringComparison.Ordinal);
     }
+
+    [Theory]
+    [InlineData("/mnt/backups/raftkv")]
+    [InlineData("/var/backups/raftkv")]
+    [InlineData("/srv/wal/raftkv")]
+    [InlineData("/var/log/raftkv/raftkv.log")]
+    public void The_usual_places_for_backups_and_logs_are_writable(string path)
+    {
+        string[][] settings = [.. File.ReadLines(Chart.PathOf("raftkv.service")).Select(line => line.Split('=', 2))];
+        IEnumerable<string> writable = settings.SelectMany(setting => setting switch
+        {
+            ["ReadWritePaths", var paths] => paths.Split(' ').Select(one => one.TrimStart('-')),
+            ["LogsDirectory", var name] => [$"/var/log/{name}"],
+            _ => [],
+        });
+
+        Assert.Contains(writable, folder => path.StartsWith($"{folder}/", StringComparison.Ordinal));
+    }
 }

@@ -36,3 +36,19 @@ tests:
       - expr: count_over_time(ALERTS{alertstate="firing",job="raftkv-well"}[30m])
         eval_time: 30m
         exp_samples: []
+  # A pod that is deleted leaves no series behind. A member that was removed on purpose raises nothing.
+  - interval: 1m
+    input_series:
+      - { series: 'up{job="raftkv-pod-gone",instance="a"}', values: 1x40 }
+      - { series: 'up{job="raftkv-pod-gone",instance="b"}', values: 1x10 stale }
+      - { series: 'etcd_network_known_peers{job="raftkv-pod-gone",instance="a",Remote="a"}', values: 1x40 }
+      - { series: 'etcd_network_known_peers{job="raftkv-pod-gone",instance="a",Remote="b"}', values: 1x40 }
+      - { series: 'up{job="raftkv-all-gone",instance="a"}', values: 1x10 stale }
+      - { series: 'up{job="raftkv-scaled-in",instance="a"}', values: 1x40 }
+      - { series: 'up{job="raftkv-scaled-in",instance="b"}', values: 1x10 stale }
+      - { series: 'etcd_network_known_peers{job="raftkv-scaled-in",instance="a",Remote="a"}', values: 1x40 }
+      - { series: 'etcd_network_known_peers{job="raftkv-scaled-in",instance="a",Remote="b"}', values: 1x10 stale }
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="RaftKvMemberDown",alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{ labels: '{job="raftkv-pod-gone"}', value: 1 }, { labels: '{job="raftkv-all-gone"}', value: 1 }]

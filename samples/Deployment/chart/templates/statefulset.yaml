@@ -7,10 +7,13 @@
 {{- $name := include "raftkv.name" . }}
 {{- $client := include "raftkv.clientScheme" . }}
 {{- $peer := include "raftkv.peerScheme" . }}
+{{- /* "helm upgrade --reuse-values" from an older chart has no such section. */}}
+{{- $backupClaim := (.Values.backup).existingClaim }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $name }}
+  labels: {{- include "raftkv.selector" . | nindent 4 }}
 spec:
   serviceName: {{ $name }}-peers
   replicas: {{ .Values.replicas }}
@@ -72,6 +75,12 @@ spec:
             # A certificate with a wildcard names no address that a pod connects from.
             - --peer-skip-client-san-verification=true
             {{- end }}
+            {{- with .Values.autoCompactionRetention }}
+            - --auto-compaction-retention={{ . }}
+            {{- end }}
+            {{- if $backupClaim }}
+            - --backup-folder=/var/backups/raftkv
+            {{- end }}
             {{- range .Values.extraArgs }}
             - {{ . | quote }}
             {{- end }}
@@ -107,7 +116,19 @@ spec:
             - { name: {{ $side }}-tls, mountPath: /etc/raftkv/{{ $side }}, readOnly: true }
             {{- end }}
             {{- end }}
+            {{- if $backupClaim }}
+            - { name: backup, mountPath: /var/backups/raftkv }
+            {{- end }}
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
       volumes:
+        {{- with $backupClaim }}
+        - { name: backup, persistentVolumeClaim: { claimName: {{ . | quote }} } }
+        {{- end }}
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
         {{- range $side := list "client" "peer" }}
         {{- with index $.Values.tls (print $side "Secret") }}
         - { name: {{ $side }}-tls, secret: { secretName: {{ . | quote }} } }

@@ -6,17 +6,20 @@ namespace RaftKv.Cli.Settings;
 
 /// <summary>
 /// Reads etcd's configuration file: YAML 1.1, and so JSON too. As with etcd, the case of keys does not matter, the last of two equal keys counts,
-/// and unknown ones are passed over.
+/// and unknown ones are skipped. In a security section an unknown key is an error.
 /// </summary>
 internal sealed class ConfigFile
 {
     private const int DepthMax = 32;
 
+    private const string SecurityKeys =
+        "cert-file, key-file, client-cert-file, client-key-file, client-cert-auth, trusted-ca-file, auto-tls, allowed-cn, allowed-hostname, crl-file";
+
     // Groups of settings, and what their keys lack of the flags' names.
     private static readonly Dictionary<string, string> Prefixes = new()
     {
-        ["client-transport-security"] = "",
-        ["peer-transport-security"] = "peer-",
+        [SecurityNames.ClientSection] = "",
+        [SecurityNames.PeerSection] = "peer-",
         ["socket-options"] = "socket-",
         ["discovery-config"] = "discovery-",
         ["discovery-client"] = "discovery-",
@@ -28,6 +31,8 @@ internal sealed class ConfigFile
     {
         ["peer-allowed-cn"] = "peer-cert-allowed-cn",
         ["peer-allowed-hostname"] = "peer-cert-allowed-hostname",
+        ["allowed-cn"] = "client-cert-allowed-cn",
+        ["crl-file"] = "client-crl-file",
         ["allowed-hostname"] = "client-cert-allowed-hostname",
         ["experimental-snapshot-catch-up-entries"] = "snapshot-catchup-entries",
     };
@@ -44,7 +49,7 @@ internal sealed class ConfigFile
     public static FlagValues Read(string path)
     {
         ConfigFile file = new(path);
-        file.Set(prefix: "", file.Load());
+        file.Set(section: null, file.Load());
         return file._values;
     }
 
@@ -118,40 +123,53 @@ internal sealed class ConfigFile
     private Dictionary<string, object> ParseMapping(IParser parser, int depth)
     {
         Dictionary<string, object> settings = [];
+        HashSet<string> inherited = [];
         while (!parser.TryConsume<MappingEnd>(out _))
         {
             Mark at = parser.Current!.Start;
             string key = (Parse(parser, depth) as Scalar)?.Value.Trim().ToLowerInvariant()
                 ?? throw new YamlException(at, at, "a key is no text; is a template's {{ }} left there?");
             object value = Parse(parser, depth);
+            if (IsSecurity(key) && settings.GetValueOrDefault(key) is Dictionary<string, object> && !inherited.Remove(key))
+                throw new YamlException(at, at, $"{key} appears twice, and the first one would be ignored; merge them");
             if (key != "<<")
                 settings[key] = value;
             foreach (Dictionary<string, object> merged in (key == "<<" ? value as List<object> ?? [value] : []).OfType<Dictionary<string, object>>())
             {
-                foreach ((string name, object setting) in merged)
-                    settings.TryAdd(name, setting);
+                inherited.UnionWith(merged.Keys.Where(name => settings.TryAdd(name, merged[name])));
             }
         }
         return settings;
     }
 
-    private void Set(string prefix, Dictionary<string, object> settings)
+    private static bool IsSecurity(string? section) => section is SecurityNames.ClientSection or SecurityNames.PeerSection;
+
+    private void Set(string? section, Dictionary<string, object> settings)
     {
+        string prefix = section is null ? "" : Prefixes[section];
         foreach ((string key, object value) in settings)
         {
-            string name = Renamed.GetValueOrDefault(prefix + key, prefix + key);
+            // Old sample files of etcd have peer-client-cert-auth within the section for peers.
+            string full = section == SecurityNames.PeerSection && key.StartsWith(prefix, StringComparison.Ordinal) ? key : prefix + key;
+            string name = Renamed.GetValueOrDefault(full, full);
             if (value is Scalar nothing && IsNull(nothing))
             {
                 if (nothing.Value.Length > 0)
                     _values.Nulls[name] = nothing.Value;
             }
-            else if (Prefixes.TryGetValue(name, out string? inner))
+            else if (Prefixes.ContainsKey(name))
             {
-                Set(inner, value as Dictionary<string, object> ?? throw new SettingsException($"{_path}: {key} takes settings, as name: value"));
+                Set(name, value as Dictionary<string, object> ?? throw new SettingsException($"{_path}: {key} takes settings, as name: value"));
             }
             else if (FlagTable.All.TryGetValue(name, out Flag? flag))
             {
-                Set(flag, name, value);
+                // Such a key had no effect in etcd, so it must not undo the one that has.
+                if (section != SecurityNames.PeerSection || full != key || !settings.ContainsKey(key[prefix.Length..]))
+                    Set(flag, name, value);
+            }
+            else if (IsSecurity(section) && value is not Scalar { Value: "" })
+            {
+                throw new SettingsException($"{_path}: {section} has the unrecognized key {key}; its keys are {SecurityKeys}");
             }
             else
             {

@@ -23,67 +23,69 @@ internal static class FlagTable
     private static IEnumerable<Flag> Member() =>
     [
         new("name", FlagKind.Text, "default", "this member's name"),
-        new("data-dir", FlagKind.Text, "", "where it keeps its data; default <name>.etcd"),
-        new("wal-dir", FlagKind.Text, "", "a directory for the log, so that it can have a disk of its own"),
-        new("listen-client-urls", FlagKind.Urls, DefaultClientUrls, "where it listens for clients, gRPC and HTTP on one port"),
-        new("listen-client-http-urls", FlagKind.Urls, "", "where it serves HTTP apart; the other addresses then serve gRPC alone"),
-        new("listen-peer-urls", FlagKind.Urls, DefaultPeerUrls, "where it listens for the other members"),
-        new("heartbeat-interval", FlagKind.Number, "100", "milliseconds, at most a fifth of the next; a leader sends ten heartbeats in that"),
+        new("data-dir", FlagKind.Text, "", "the data directory; default <name>.etcd"),
+        new("wal-dir", FlagKind.Text, "", "a separate directory for the write-ahead log"),
+        new("listen-client-urls", FlagKind.Urls, DefaultClientUrls, "URLs to listen on for clients; gRPC and HTTP share a port"),
+        new("listen-client-http-urls", FlagKind.Urls, "", "URLs to listen on for HTTP; the client URLs then serve only gRPC"),
+        new("listen-peer-urls", FlagKind.Urls, DefaultPeerUrls, "URLs to listen on for other members"),
+        new("heartbeat-interval", FlagKind.Number, "100", "milliseconds; only checked to be at most a fifth of the election timeout"),
         new("election-timeout", FlagKind.Number, "1000", "milliseconds without a heartbeat until another member campaigns"),
-        new("quota-backend-bytes", FlagKind.Number, "0", "how large the store may grow; 0 for 2 GiB, negative for no limit"),
-        new("memory-budget-bytes", FlagKind.Number, "0", "how much memory the member may hold; 0 for three eighths of the container's limit"),
-        new("max-txn-ops", FlagKind.Number, "128", "most comparisons or operations of a transaction"),
-        new("max-request-bytes", FlagKind.Number, "1572864", "the largest request"),
-        new("max-concurrent-streams", FlagKind.Number, "4294967295", "most calls at a time on one connection"),
-        new("socket-reuse-port", FlagKind.Switch, "false", "let other processes listen at the ports for clients too"),
-        new("grpc-keepalive-interval", FlagKind.Duration, "2h", "how long a client may be silent until it is pinged; 0 for ever"),
-        new("grpc-keepalive-timeout", FlagKind.Duration, "20s", "how long it then has to answer"),
-        new("config-file", FlagKind.Text, "", "a YAML or JSON file with these settings; flags and environment are then not asked"),
+        new("quota-backend-bytes", FlagKind.Number, "0", "the maximum store size; 0 for 2 GiB, negative for no limit"),
+        new("memory-budget-bytes", FlagKind.Number, "0", "the memory budget; 0 for three eighths of the container's limit"),
+        new("max-txn-ops", FlagKind.Number, "128", "the maximum number of comparisons or operations in a transaction"),
+        new("max-request-bytes", FlagKind.Number, "1572864", "the maximum request size"),
+        new("max-concurrent-streams", FlagKind.Number, "4294967295", "the maximum number of concurrent calls on a connection"),
+        new("socket-reuse-port", FlagKind.Switch, "false", "let other processes bind the client ports too"),
+        new("grpc-keepalive-interval", FlagKind.Duration, "2h", "how long a client can be idle before it is pinged; 0 disables pings"),
+        new("grpc-keepalive-timeout", FlagKind.Duration, "20s", "how long to wait for the response to a ping"),
+        new("config-file", FlagKind.Text, "", "a YAML or JSON file with these settings; flags and variables are then ignored"),
     ];
 
     private static IEnumerable<Flag> Clustering() =>
     [
         new("initial-advertise-peer-urls", FlagKind.Urls, DefaultPeerUrls, "where the other members reach this one"),
         new("advertise-client-urls", FlagKind.Urls, DefaultClientUrls, "where clients reach this member"),
-        new("initial-cluster", FlagKind.Text, "", "all founding members: name=url,name=url"),
-        new("initial-cluster-token", FlagKind.Text, "etcd-cluster", "tells clusters apart that are founded with the same addresses"),
-        new("initial-cluster-state", FlagKind.Choice, "new", "new founds a cluster, existing joins one", "new", "existing"),
-        new("strict-reconfig-check", FlagKind.Switch, "true", "refuse changes of members that would cost the majority"),
-        new("max-learners", FlagKind.Number, "1", "most members that are added as learners"),
+        new("initial-cluster", FlagKind.Text, "", "all initial members: name=url,name=url"),
+        new("initial-cluster-token", FlagKind.Text, "etcd-cluster", "distinguishes clusters that are bootstrapped with the same URLs"),
+        new("initial-cluster-state", FlagKind.Choice, "new", "new bootstraps a cluster, existing joins one", "new", "existing"),
+        new("strict-reconfig-check", FlagKind.Switch, "true", "refuse membership changes that would lose the quorum"),
+        new("max-learners", FlagKind.Number, "1", "the maximum number of learners"),
         new("auto-compaction-mode", FlagKind.Text, "periodic", "periodic or revision"),
         new("auto-compaction-retention", FlagKind.Text, "0", "how much history is kept: hours or a duration, or revisions; 0 keeps all"),
-        new("force-new-cluster", FlagKind.Switch, "false", "make this member's data a cluster of its own"),
+        new("force-new-cluster", FlagKind.Switch, "false", "turn this member's data into a one-member cluster"),
     ];
 
-    private static IEnumerable<Flag> Security() =>
+    /// <summary>Flags that decide who may connect, and how.</summary>
+    public static IEnumerable<Flag> Security() =>
     [
         new("cert-file", FlagKind.Text, "", "the server's certificate for clients"),
-        new("key-file", FlagKind.Text, "", "its private key"),
-        new("client-cert-auth", FlagKind.Switch, "false", "whether clients must show a certificate"),
-        new("trusted-ca-file", FlagKind.Text, "", "who must have signed it"),
+        new("key-file", FlagKind.Text, "", "the private key of --cert-file"),
+        new("client-cert-auth", FlagKind.Switch, "false", "require client certificates, and take their common name as the user"),
+        new("trusted-ca-file", FlagKind.Text, "", "the CA that must have signed client certificates"),
         new("peer-cert-file", FlagKind.Text, "", "this member's certificate for other members"),
-        new("peer-key-file", FlagKind.Text, "", "its private key"),
-        new("peer-client-cert-auth", FlagKind.Switch, "false", "whether other members must show a certificate"),
-        new("peer-trusted-ca-file", FlagKind.Text, "", "who must have signed it"),
-        new("auto-tls", FlagKind.Switch, "false", "make a certificate for clients"),
-        new("peer-auto-tls", FlagKind.Switch, "false", "make a certificate for other members, and accept any of theirs"),
-        new("self-signed-cert-validity", FlagKind.Number, "1", "years for which such certificates are made"),
+        new("peer-key-file", FlagKind.Text, "", "the private key of --peer-cert-file"),
+        new("peer-client-cert-auth", FlagKind.Switch, "false", "require certificates from other members"),
+        new("peer-trusted-ca-file", FlagKind.Text, "", "the CA that must have signed members' certificates"),
+        new("auto-tls", FlagKind.Switch, "false", "generate a certificate for clients"),
+        new("peer-auto-tls", FlagKind.Switch, "false", "generate a certificate for other members, and accept any of theirs"),
+        new("self-signed-cert-validity", FlagKind.Number, "1", "years for which generated certificates are valid"),
         new("peer-client-cert-file", FlagKind.Text, "", "another certificate for the connections that this member opens"),
-        new("peer-client-key-file", FlagKind.Text, "", "its private key"),
-        new("client-crl-file", FlagKind.Text, "", "a list of revoked certificates of clients"),
-        new("peer-crl-file", FlagKind.Text, "", "the same for members"),
+        new("peer-client-key-file", FlagKind.Text, "", "the private key of --peer-client-cert-file"),
+        new("client-crl-file", FlagKind.Text, "", "a revocation list for client certificates"),
+        new("peer-crl-file", FlagKind.Text, "", "a revocation list for members' certificates"),
         new("client-cert-allowed-hostname", FlagKind.Text, "", "hosts, one of which a client's certificate must name"),
-        new("peer-cert-allowed-hostname", FlagKind.Text, "", "the same for members"),
+        new("client-cert-allowed-cn", FlagKind.Text, "", "common names, one of which a client's certificate must have"),
+        new("peer-cert-allowed-hostname", FlagKind.Text, "", "hosts, one of which a member's certificate must name"),
         new("peer-cert-allowed-cn", FlagKind.Text, "", "common names, one of which a member's certificate must have"),
         new("peer-skip-client-san-verification", FlagKind.Switch, "false", "let members connect from any address") { WasExperimental = true },
         new("tls-min-version", FlagKind.Text, "TLS1.2", "TLS1.2 or TLS1.3"),
         new("tls-max-version", FlagKind.Text, "", "TLS1.2 or TLS1.3"),
-        new("cipher-suites", FlagKind.Text, "", "those allowed with TLS 1.2, separated by commas"),
+        new("cipher-suites", FlagKind.Text, "", "cipher suites for TLS 1.2, separated by commas"),
         new("cors", FlagKind.Text, "*", "origins whose pages may read the JSON gateway"),
         new("host-whitelist", FlagKind.Text, "*", "host names by which HTTP without TLS may reach the server"),
         new("auth-token", FlagKind.Text, "simple", "simple, or jwt with its options"),
-        new("auth-token-ttl", FlagKind.Number, "300", "seconds that a simple token lives unused"),
-        new("bcrypt-cost", FlagKind.Number, "10", "the work for hashing a password, 4 to 31"),
+        new("auth-token-ttl", FlagKind.Number, "300", "seconds after which an unused simple token expires"),
+        new("bcrypt-cost", FlagKind.Number, "10", "the cost of hashing a password, 4 to 31"),
     ];
 
     private static IEnumerable<Flag> Watching() =>
@@ -93,13 +95,13 @@ internal static class FlagTable
         new("log-level", FlagKind.Text, "info", "debug, info, warn, error, panic or fatal"),
         new("log-outputs", FlagKind.Text, "default", "stderr, stdout or files, separated by commas"),
         new("log-format", FlagKind.Text, "json", "json, or console for people"),
-        new("enable-log-rotation", FlagKind.Switch, "false", "begin a new file when the one in --log-outputs is full"),
+        new("enable-log-rotation", FlagKind.Switch, "false", "start a new file when the one in --log-outputs is full"),
         new("log-rotation-config-json", FlagKind.Text, "{}", "maxsize (100 MiB), maxage (days), maxbackups, localtime and compress"),
         new("enable-grpc-gateway", FlagKind.Switch, "true", "serve the API as JSON too"),
         .. Experimental(
-            new("warning-apply-duration", FlagKind.Duration, "100ms", "from when on a request for keys counts as slow and is logged"),
-            new("warning-unary-request-duration", FlagKind.Duration, "300ms", "the same for all requests, with the client's address"),
-            new("watch-progress-notify-interval", FlagKind.Duration, "0s", "how often idle watches are told how far they are")),
+            new("warning-apply-duration", FlagKind.Duration, "100ms", "a key-value request that takes longer is logged as slow"),
+            new("warning-unary-request-duration", FlagKind.Duration, "300ms", "any slower request is logged with its client"),
+            new("watch-progress-notify-interval", FlagKind.Duration, "0s", "how often idle watches get a progress notification")),
     ];
 
     private static IEnumerable<Flag> Tracing() => Experimental(
@@ -107,20 +109,20 @@ internal static class FlagTable
         new("distributed-tracing-address", FlagKind.Text, "localhost:4317", "where the collector takes OTLP over gRPC"),
         new("distributed-tracing-service-name", FlagKind.Text, "etcd", "the service's name in traces"),
         new("distributed-tracing-instance-id", FlagKind.Text, "", "this member's name in traces"),
-        new("distributed-tracing-sampling-rate", FlagKind.Number, "0", "calls in a million that are traced, beside those that clients trace"));
+        new("distributed-tracing-sampling-rate", FlagKind.Number, "0", "calls per million to trace, besides those that clients trace"));
 
     private static IEnumerable<Flag> Own() =>
     [
         new("enable-console", FlagKind.Switch, "false", "show the cluster in browsers, at /console on the clients' port"),
-        new("stated-version", FlagKind.Text, Etcd.EtcdApiOptions.EtcdVersion, "the version of etcd that clients are told, such as 3.7.1"),
-        new("backup-folder", FlagKind.Text, "", "where the leader saves backups; best one folder that all members share"),
+        new("stated-version", FlagKind.Text, Etcd.EtcdApiOptions.EtcdVersion, "the etcd version to report to clients, such as 3.7.1"),
+        new("backup-folder", FlagKind.Text, "", "where the leader saves backups; all members should share it"),
         new("backup-interval", FlagKind.Duration, $"{new BackupOptions().Interval.TotalSeconds}s", "how often changes are saved"),
         new("backup-full-interval", FlagKind.Duration, $"{new BackupOptions().FullInterval.TotalHours}h", "how often the whole store is saved"),
         new("backup-keep", FlagKind.Number, $"{new BackupOptions().Keep}", "how many full backups are kept, with the changes since"),
-        new("restore-folder", FlagKind.Text, "", "the backups with which a new cluster begins; one that has ever held a key passes over it"),
+        new("restore-folder", FlagKind.Text, "", "backups to restore into a new cluster; ignored once it has held a key"),
         new("restore-revision", FlagKind.Number, "0", "the last revision to restore; 0 for the newest"),
         new("restore-time", FlagKind.Text, "", "restore the last state that was saved by then, such as 2026-03-01T12:00:00Z"),
-        new("restore-history", FlagKind.Text, "", "whose backups, if the folder has those of several clusters"),
+        new("restore-history", FlagKind.Text, "", "which cluster to restore, if the folder has backups of several"),
     ];
 
     private static IEnumerable<Flag> ForStorage()

@@ -39,10 +39,10 @@ internal sealed class FlagValues
     {
         string? mistake = flag.Kind switch
         {
-            FlagKind.Switch when GoValues.Switch(value) is null => "parse error",
-            FlagKind.Number when GoValues.Number(value) is null => "parse error",
-            FlagKind.Duration when GoValues.Duration(value) is null => "parse error",
-            FlagKind.Choice when !flag.Choices.Contains(value) => "invalid value",
+            FlagKind.Switch when GoValues.Switch(value) is null => "parse error; write true or false",
+            FlagKind.Number when GoValues.Number(value) is null => "parse error; write a whole number without a unit",
+            FlagKind.Duration when GoValues.Duration(value) is null => "parse error; write a duration such as 500ms, 30s or 24h",
+            FlagKind.Choice when !flag.Choices.Contains(value) => $"invalid value; write {string.Join(" or ", flag.Choices)}",
             FlagKind.Urls => UrlList.Mistake(value),
             _ => null,
         };

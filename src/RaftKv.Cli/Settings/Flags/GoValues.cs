@@ -11,7 +11,7 @@ internal static class GoValues
         ["ns"] = 1e-9, ["us"] = 1e-6, ["µs"] = 1e-6, ["ms"] = 1e-3, ["s"] = 1, ["m"] = 60, ["h"] = 3600,
     };
 
-    private static readonly Regex Part = new(@"\G(\d+\.?\d*|\.\d+)(ns|us|µs|ms|s|m|h)", RegexOptions.CultureInvariant);
+    private static readonly Regex Part = new(@"\G([0-9]+\.?[0-9]*|\.[0-9]+)(ns|us|µs|ms|s|m|h)", RegexOptions.CultureInvariant);
 
     public static bool? Switch(string text) => text switch
     {

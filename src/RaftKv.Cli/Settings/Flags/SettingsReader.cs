@@ -16,9 +16,11 @@ internal static class SettingsReader
         if ((values.Path("config-file") ?? Variable(environment, "ETCD_CONFIG_FILE")) is not { Length: > 0 } file)
         {
             ReadEnvironment(environment, values);
+            SecurityNames.RequireNoneSkipped(values);
             return values;
         }
         FlagValues filed = ConfigFile.Read(file);
+        SecurityNames.RequireNoneSkipped(filed);
         foreach (string name in FlagTable.All.Keys.Where(name => name != "config-file"))
         {
             if (name == FlagTable.All[name].Name && values.IsSet(name))
@@ -43,7 +45,8 @@ internal static class SettingsReader
             if (!FlagTable.All.TryGetValue(parts[0], out Flag? flag))
                 throw new UsageException($"flag provided but not defined: -{parts[0]}");
             string? value = parts.Length > 1 ? parts[1] : flag.Kind is FlagKind.Switch or FlagKind.Ignored ? "true" : null;
-            if (value is null && ++at < args.Length)
+            // After an empty shell variable the next flag would become this one's value, and be lost.
+            if (value is null && ++at < args.Length && !IsFlag(args[at]))
                 value = args[at];
             if (value is null)
                 throw new UsageException($"flag needs an argument: -{parts[0]}");
@@ -56,6 +59,9 @@ internal static class SettingsReader
         }
         return [];
     }
+
+    private static bool IsFlag(string given) =>
+        given.StartsWith("--", StringComparison.Ordinal) && FlagTable.All.ContainsKey(given[2..].Split('=')[0]);
 
     private static void ReadEnvironment(IDictionary environment, FlagValues values)
     {

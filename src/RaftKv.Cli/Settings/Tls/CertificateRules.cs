@@ -100,11 +100,16 @@ internal sealed class CertificateRules
         return fits ? null : $"its certificate is for {string.Join(", ", all)}, not for {place}";
     }
 
-    // The name of the address is asked for last: only that can match a wildcard.
+    // The names of the address are looked up last: only they can match a wildcard.
     private static bool IsAt(X509Certificate2 shown, string[] hosts, IPAddress address) =>
         Names(shown, address.ToString())
         || hosts.Any(host => !host.StartsWith('*') && DnsSays(() => Dns.GetHostAddresses(host).Contains(address)))
-        || (hosts.Length > 0 && DnsSays(() => Names(shown, Dns.GetHostEntry(address).HostName)));
+        || (hosts.Length > 0 && ReverseNames.Of(address).Any(name => hosts.Any(host => Covers(host, name))));
+
+    // As in etcd, a wildcard covers any number of labels here: *.etcd.svc covers etcd-0.peers.etcd.svc.
+    private static bool Covers(string host, string name) => host.StartsWith("*.", StringComparison.Ordinal)
+        ? name.EndsWith(host[1..], StringComparison.OrdinalIgnoreCase)
+        : name.Equals(host, StringComparison.OrdinalIgnoreCase);
 
     private static bool Names(X509Certificate2 shown, string host) => shown.MatchesHostname(host, allowWildcards: true, allowCommonName: false);
 

@@ -11,6 +11,12 @@ internal sealed class TlsSettings
     private const string Client = "";
     private const string Peer = "peer-";
 
+    private static readonly string[] ClientRestrictions =
+        ["client-cert-auth", "client-crl-file", "client-cert-allowed-hostname", "client-cert-allowed-cn"];
+
+    private static readonly string[] PeerRestrictions =
+        ["peer-client-cert-auth", "peer-crl-file", "peer-cert-allowed-hostname", "peer-cert-allowed-cn"];
+
     private readonly FlagValues _values;
     private readonly string _dataDirectory;
     private readonly TlsAlgorithms _algorithms;
@@ -19,13 +25,17 @@ internal sealed class TlsSettings
     public TlsSettings(FlagValues values, string dataDirectory)
     {
         (_values, _dataDirectory, _algorithms) = (values, dataDirectory, TlsAlgorithms.Read(values));
-        Check(Client, "client-cert-auth", "client-crl-file", "client-cert-allowed-hostname");
-        Check(Peer, "peer-client-cert-auth", "peer-crl-file", "peer-cert-allowed-hostname", "peer-cert-allowed-cn");
+        Check(Client, ClientRestrictions);
+        Check(Peer, PeerRestrictions);
         if (Files(Peer) is not null && values.Path("peer-trusted-ca-file") is null)
             throw new SettingsException("--peer-trusted-ca-file is missing: members know each other by the root of their certificates");
         if (values.Path("peer-client-cert-file") is null != values.Path("peer-client-key-file") is null)
             throw new SettingsException("--peer-client-cert-file and --peer-client-key-file must both be present or both absent");
     }
+
+    /// <summary>Restrictions that do not apply to a listener, because its URL has no TLS.</summary>
+    public IEnumerable<(string Name, string Reason)> Unenforced =>
+        [.. UnenforcedAt("listen-client-urls", [.. ClientRestrictions, "trusted-ca-file"]), .. UnenforcedAt("listen-peer-urls", PeerRestrictions)];
 
     /// <summary>The certificates for clients; null when they are served without TLS.</summary>
     public EtcdTls? ForClients()
@@ -33,7 +43,11 @@ internal sealed class TlsSettings
         if (SecureUrls(Client).Length == 0)
             return null;
         (string certificate, string key) = Files(Client) ?? SelfSigned(Client, "client");
-        CertificateRules rules = new(_values.Path("client-crl-file")) { Hosts = _values.List("client-cert-allowed-hostname") };
+        CertificateRules rules = new(_values.Path("client-crl-file"))
+        {
+            Hosts = _values.List("client-cert-allowed-hostname"),
+            CommonNames = _values.List("client-cert-allowed-cn"),
+        };
         // Naming roots is enough to require certificates, as with etcd.
         return new EtcdTls { CertificateFile = certificate, KeyFile = key, TrustedRootsFile = Roots(Client), Policy = _algorithms.With(rules) };
     }
@@ -75,6 +89,11 @@ internal sealed class TlsSettings
         if (Roots(side) is null && needRoots.FirstOrDefault(IsAskedFor) is { } flag)
             throw new SettingsException($"--{flag} needs --{side}trusted-ca-file: name the roots that certificates must lead to");
     }
+
+    private IEnumerable<(string, string)> UnenforcedAt(string listeners, string[] restrictions) =>
+        from url in _values.Urls(listeners).Where(url => !UrlList.IsSecure(url))
+        from flag in restrictions.Where(IsAskedFor)
+        select ($"--{flag}", $"{url} has no TLS, so no certificate is checked there");
 
     private bool IsAskedFor(string flag) => FlagTable.All[flag].Kind == FlagKind.Switch ? _values.Switch(flag) : _values.Text(flag).Length > 0;
 

@@ -44,8 +44,11 @@ internal sealed class SecretHandshake(TcpTransportOptions options)
         byte[] own = RandomNumberGenerator.GetBytes(PartBytes);
         Send(connection, own);
         byte[] covered = [.. theirs, .. own, .. connection.ChannelBinding];
-        if (!TryTake(connection, out byte[] proof) || Array.Find(_keys, key => Proves(proof, key, Connecting, covered)) is not { } known)
+        if (!TryTake(connection, out byte[] proof)
+            || _keys.SelectMany(SecretForms.Of).FirstOrDefault(key => Proves(proof, key, Connecting, covered)) is not { } known)
+        {
             return Another;
+        }
         Send(connection, Prove(known, Accepting, covered));
         return null;
     }

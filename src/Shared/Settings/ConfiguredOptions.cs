@@ -6,13 +6,10 @@ using RaftKv.Raft;
 
 namespace RaftKv;
 
-/// <summary>
-/// Reads those options from configuration that its binder passes over without a word, since it knows no text for their types, and keeps a
-/// sentence for each that cannot be read.
-/// </summary>
+/// <summary>Reads the options that the configuration binder would skip or misread, and keeps a message for each invalid value.</summary>
 internal sealed class ConfiguredOptions
 {
-    /// <summary>Keeps the binder away from a text that may be written as an array, at which it would throw.</summary>
+    /// <summary>Hides an option from the binder, so that only its section property reads it.</summary>
     public const string NoKey = "(read from its section)";
 
     private readonly SortedDictionary<string, string> _mistakes = new(StringComparer.Ordinal);
@@ -32,16 +29,22 @@ internal sealed class ConfiguredOptions
         const string Wanted = "an IP address with a port, such as 127.0.0.1:7001";
         if (Text(section, Wanted) is not { } text)
             return otherwise;
-        return MemberEndPoint.TryParse(text, out EndPoint? address) && address is IPEndPoint ip ? ip : Refuse(section!, text, Wanted, otherwise);
+        return AddressText.Parse(text) as IPEndPoint ?? Refuse(section!, text, Wanted, otherwise);
     }
 
     public EndPoint? Address(IConfigurationSection? section, EndPoint? otherwise)
     {
-        const string Wanted = "an address with a port, such as 127.0.0.1:7001 or db1.example:7001";
-        if (Text(section, Wanted) is not { } text)
+        if (Text(section, AddressText.Wanted) is not { } text)
             return otherwise;
-        return MemberEndPoint.TryParse(text, out EndPoint? address) ? address : Refuse(section!, text, Wanted, otherwise);
+        return AddressText.Parse(text) ?? Refuse(section!, text, AddressText.Wanted, otherwise);
     }
+
+    public TimeSpan Duration(IConfigurationSection? section, TimeSpan otherwise) =>
+        Value(section, DurationText.Parse, DurationText.Wanted) ?? otherwise;
+
+    /// <summary>Returns null if the value is absent or invalid.</summary>
+    public T? Value<T>(IConfigurationSection? section, Func<string, T?> parse, string wanted)
+        where T : struct => Text(section, wanted) is { } text ? parse(text) ?? Refuse<T?>(section!, text, wanted, null) : null;
 
     /// <summary>A section with the members' numbers as keys and their addresses as values, or all of them in one text.</summary>
     public IReadOnlyDictionary<NodeId, EndPoint> Members(IConfigurationSection? section, IReadOnlyDictionary<NodeId, EndPoint> otherwise)
@@ -50,7 +53,7 @@ internal sealed class ConfiguredOptions
         if (section is null)
             return otherwise;
         if (!string.IsNullOrEmpty(section.Value))
-            return Together(section, section.Value, Wanted, otherwise);
+            return List(section, withKeys: true) is { } text ? Together(section, text, Wanted, otherwise) : otherwise;
         Dictionary<NodeId, EndPoint> members = new(otherwise);
         foreach (IConfigurationSection member in section.GetChildren())
         {
@@ -77,10 +80,16 @@ internal sealed class ConfiguredOptions
         }
     }
 
-    /// <summary>A text, or an array as one text with commas; null when there is neither.</summary>
-    public static string? List(IConfigurationSection? section) =>
-        section?.GetChildren().Any() == true ? string.Join(',', section.GetChildren().Select(static entry => entry.Value ?? entry.Path))
-        : string.IsNullOrEmpty(section?.Value) ? null : section.Value;
+    /// <inheritdoc cref="ConfiguredList.Read"/>
+    public string? List(IConfigurationSection? section, bool withKeys = false)
+    {
+        if (section is null)
+            return null;
+        string? text = ConfiguredList.Read(section, withKeys, out string? mistake);
+        if (mistake is not null)
+            _mistakes[section.Path] = mistake;
+        return text;
+    }
 
     /// <summary>What is an object of the program cannot be written down.</summary>
     public void Refuse(IConfigurationSection? section)

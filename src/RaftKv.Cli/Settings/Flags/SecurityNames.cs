@@ -1,0 +1,40 @@
+namespace RaftKv.Cli.Settings;
+
+/// <summary>Recognizes misspelled security settings. Skipping one would leave the server more open than its operator believes.</summary>
+internal static class SecurityNames
+{
+    public const string ClientSection = "client-transport-security";
+    public const string PeerSection = "peer-transport-security";
+
+    // Shorter names, such as cors, are one letter away from unrelated words.
+    private const int LettersMin = 7;
+
+    /// <exception cref="SettingsException">A key or variable that was skipped is a near miss of a security setting that is not set.</exception>
+    public static void RequireNoneSkipped(FlagValues values)
+    {
+        string[] names = [.. FlagTable.Security().Select(flag => flag.Name).Where(name => !values.IsSet(name)), ClientSection, PeerSection];
+        foreach ((string skipped, string reason) in values.PassedOver)
+        {
+            bool isVariable = skipped.StartsWith("ETCD_", StringComparison.Ordinal);
+            string letters = Letters(isVariable ? skipped["ETCD_".Length..] : skipped);
+            if (Array.Find(names, name => IsNear(letters, Letters(name))) is { } meant)
+            {
+                throw new SettingsException($"{skipped} would be ignored ({reason}), but looks like a security setting; "
+                    + $"write {(isVariable ? Flag.Variable(meant) : meant)}, or remove it");
+            }
+        }
+    }
+
+    private static string Letters(string name) => string.Concat(name.Where(char.IsLetterOrDigit)).ToUpperInvariant();
+
+    // Equal but for one letter that is added, missing or wrong, or two that are swapped.
+    private static bool IsNear(string given, string name)
+    {
+        int start = given.AsSpan().CommonPrefixLength(name);
+        (string left, string right) = (given[start..], name[start..]);
+        while (left.Length > 0 && right.Length > 0 && left[^1] == right[^1])
+            (left, right) = (left[..^1], right[..^1]);
+        return name.Length >= LettersMin
+            && ((left.Length <= 1 && right.Length <= 1) || (left is [var first, var second] && right == $"{second}{first}"));
+    }
+}

@@ -1,0 +1,109 @@
+using System.Buffers.Binary;
+using System.Net;
+using System.Net.Sockets;
+using System.Security.Cryptography;
+using System.Text;
+
+namespace RaftKv.Cli.Settings;
+
+/// <summary>Asks a DNS server for the PTR records of an address (RFC 1035, section 4).</summary>
+internal static class PointerQuery
+{
+    private const int HeaderBytes = 12;
+    private const int TimeoutMilliseconds = 1000;
+    private const int LabelsMax = 128;
+    private const byte PointerType = 12;
+    private const byte Truncated = 0x02;
+    private const byte Compressed = 0xC0;
+
+    /// <summary>Returns the names; none if the server has none, does not respond within a second, or sends a malformed response.</summary>
+    public static IReadOnlyList<string> Ask(IPEndPoint server, IPAddress address)
+    {
+        byte[] query = Query(address);
+        try
+        {
+            byte[] response = OverUdp(server, query);
+            if (response.Length >= HeaderBytes && (response[2] & Truncated) != 0)
+                response = OverTcp(server, query);
+            // The response repeats the id and the question.
+            bool isOurs = response.AsSpan().StartsWith(query.AsSpan(0, 2)) && response.AsSpan(HeaderBytes).StartsWith(query.AsSpan(HeaderBytes));
+            return isOurs ? Names(response, query.Length) : [];
+        }
+        catch (Exception e) when (e is SocketException or IOException or OperationCanceledException or ArgumentOutOfRangeException)
+        {
+            // Without a name the caller refuses the certificate, and logs that.
+            return [];
+        }
+    }
+
+    private static byte[] Query(IPAddress address)
+    {
+        byte[] bytes = address.GetAddressBytes();
+        IEnumerable<string> labels = address.AddressFamily == AddressFamily.InterNetwork
+            ? Enumerable.Reverse(bytes).Select(part => $"{part}").Append("in-addr")
+            : Convert.ToHexStringLower(bytes).Reverse().Select(digit => $"{digit}").Append("ip6");
+        IEnumerable<byte> name = labels.Append("arpa").Append("").SelectMany(label => Encoding.ASCII.GetBytes(label).Prepend((byte)label.Length));
+        // Recursion desired, one question, class IN.
+        return [.. RandomNumberGenerator.GetBytes(2), 1, 0, 0, 1, 0, 0, 0, 0, 0, 0, .. name, 0, PointerType, 0, 1];
+    }
+
+    private static byte[] OverUdp(IPEndPoint server, byte[] query)
+    {
+        using Socket socket = new(server.AddressFamily, SocketType.Dgram, ProtocolType.Udp) { ReceiveTimeout = TimeoutMilliseconds };
+        socket.Connect(server);
+        socket.Send(query);
+        byte[] response = new byte[4096];
+        return response[..socket.Receive(response)];
+    }
+
+    private static byte[] OverTcp(IPEndPoint server, byte[] query)
+    {
+        using Socket socket = new(server.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { ReceiveTimeout = TimeoutMilliseconds };
+        using (CancellationTokenSource timeout = new(TimeoutMilliseconds))
+            socket.ConnectAsync(server, timeout.Token).AsTask().GetAwaiter().GetResult();
+        using NetworkStream stream = new(socket);
+        stream.Write([0, (byte)query.Length, .. query]);
+        byte[] length = new byte[2];
+        stream.ReadExactly(length);
+        byte[] response = new byte[Number(length, 0)];
+        stream.ReadExactly(response);
+        return response;
+    }
+
+    private static List<string> Names(byte[] response, int at)
+    {
+        List<string> names = [];
+        for (int answers = Number(response, 6); answers > 0; answers--)
+        {
+            // The owner's name, then type, class, time to live and the length of the data.
+            at = ReadName(response, at).End;
+            if (Number(response, at) == PointerType)
+                names.Add(ReadName(response, at + 10).Name);
+            at += 10 + Number(response, at + 8);
+        }
+        return names;
+    }
+
+    private static (string Name, int End) ReadName(byte[] response, int at)
+    {
+        List<string> labels = [];
+        int? end = null;
+        for (int step = 0; step < LabelsMax; step++)
+        {
+            byte length = response.AsSpan(at, 1)[0];
+            if (length == 0)
+                return (string.Join('.', labels), end ?? at + 1);
+            if (length >= Compressed)
+            {
+                end ??= at + 2;
+                at = Number(response, at) & 0x3FFF;
+                continue;
+            }
+            labels.Add(Encoding.ASCII.GetString(response.AsSpan(at + 1, length)));
+            at += 1 + length;
+        }
+        throw new IOException("A name in the DNS response has no end.");
+    }
+
+    private static int Number(byte[] bytes, int at) => BinaryPrimitives.ReadUInt16BigEndian(bytes.AsSpan(at, 2));
+}

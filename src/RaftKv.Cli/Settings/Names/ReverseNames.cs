@@ -1,0 +1,51 @@
+using System.Net;
+using System.Net.Sockets;
+
+namespace RaftKv.Cli.Settings;
+
+/// <summary>Finds all names of an IP address, as etcd does. The platform's reverse lookup returns only the first.</summary>
+internal static class ReverseNames
+{
+    private const string Resolvers = "/etc/resolv.conf";
+    private const int DnsPort = 53;
+
+    // As many as the C library uses.
+    private const int ServersMax = 3;
+
+    private static string Hosts => OperatingSystem.IsWindows() ? Path.Combine(Environment.SystemDirectory, @"drivers\etc\hosts") : "/etc/hosts";
+
+    /// <summary>The names, without a trailing dot. Each source is consulted only when the caller has used up the one before.</summary>
+    public static IEnumerable<string> Of(IPAddress address)
+    {
+        string[] listed = [.. Entries(Hosts).Where(entry => address.Equals(Parse(entry[0]))).SelectMany(entry => entry[1..])];
+        foreach (string name in listed)
+            yield return name.TrimEnd('.');
+        // As in Go's resolver, an entry in the hosts file hides what DNS says.
+        if (listed.Length > 0)
+            yield break;
+        if (FromPlatform(address) is { } first)
+            yield return first.TrimEnd('.');
+        IEnumerable<IPAddress> servers = Entries(Resolvers).Where(entry => entry[0] == "nameserver").Select(entry => Parse(entry[1]))
+            .OfType<IPAddress>().Take(ServersMax);
+        foreach (string name in servers.Select(server => PointerQuery.Ask(new(server, DnsPort), address)).FirstOrDefault(all => all.Count > 0) ?? [])
+            yield return name;
+    }
+
+    // The platform also knows sources other than DNS. It fails for a name that does not resolve back to an address.
+    private static string? FromPlatform(IPAddress address)
+    {
+        try
+        {
+            return Dns.GetHostEntry(address).HostName;
+        }
+        catch (SocketException)
+        {
+            return null;
+        }
+    }
+
+    private static IPAddress? Parse(string text) => IPAddress.TryParse(text, out IPAddress? address) ? address : null;
+
+    private static IEnumerable<string[]> Entries(string file) => (File.Exists(file) ? File.ReadAllLines(file) : [])
+        .Select(line => line.Split('#')[0].Split([' ', '\t'], StringSplitOptions.RemoveEmptyEntries)).Where(entry => entry.Length > 1);
+}

@@ -1,0 +1,48 @@
+using System.CommandLine;
+using System.CommandLine.Parsing;
+using System.Text.RegularExpressions;
+
+namespace RaftKv.Cli.Tools;
+
+/// <summary>Finds mistakes that the command-line parser accepts, for every command.</summary>
+internal static partial class ArgumentCheck
+{
+    private static readonly string[] Paths = ["--data-dir", "--wal-dir", "--output", "--file", "file"];
+
+    /// <summary>The parser takes an option that it does not know for a key, a value or a file name.</summary>
+    /// <returns>The message, or null if all options are known.</returns>
+    public static string? UnknownOption(ParseResult parsed, string[] args)
+    {
+        Command command = parsed.CommandResult.Command;
+        Token? previous = null;
+        foreach (Token token in parsed.Tokens.TakeWhile(token => token.Type != TokenType.DoubleDash))
+        {
+            // A password such as -abc may follow its option. What follows an equals sign is not an element of the arguments.
+            bool isValue = previous is { Type: TokenType.Option } && !token.Value.StartsWith("--", StringComparison.Ordinal)
+                && command.Options.Any(option => option.Name == previous.Value && option.Arity.MinimumNumberOfValues > 0);
+            if (token.Type == TokenType.Argument && !isValue && args.Contains(token.Value) && OptionName().Match(token.Value) is { Success: true } name)
+            {
+                return $"{NameOf(parsed.CommandResult)} has no option {name.Groups[1].Value}; --help lists its options. "
+                    + "To pass an argument that begins with a dash, put -- before it.";
+            }
+            previous = token;
+        }
+        return null;
+    }
+
+    /// <summary>A shell does not expand <c>--data-dir=~/data</c>, and no command writes to a URL.</summary>
+    /// <returns>The message, or null if all paths mean what they say.</returns>
+    public static string? MisleadingPath(ParseResult parsed)
+    {
+        Command command = parsed.CommandResult.Command;
+        return command.Options.Concat<Symbol>(command.Arguments).Where(symbol => Paths.Contains(symbol.Name))
+            .Select(symbol => parsed.GetResult(symbol) is { Tokens: [.., var path] } ? PathText.MistakeUnlessPresent(symbol.Name, path.Value) : null)
+            .FirstOrDefault(mistake => mistake is not null);
+    }
+
+    private static string NameOf(CommandResult command) => command.Parent is CommandResult parent ? $"{NameOf(parent)} {command.Command.Name}" : "raftkv";
+
+    // Negative numbers, a lone dash, PEM blocks and YAML documents are values.
+    [GeneratedRegex(@"^(--?[A-Za-z][\w.-]*)(=|:|\z)")]
+    private static partial Regex OptionName();
+}

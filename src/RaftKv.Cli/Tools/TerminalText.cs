@@ -1,0 +1,36 @@
+using System.Buffers;
+using System.Globalization;
+using System.Text;
+
+namespace RaftKv.Cli.Tools;
+
+/// <summary>Escapes control characters and invalid UTF-8 as <c>\x1b</c>, so that text from a cluster cannot control the operator's terminal.</summary>
+internal static class TerminalText
+{
+    /// <param name="text">What is shown.</param>
+    /// <param name="keepsLines">Whether line feeds and tabs stay as they are.</param>
+    public static string Escape(string text, bool keepsLines = false) =>
+        text.Any(char.IsControl) ? Escape(Encoding.UTF8.GetBytes(text), keepsLines) : text;
+
+    /// <param name="bytes">What is shown.</param>
+    /// <param name="keepsLines">Whether line feeds and tabs stay as they are.</param>
+    public static string Escape(ReadOnlySpan<byte> bytes, bool keepsLines = false)
+    {
+        StringBuilder shown = new();
+        while (!bytes.IsEmpty)
+        {
+            bool isText = Rune.DecodeFromUtf8(bytes, out Rune letter, out int length) == OperationStatus.Done;
+            if (isText && (!Rune.IsControl(letter) || (keepsLines && letter.Value is '\n' or '\t')))
+            {
+                shown.Append(letter.ToString());
+            }
+            else
+            {
+                foreach (byte part in bytes[..length])
+                    shown.Append(CultureInfo.InvariantCulture, $"\\x{part:x2}");
+            }
+            bytes = bytes[length..];
+        }
+        return shown.ToString();
+    }
+}

@@ -1,0 +1,40 @@
+using Google.Protobuf;
+using Grpc.Core;
+using Microsoft.Extensions.Logging;
+using RaftKv.Client.Calls;
+using RaftKv.Client.Telemetry;
+using RaftKv.Etcd.Wire;
+
+namespace RaftKv.Client.Writing;
+
+/// <summary>Tells the servers which keys are cache entries, so that replaced and removed entries leave the history.</summary>
+internal sealed class CacheDeclarer(CallRunner calls, ILogger log)
+{
+    private readonly CacheDeclarations _declarations = new(TimeProvider.System);
+
+    /// <summary>Declares the prefix of a put if that is due. Servers that cannot or may not do it still get the put.</summary>
+    public async ValueTask BeforePutAsync(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options, CancellationToken token)
+    {
+        if (_declarations.Due(key, value, options) is not { } prefix)
+            return;
+        DeclareCacheRequest request = new() { KeyPrefix = ByteString.CopyFrom(prefix.Span) };
+        // It counts as a read: it is safe to repeat, and its failure says that the put was not applied.
+        if (await calls.RunAsync(CallKind.Read, attempt => SendAsync(request, attempt), token).ConfigureAwait(false) is not { } refusal)
+            _declarations.Declared(prefix);
+        else if (_declarations.Refused())
+            ClientLog.CacheStaysInHistory(log, refusal);
+    }
+
+    private static async Task<string?> SendAsync(DeclareCacheRequest request, Attempt attempt)
+    {
+        try
+        {
+            await attempt.At.Writes.DeclareCacheAsync(request, attempt.Options).ConfigureAwait(false);
+            return null;
+        }
+        catch (RpcException failed) when (failed.Status.DebugException is null && Failures.Judge(failed).Retry is Retry.Never or Retry.Elsewhere)
+        {
+            return failed.Status.Detail;
+        }
+    }
+}

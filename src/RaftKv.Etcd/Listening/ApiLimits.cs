@@ -1,0 +1,88 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Reflection;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.Extensions.Logging;
+using RaftKv.Etcd.Memory;
+
+namespace RaftKv.Etcd.Listening;
+
+/// <summary>Lifts the limits of Kestrel that would block or disconnect etcd's clients, on the API's ports only.</summary>
+/// <remarks>
+/// Kestrel has one set of limits for all endpoints, and a request can override only some of them. So if the application has endpoints of its own,
+/// the HTTP handler of each API port gets a private copy of the server's options. That takes reflection. If it fails, the application's limits apply
+/// everywhere.
+/// </remarks>
+internal sealed class ApiLimits(RequestAdmission? admission, ILogger<ApiLimits> logger)
+{
+    private const BindingFlags Instance = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic;
+
+    private static readonly TimeSpan IdleTime = TimeSpan.FromHours(2);
+
+    private Lifted? _before;
+    private bool _isAlone;
+
+    /// <summary>Notes the limits when the first API port is added.</summary>
+    public void Remember(KestrelServerLimits limits) => _before ??= Lifted.Of(limits);
+
+    /// <summary>Lifts the server's own limits, because it has only API ports. A limit that was set after the first port was added stays.</summary>
+    public void LiftForServer(KestrelServerLimits limits)
+    {
+        (Lifted before, Lifted now) = (_before!, Lifted.Of(limits));
+        _isAlone = true;
+        Lift(limits);
+        if (now.Streams != before.Streams)
+            limits.Http2.MaxStreamsPerConnection = now.Streams;
+        if (now.Idle != before.Idle)
+            limits.KeepAliveTimeout = now.Idle;
+        if (now.BodyBytes != before.BodyBytes)
+            limits.MaxRequestBodySize = now.BodyBytes;
+        if (now.BodyRate != before.BodyRate)
+            limits.MinRequestBodyDataRate = now.BodyRate;
+        if (now.ResponseRate != before.ResponseRate)
+            limits.MinResponseDataRate = now.ResponseRate;
+    }
+
+    /// <summary>The last connection middleware of an API port. Kestrel calls it once, when it binds the port.</summary>
+    public ConnectionDelegate LiftForPort(ConnectionDelegate http)
+    {
+        if (_isAlone)
+            return http;
+        object? context = Detach(http.Target, "ServiceContext");
+        object? limits = Detach(Detach(context, nameof(KestrelServerOptions)), nameof(KestrelServerLimits));
+        if (Detach(limits, nameof(Http2Limits)) is null)
+            EtcdLog.LimitsKept(logger);
+        else
+            Lift((KestrelServerLimits)limits!);
+        return http;
+    }
+
+    private void Lift(KestrelServerLimits limits)
+    {
+        limits.Http2.MaxStreamsPerConnection = int.MaxValue;
+        limits.KeepAliveTimeout = IdleTime;
+        limits.MaxRequestBodySize = null;
+        limits.MinRequestBodyDataRate = null;
+        limits.MinResponseDataRate = null;
+        admission?.Limit(limits.Http2);
+    }
+
+    // Replaces the owner's field of a type with a shallow copy, and returns the copy; null if there is no such field.
+    [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "A field that was trimmed is reported in the log.")]
+    private static object? Detach(object? owner, string type)
+    {
+        FieldInfo? field = owner?.GetType().GetFields(Instance).FirstOrDefault(field => field.FieldType.Name == type);
+        if (field?.GetValue(owner) is not { } shared)
+            return null;
+        object copy = typeof(object).GetMethod(nameof(MemberwiseClone), Instance)!.Invoke(shared, null)!;
+        field.SetValue(owner, copy);
+        return copy;
+    }
+
+    private sealed record Lifted(int Streams, TimeSpan Idle, long? BodyBytes, MinDataRate? BodyRate, MinDataRate? ResponseRate)
+    {
+        public static Lifted Of(KestrelServerLimits limits) => new(
+            limits.Http2.MaxStreamsPerConnection, limits.KeepAliveTimeout, limits.MaxRequestBodySize, limits.MinRequestBodyDataRate,
+            limits.MinResponseDataRate);
+    }
+}

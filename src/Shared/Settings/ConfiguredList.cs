@@ -1,0 +1,63 @@
+using System.Runtime.CompilerServices;
+using Microsoft.Extensions.Configuration;
+
+namespace RaftKv;
+
+/// <summary>Reads a setting that can be written as one string, or as an array or section.</summary>
+/// <remarks>
+/// .NET keeps a key's value and its children side by side, so a string in the environment does not hide an array in a file. Here the later source
+/// wins, as it does for every other setting.
+/// </remarks>
+internal static class ConfiguredList
+{
+    private const string SectionType = "Microsoft.Extensions.Configuration.ConfigurationSection";
+    private const string ChainedType = "Microsoft.Extensions.Configuration.ChainedConfigurationProvider";
+    private const string InAssembly = ", Microsoft.Extensions.Configuration";
+
+    /// <summary>Returns the entries separated by commas, or null if there are none.</summary>
+    /// <param name="section">The setting.</param>
+    /// <param name="withKeys">Whether each entry of a section is written as <c>key=value</c>.</param>
+    /// <param name="mistake">A sentence for the user if the setting is ambiguous; otherwise null.</param>
+    public static string? Read(IConfigurationSection section, bool withKeys, out string? mistake)
+    {
+        mistake = null;
+        IConfigurationSection[] entries = [.. section.GetChildren()];
+        if (entries.Length > 0 && !string.IsNullOrEmpty(section.Value))
+        {
+            IConfigurationProvider[] sources = SourcesOf(section);
+            int last = Array.FindLastIndex(sources, source => source.TryGet(section.Path, out _));
+            if (last < 0 || sources[last].GetChildKeys([], section.Path).Any())
+            {
+                mistake = $"{section.Path} is set both as a string and as a list of entries. Remove one of them.";
+                return null;
+            }
+            string[] later = [.. sources.Skip(last + 1).SelectMany(source => source.GetChildKeys([], section.Path))];
+            entries = [.. entries.Where(entry => later.Contains(entry.Key, StringComparer.OrdinalIgnoreCase))];
+        }
+        if (entries.Length == 0)
+            return string.IsNullOrEmpty(section.Value) ? null : section.Value;
+        return string.Join(',', entries.Select(entry => withKeys ? $"{entry.Key}={entry.Value}" : entry.Value ?? entry.Path));
+    }
+
+    // The binder passes only a section, which has no public way to its sources. Without them the setting is reported as ambiguous.
+    private static IConfigurationProvider[] SourcesOf(IConfigurationSection section)
+    {
+        try
+        {
+            return section.GetType().FullName == SectionType ? [.. Flatten(RootOf(section))] : [];
+        }
+        catch (MissingMemberException)
+        {
+            return [];
+        }
+    }
+
+    private static IEnumerable<IConfigurationProvider> Flatten(IConfigurationRoot root) => root.Providers.SelectMany(static source =>
+        source.GetType().FullName == ChainedType && Inner(source) is IConfigurationRoot inner ? Flatten(inner) : [source]);
+
+    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_root")]
+    private static extern ref IConfigurationRoot RootOf([UnsafeAccessorType(SectionType + InAssembly)] object section);
+
+    [UnsafeAccessor(UnsafeAccessorKind.Method, Name = "get_Configuration")]
+    private static extern IConfiguration Inner([UnsafeAccessorType(ChainedType + InAssembly)] object source);
+}

@@ -1,0 +1,42 @@
+using System.Text.RegularExpressions;
+
+namespace RaftKv;
+
+/// <summary>Finds paths that the file system would accept as the name of a local folder, although their author meant something else.</summary>
+internal static partial class PathText
+{
+    /// <summary>Returns a sentence that names the setting and says what to write, or null if the path means what it says.</summary>
+    public static string? Mistake(string setting, string? path)
+    {
+        if (string.IsNullOrWhiteSpace(path) || Problem(path) is not { } problem)
+            return null;
+        return $"{setting} is '{path.ReplaceLineEndings("\\n")}', which {problem}.";
+    }
+
+    /// <summary>The same, but a path that exists is accepted: an earlier release may have stored data under that literal name.</summary>
+    /// <param name="setting">The name of the setting.</param>
+    /// <param name="path">Its value.</param>
+    /// <param name="root">The folder at which a relative path begins; empty for the current directory.</param>
+    public static string? MistakeUnlessPresent(string setting, string? path, string root = "") =>
+        Mistake(setting, path) is { } mistake && !Path.Exists(Path.Combine(root, path!)) ? mistake : null;
+
+    private static string? Problem(string path)
+    {
+        if (path.Any(char.IsControl) || path.Trim().Length != path.Length || path[0] is '"' or '\'')
+            return "has quotes, spaces or a line break around it. Remove them";
+        string? meant = Windows().IsMatch(path) ? OperatingSystem.IsWindows() ? null : "is a Windows path. Write a path of this machine"
+            : Remote().IsMatch(path) ? "is a URL or a remote location, not a path. Mount the storage and write the path of the mount point"
+            : Unexpanded().IsMatch(path) ? "begins with ~ or a variable, and only a shell expands those. Write the full path"
+            : null;
+        return meant is null ? null : $"{meant}, or write './{path}' if you mean a local folder of that name";
+    }
+
+    [GeneratedRegex(@"^([A-Za-z]:[\\/]|\\\\)")]
+    private static partial Regex Windows();
+
+    [GeneratedRegex(@"^([^\\/]+:[\\/]|[^\\/]+@[^\\/]+:)")]
+    private static partial Regex Remote();
+
+    [GeneratedRegex(@"^(~|\$[{(A-Za-z_]|%\w+%)")]
+    private static partial Regex Unexpanded();
+}

@@ -1,0 +1,55 @@
+using System.Text.RegularExpressions;
+using RaftKv.Etcd.Calls;
+using RaftKv.Etcd.Tests.Support;
+using RaftKv.Node.Tests.Support;
+using RaftKv.Tests.Support;
+
+namespace RaftKv.Etcd.Tests;
+
+/// <summary>The server does not add to an overload, by its log or by making clients retry in vain.</summary>
+public sealed class OverloadTests
+{
+    [Fact]
+    public async Task Slow_requests_are_all_counted_but_not_all_logged()
+    {
+        using TemporaryFolder folder = new();
+        Seat a = new(folder.Path, "a");
+        await using ServerRun run =
+            await ServerRun.Here([.. a.Flags(), "--warning-apply-duration=1us", "--warning-unary-request-duration=1us"]).ServesAsync();
+
+        await Task.WhenAll(Enumerable.Range(0, 200).Select(number => a.PutAsync($"{number}")));
+
+        Assert.Contains("etcd_server_slow_apply_total 200", (await a.GetAsync("/metrics")).Body, StringComparison.Ordinal);
+        await run.DisposeAsync();
+        Assert.InRange(Regex.Count(run.Log, "apply request took too long"), 10, 100);
+        Assert.InRange(Regex.Count(run.Log, "request stats"), 10, 100);
+    }
+
+    [Fact]
+    public void The_next_line_says_how_many_were_left_out()
+    {
+        ManualTime time = new();
+        LogThrottle throttle = new(time);
+        Assert.Equal(10, Enumerable.Range(0, 25).Count(number => throttle.Allows(out _)));
+
+        time.Advance(TimeSpan.FromSeconds(10));
+
+        Assert.Equal((true, 15), (throttle.Allows(out long suppressed), suppressed));
+        Assert.Equal((true, 0), (throttle.Allows(out suppressed), suppressed));
+    }
+
+    [Fact]
+    public async Task A_deletion_whose_response_would_be_too_large_is_refused_with_a_code_that_clients_do_not_retry()
+    {
+        using TemporaryFolder folder = new();
+        Seat a = new(folder.Path, "a");
+        await using ServerRun run = await ServerRun.Here(a.Flags()).ServesAsync();
+        for (int number = 0; number < 40; number++)
+            await a.PutAsync($"k{number}", 1 << 20);
+        string range = $"\"key\":\"{Seat.Base64("k")}\",\"range_end\":\"{Seat.Base64("l")}\"";
+
+        Assert.Equal(3, (int)(await a.CallAsync("kv/deleterange", $"{{{range},\"prev_kv\":true}}"))["code"]!);
+
+        Assert.Equal("40", (string)(await a.SucceedAsync("kv/deleterange", $"{{{range}}}"))["deleted"]!);
+    }
+}

@@ -1,0 +1,61 @@
+using System.CommandLine;
+using RaftKv.Cli;
+
+namespace RaftKv.Hosting.Tests;
+
+/// <summary>Every command of <c>raftkv</c>, found in its command tree, refuses what it does not understand before it does anything.</summary>
+public sealed class CommandOptionTests
+{
+    public static TheoryData<string> Commands => [.. Leaves(ToolCommands.Unconnected(), "").Select(leaf => leaf.Name), "serve", "version", "help"];
+
+    [Theory]
+    [MemberData(nameof(Commands))]
+    public async Task An_unknown_option_is_refused_wherever_it_stands(string name)
+    {
+        int arguments = Leaves(ToolCommands.Unconnected(), "").FirstOrDefault(leaf => leaf.Name == name).Command?.Arguments.Count ?? 0;
+        foreach (string option in (string[])["--bogus", "--bogus=1", "-bogus"])
+        {
+            for (int given = 0; given <= arguments; given++)
+            {
+                for (int at = 0; at <= given; at++)
+                {
+                    string[] line = [.. name.Split(' '), .. Enumerable.Repeat("1", at), option, .. Enumerable.Repeat("1", given - at)];
+                    (int exitCode, string output) = await RunAsync(line);
+                    Assert.True(exitCode == 2 && output.Contains("-bogus", StringComparison.Ordinal), $"{string.Join(' ', line)}: {output}");
+                }
+            }
+        }
+    }
+
+    [Theory]
+    [InlineData("snapshot restore backup.db --data-dir=~/restored", "--data-dir is '~/restored'")]
+    [InlineData("snapshot save s3://bucket/backup.db", "file is 's3://bucket/backup.db'")]
+    [InlineData("get key --file --bogus", "raftkv get has no option --bogus")]
+    public async Task A_path_or_a_value_that_was_meant_otherwise_is_refused(string line, string said)
+    {
+        (int exitCode, string output) = await RunAsync(line.Split(' '));
+
+        Assert.StartsWith(said, output, StringComparison.Ordinal);
+        Assert.Equal(2, exitCode);
+    }
+
+    [Theory]
+    [InlineData("--secret -abc")]
+    [InlineData("--secret=--abc")]
+    [InlineData("-ojson")]
+    [InlineData("-o json -y")]
+    public async Task Values_that_begin_with_a_dash_and_short_options_are_still_accepted(string options) =>
+        Assert.Equal(1, (await RunAsync(["delete", "key", .. options.Split(' ')])).ExitCode);
+
+    // With these variables a command that does run fails with exit code 1, before it connects.
+    private static async Task<(int ExitCode, string Output)> RunAsync(string[] line)
+    {
+        using StringWriter output = new();
+        Dictionary<string, string> variables = new() { ["RAFTKV_ENDPOINTS"] = "none://", ["ETCD_PROXY"] = "on" };
+        return (await CommandLine.RunAsync("raftkv", line, new Surroundings(output, output, variables, CancellationToken.None)), output.ToString());
+    }
+
+    private static IEnumerable<(string Name, Command? Command)> Leaves(Command command, string name) => command.Subcommands.Count == 0
+        ? [(name, command)]
+        : command.Subcommands.SelectMany(inner => Leaves(inner, $"{name} {inner.Name}".TrimStart()));
+}

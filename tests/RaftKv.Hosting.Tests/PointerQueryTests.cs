@@ -1,0 +1,59 @@
+using System.Net;
+using System.Net.Sockets;
+using System.Text;
+using RaftKv.Cli.Settings;
+using RaftKv.Node.Tests.Support;
+
+namespace RaftKv.Hosting.Tests;
+
+/// <summary>The server's reverse lookup, against a DNS server on loopback.</summary>
+public sealed class PointerQueryTests
+{
+    // Two PTR records. Their owner is a pointer to the question, and the second name ends in a pointer into the first.
+    private static byte[] Answers(int at) =>
+    [
+        0xC0, 12, 0, 12, 0, 1, 0, 0, 0, 9, 0, 11, 4, .. "node"u8, 4, .. "test"u8, 0,
+        0xC0, 12, 0, 12, 0, 1, 0, 0, 0, 9, 0, 9, 1, .. "a"u8, 4, .. "etcd"u8, 0xC0, (byte)(at + 17),
+    ];
+
+    [Theory]
+    [InlineData("10.1.2.3", "\u00013\u00012\u00011\u000210\u0007in-addr\u0004arpa")]
+    [InlineData("fd00::1", "\u00010\u00010\u0001d\u0001f\u0003ip6\u0004arpa")]
+    public async Task Every_name_of_the_response_is_returned(string address, string question)
+    {
+        IReadOnlyList<string> names = await AskAsync(address, query =>
+        {
+            Assert.Contains(question, Encoding.ASCII.GetString(query), StringComparison.Ordinal);
+            return Response(query, Answers(query.Length));
+        });
+
+        Assert.Equal(["node.test", "a.etcd.test"], names);
+    }
+
+    [Fact]
+    public async Task A_response_that_is_cut_short_loops_or_answers_another_query_has_no_names()
+    {
+        for (int missing = 1; missing < 80; missing++)
+            Assert.Empty(await AskAsync("10.1.2.3", query => Response(query, Answers(query.Length))[..^missing]));
+        Assert.Empty(await AskAsync("10.1.2.3", query => Response(query, [0xC0, (byte)query.Length])));
+        Assert.Empty(await AskAsync("10.1.2.3", query => Response([(byte)~query[0], .. query[1..]], Answers(query.Length))));
+    }
+
+    private static byte[] Response(byte[] query, byte[] answers) => [.. query[..2], 0x81, 0x80, 0, 1, 0, 2, .. query[8..], .. answers];
+
+    // The server has a thread of its own, so that a busy thread pool does not make the query time out.
+    private static async Task<IReadOnlyList<string>> AskAsync(string address, Func<byte[], byte[]> respond)
+    {
+        using UdpClient server = new(new IPEndPoint(IPAddress.Loopback, 0));
+        Task served = Task.Factory.StartNew(
+            () =>
+            {
+                IPEndPoint? client = null;
+                server.Send(respond(server.Receive(ref client)), client);
+            },
+            CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        IReadOnlyList<string> names = PointerQuery.Ask((IPEndPoint)server.Client.LocalEndPoint!, IPAddress.Parse(address));
+        await served.WaitAsync(Until.Patience);
+        return names;
+    }
+}
