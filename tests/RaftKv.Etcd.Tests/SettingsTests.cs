@@ -139,6 +139,7 @@ public sealed class SettingsTests : IDisposable
     [InlineData("client-transport-security:\n  allowed-cns: [a]", "client-transport-security has the unrecognized key allowed-cns")]
     [InlineData("peer-transport-security:\n  tls-min-version: TLS1.3", "peer-transport-security has the unrecognized key tls-min-version")]
     [InlineData("client_transport_security:\n  client-cert-auth: true", "write client-transport-security, or remove it")]
+    [InlineData("client-transport-security:\n  allowed-cn: ['']", "has an entry that is empty or contains a comma")]
     [InlineData("client-cert-atuh: true", "write client-cert-auth, or remove it")]
     [InlineData("---\nclient-transport-security:\n  client-cert-auth: true", "looks like a security setting")]
     [InlineData("client-transport-security:\n  allowed-cn: [a]\nclient-transport-security:\n  auto-tls: true", "appears twice")]

@@ -225,6 +225,16 @@ public sealed class CacheTests
         Assert.Matches($"^01{new string('0', 16)}.{{8}}100E0080{Convert.ToHexString(Value)}$", Convert.ToHexString(stamped.Value.Span));
     }
 
+    [Fact]
+    public async Task The_cache_needs_no_service_but_the_store()
+    {
+        await using KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions { Storage = new MemoryDirectory() });
+        await using ServiceProvider services =
+            new RaftKvBuilder(new ServiceCollection().AddSingleton<IKeyValueStore>(store)).AddDistributedCache().Services.BuildServiceProvider();
+
+        Assert.Null(await services.GetRequiredService<IDistributedCache>().GetAsync("k"));
+    }
+
     private sealed class ShiftedTime : TimeProvider
     {
         private readonly DateTimeOffset _start = System.GetUtcNow();

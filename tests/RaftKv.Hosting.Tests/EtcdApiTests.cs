@@ -56,7 +56,7 @@ public sealed class EtcdApiTests
         await server.StartAsync(TestContext.Current.CancellationToken);
         await using RaftKvClient client = new(new RaftKvClientOptions { EndPoints = $"{address}", RequestTimeout = TimeSpan.FromMinutes(1) });
         IKeyValueStore used = isRemote ? client : store;
-        IServiceCollection services = new ServiceCollection().AddSingleton(isDecorated ? new Interposed(used) : used);
+        IServiceCollection services = new ServiceCollection().AddOptions().AddSingleton(isDecorated ? new Interposed(used) : used);
         await using ServiceProvider application = new RaftKvBuilder(services).AddDistributedCache().Services.BuildServiceProvider();
         IDistributedCache cache = application.GetRequiredService<IDistributedCache>();
         await store.PutAsync("cache/own", "kept");

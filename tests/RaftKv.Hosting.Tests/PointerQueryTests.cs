@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using System.Text;
 using RaftKv.Cli.Settings;
 using RaftKv.Node.Tests.Support;
+using RaftKv.Samples.Cluster.Processes;
 
 namespace RaftKv.Hosting.Tests;
 
@@ -39,20 +40,42 @@ public sealed class PointerQueryTests
         Assert.Empty(await AskAsync("10.1.2.3", query => Response([(byte)~query[0], .. query[1..]], Answers(query.Length))));
     }
 
+    [Fact]
+    public async Task A_truncated_response_is_requested_again_over_TCP()
+    {
+        using TcpListener listener = new(FreePorts.Pick(1)[0]);
+        listener.Start();
+        Task served = OnThread(() =>
+        {
+            using TcpClient client = listener.AcceptTcpClient();
+            using BinaryReader reader = new(client.GetStream());
+            byte[] query = reader.ReadBytes(reader.ReadBytes(2)[1]);
+            byte[] response = Response(query, Answers(query.Length));
+            client.GetStream().Write([0, (byte)response.Length, .. response]);
+        });
+
+        IReadOnlyList<string> names =
+            await AskAsync("10.1.2.3", query => [.. query[..2], 0x83, .. query[3..]], ((IPEndPoint)listener.LocalEndpoint).Port);
+
+        await served.WaitAsync(Until.Patience);
+        Assert.Equal(["node.test", "a.etcd.test"], names);
+    }
+
     private static byte[] Response(byte[] query, byte[] answers) => [.. query[..2], 0x81, 0x80, 0, 1, 0, 2, .. query[8..], .. answers];
 
-    // The server has a thread of its own, so that a busy thread pool does not make the query time out.
-    private static async Task<IReadOnlyList<string>> AskAsync(string address, Func<byte[], byte[]> respond)
+    private static Task OnThread(Action serve) =>
+        Task.Factory.StartNew(serve, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+
+    private static async Task<IReadOnlyList<string>> AskAsync(string address, Func<byte[], byte[]> respond, int port = 0)
     {
-        using UdpClient server = new(new IPEndPoint(IPAddress.Loopback, 0));
-        Task served = Task.Factory.StartNew(
-            () =>
-            {
-                IPEndPoint? client = null;
-                server.Send(respond(server.Receive(ref client)), client);
-            },
-            CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
-        IReadOnlyList<string> names = PointerQuery.Ask((IPEndPoint)server.Client.LocalEndPoint!, IPAddress.Parse(address));
+        using UdpClient server = new(new IPEndPoint(IPAddress.Loopback, port));
+        Task served = OnThread(() =>
+        {
+            IPEndPoint? client = null;
+            byte[] response = respond(server.Receive(ref client));
+            server.Send(response, client);
+        });
+        IReadOnlyList<string> names = PointerQuery.Ask((IPEndPoint)server.Client.LocalEndPoint!, IPAddress.Parse(address), Until.Patience);
         await served.WaitAsync(Until.Patience);
         return names;
     }

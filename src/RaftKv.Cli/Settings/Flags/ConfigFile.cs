@@ -187,6 +187,12 @@ internal sealed class ConfigFile
                 return;
             throw new SettingsException($"{_path}: {name} takes a value, not settings of its own; put the value in quotes");
         }
+        // Joined with commas, such an entry would allow more names than the file lists, or all of them.
+        if (name.Contains("allowed-", StringComparison.Ordinal) && value is List<object>
+            && items.Cast<Scalar>().Any(item => IsNull(item) || item.Value.Length == 0 || item.Value.Contains(',', StringComparison.Ordinal)))
+        {
+            throw new SettingsException($"{_path}: {name} has an entry that is empty or contains a comma; write one name in each entry");
+        }
         string text = string.Join(',', items.Cast<Scalar>().Where(item => !IsNull(item)).Select(item => AsFlag(flag, item.Value)));
         // An empty list of members is a template's mistake, and not the wish for a cluster of one.
         if (text.Length == 0 && name != "initial-cluster")

@@ -23,7 +23,7 @@ internal static class FlagTable
     private static IEnumerable<Flag> Member() =>
     [
         new("name", FlagKind.Text, "default", "this member's name"),
-        new("data-dir", FlagKind.Text, "", "the data directory; default <name>.etcd"),
+        new("data-dir", FlagKind.Text, "", "the data directory; default NAME.etcd"),
         new("wal-dir", FlagKind.Text, "", "a separate directory for the write-ahead log"),
         new("listen-client-urls", FlagKind.Urls, DefaultClientUrls, "URLs to listen on for clients; gRPC and HTTP share a port"),
         new("listen-client-http-urls", FlagKind.Urls, "", "URLs to listen on for HTTP; the client URLs then serve only gRPC"),

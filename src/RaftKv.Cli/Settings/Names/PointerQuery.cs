@@ -10,21 +10,20 @@ namespace RaftKv.Cli.Settings;
 internal static class PointerQuery
 {
     private const int HeaderBytes = 12;
-    private const int TimeoutMilliseconds = 1000;
     private const int LabelsMax = 128;
     private const byte PointerType = 12;
     private const byte Truncated = 0x02;
     private const byte Compressed = 0xC0;
 
-    /// <summary>Returns the names; none if the server has none, does not respond within a second, or sends a malformed response.</summary>
-    public static IReadOnlyList<string> Ask(IPEndPoint server, IPAddress address)
+    /// <summary>Returns the names; none if the server has none, does not respond in time, or sends a malformed response.</summary>
+    public static IReadOnlyList<string> Ask(IPEndPoint server, IPAddress address, TimeSpan timeout)
     {
         byte[] query = Query(address);
         try
         {
-            byte[] response = OverUdp(server, query);
+            byte[] response = OverUdp(server, query, (int)timeout.TotalMilliseconds);
             if (response.Length >= HeaderBytes && (response[2] & Truncated) != 0)
-                response = OverTcp(server, query);
+                response = OverTcp(server, query, (int)timeout.TotalMilliseconds);
             // The response repeats the id and the question.
             bool isOurs = response.AsSpan().StartsWith(query.AsSpan(0, 2)) && response.AsSpan(HeaderBytes).StartsWith(query.AsSpan(HeaderBytes));
             return isOurs ? Names(response, query.Length) : [];
@@ -47,19 +46,19 @@ internal static class PointerQuery
         return [.. RandomNumberGenerator.GetBytes(2), 1, 0, 0, 1, 0, 0, 0, 0, 0, 0, .. name, 0, PointerType, 0, 1];
     }
 
-    private static byte[] OverUdp(IPEndPoint server, byte[] query)
+    private static byte[] OverUdp(IPEndPoint server, byte[] query, int milliseconds)
     {
-        using Socket socket = new(server.AddressFamily, SocketType.Dgram, ProtocolType.Udp) { ReceiveTimeout = TimeoutMilliseconds };
+        using Socket socket = new(server.AddressFamily, SocketType.Dgram, ProtocolType.Udp) { ReceiveTimeout = milliseconds };
         socket.Connect(server);
         socket.Send(query);
         byte[] response = new byte[4096];
         return response[..socket.Receive(response)];
     }
 
-    private static byte[] OverTcp(IPEndPoint server, byte[] query)
+    private static byte[] OverTcp(IPEndPoint server, byte[] query, int milliseconds)
     {
-        using Socket socket = new(server.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { ReceiveTimeout = TimeoutMilliseconds };
-        using (CancellationTokenSource timeout = new(TimeoutMilliseconds))
+        using Socket socket = new(server.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { ReceiveTimeout = milliseconds };
+        using (CancellationTokenSource timeout = new(milliseconds))
             socket.ConnectAsync(server, timeout.Token).AsTask().GetAwaiter().GetResult();
         using NetworkStream stream = new(socket);
         stream.Write([0, (byte)query.Length, .. query]);

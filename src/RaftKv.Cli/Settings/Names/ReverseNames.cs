@@ -12,6 +12,8 @@ internal static class ReverseNames
     // As many as the C library uses.
     private const int ServersMax = 3;
 
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(1);
+
     private static string Hosts => OperatingSystem.IsWindows() ? Path.Combine(Environment.SystemDirectory, @"drivers\etc\hosts") : "/etc/hosts";
 
     /// <summary>The names, without a trailing dot. Each source is consulted only when the caller has used up the one before.</summary>
@@ -27,7 +29,8 @@ internal static class ReverseNames
             yield return first.TrimEnd('.');
         IEnumerable<IPAddress> servers = Entries(Resolvers).Where(entry => entry[0] == "nameserver").Select(entry => Parse(entry[1]))
             .OfType<IPAddress>().Take(ServersMax);
-        foreach (string name in servers.Select(server => PointerQuery.Ask(new(server, DnsPort), address)).FirstOrDefault(all => all.Count > 0) ?? [])
+        IEnumerable<IReadOnlyList<string>> responses = servers.Select(server => PointerQuery.Ask(new(server, DnsPort), address, Timeout));
+        foreach (string name in responses.FirstOrDefault(names => names.Count > 0) ?? [])
             yield return name;
     }
 

@@ -1,0 +1,44 @@
+using RaftKv.Cli.Settings;
+using RaftKv.Client;
+
+namespace RaftKv.Hosting.Tests.Spellings;
+
+/// <summary>docs/settings.md lists exactly the settings that exist, with their defaults.</summary>
+public sealed class SettingsPageTests
+{
+    private static readonly string Page = File.ReadAllText(Path.Combine(PackageFeed.Root, "docs/settings.md")).ReplaceLineEndings("\n");
+
+    [Fact]
+    public void The_page_has_every_setting_of_an_application()
+    {
+        Check("Application settings", AllSettings.Host, new RaftKvOptions { Backup = new(), Restore = new() });
+        Assert.All(
+            AllSettings.Properties(typeof(RaftKvOptions)),
+            option => Assert.Contains($"`{option.Name}`", Section("Application settings"), StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public void The_page_has_every_setting_of_a_client() => Check("Client settings", AllSettings.Client, new RaftKvClientOptions());
+
+    [Fact]
+    public void The_page_has_every_flag_of_the_server_as_its_help_describes_it() => Assert.Equal(
+        FlagTable.Effective.Select(flag => $"| `--{flag.Name}` | {(flag.Default.Length > 0 ? $"`{flag.Default}`" : "none")} | {flag.Help} |"),
+        Rows("Server flags"));
+
+    // A default in code marks is read as a setting, and must give what leaving it out gives.
+    private static void Check(string heading, string reader, object defaults)
+    {
+        Dictionary<string, string> listed = Rows(heading).Select(row => row.Split(" | ")).ToDictionary(row => row[0].Trim('|', ' ', '`'), row => row[1]);
+        Setting[] settings = [.. AllSettings.Find(scratch: "").Where(setting => setting.Reader == reader)];
+
+        Assert.Equal(settings.Select(setting => setting.Name).Order(), listed.Keys.Order());
+        Assert.All(settings, setting => Assert.Equal(
+            (setting.Name, AllSettings.ValueOf(defaults, setting.Name)),
+            (setting.Name, listed[setting.Name] is ['`', .. var text, '`'] ? setting.Read("JSON", text).Value : null)));
+    }
+
+    private static string Section(string heading) => Page.Split("\n## ").Single(section => section.StartsWith(heading, StringComparison.Ordinal));
+
+    private static IEnumerable<string> Rows(string heading) =>
+        Section(heading).Split('\n').Where(line => line.StartsWith("| `", StringComparison.Ordinal));
+}
