@@ -42,7 +42,7 @@ internal static class CheckEtcdCommand
             }
             finally
             {
-                Directory.Delete(scratch, recursive: true);
+                BusyFiles.DeleteDirectory(scratch);
             }
         });
         return command;

@@ -71,7 +71,7 @@ internal static class ExportCommand
         }
         finally
         {
-            File.Delete(snapshot);
+            BusyFiles.Delete(snapshot);
         }
     }
 }
