@@ -21,7 +21,11 @@ internal sealed class ClaimHandle : IDistributedSynchronizationHandle
 
     public CancellationToken HandleLostToken => _lost.Token;
 
-    public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
+    public void Dispose()
+    {
+        GC.SuppressFinalize(this);
+        DisposeAsync().AsTask().GetAwaiter().GetResult();
+    }
 
     public async ValueTask DisposeAsync()
     {
