@@ -64,7 +64,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         Alarms = new StoreAlarms(node, machine, _proposer);
         History = new HistorySize(node, _reader, options);
         Records = new StoreRecords(_reader, _proposer);
-        if (options.Backup is { } backup && !HasOneThread)
+        if (options.Backup is { } backup)
             _backups = new BackupKeeper(node, machine, _reader, Records, new BackupSettings(options, backup));
         _keeper = new StoreKeeper(node, machine, guard, _proposer, History, options)
         {
@@ -99,6 +99,8 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     internal WatchHub Watches { get; }
 
     internal HistorySize History { get; }
+
+    internal BackupKeeper? Backups => _backups;
 
     internal ObjectHost Objects { get; }
 
@@ -690,13 +692,26 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// queued for the disk is written, files are closed. Then the directory can be opened again.
     /// </summary>
     /// <remarks>
+    /// A leader with <see cref="KeyValueStoreOptions.Backup"/> first saves a last backup, for at most half of the stop timeout.
     /// Every request, whether or not it asks the leader, then fails with <see cref="RaftKvError.Stopped"/>. Watches end with
     /// <see cref="ObjectDisposedException"/>.
     /// </remarks>
     public ValueTask DisposeAsync()
     {
         Interlocked.CompareExchange(ref _closingSince, Math.Max(1, _time.GetTimestamp()), 0);
-        return new ValueTask(_node.StopAsync(CloseMachineAsync));
+        return new ValueTask(_backups is null || HasOneThread ? _node.StopAsync(CloseMachineAsync) : SaveAndStopAsync(_backups));
+    }
+
+    private async Task SaveAndStopAsync(BackupKeeper backups)
+    {
+        try
+        {
+            await backups.SaveLastAsync(_stopTimeout / 2).InPlace();
+        }
+        finally
+        {
+            await _node.StopAsync(CloseMachineAsync).InPlace();
+        }
     }
 
     // Only once the node has stopped: until then somebody may wait for an answer.

@@ -111,7 +111,7 @@ public sealed class OsDirectory : IStorageDirectory
             BusyFiles.Retry(() =>
             {
                 if (!replaces || !OperatingSystem.IsWindows() || !WindowsRename.TryReplace(source, target))
-                    File.Move(source, target, replaces);
+                    BusyFiles.Move(source, target, replaces);
             });
         }
         catch (Exception error) when (OsErrors.IsFromTheSystem(error))
