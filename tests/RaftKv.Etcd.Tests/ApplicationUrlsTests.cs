@@ -148,7 +148,8 @@ public sealed class ApplicationUrlsTests : IAsyncLifetime
         return BinaryPrimitives.ReadInt32BigEndian(settings.Chunk(6).Single(setting => setting[1] == 3).AsSpan(2));
     }
 
-    private async Task<WebApplication> StartAsync(string[] arguments, Action<KestrelServerOptions>? before, Action<KestrelServerOptions>? after = null)
+    private async Task<WebApplication> StartAsync(
+        string[] arguments, Action<KestrelServerOptions>? before, Action<KestrelServerOptions>? after = null)
     {
         WebApplicationBuilder builder = WebApplication.CreateBuilder(arguments);
         builder.Logging.ClearProviders();

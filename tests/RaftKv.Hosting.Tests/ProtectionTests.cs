@@ -56,8 +56,8 @@ public sealed class ProtectionTests
         Assert.Contains(keys.GetAllKeys(), key => key.KeyId == created.KeyId);
     }
 
-    private static ServiceProvider Replica(IKeyValueStore store) =>
-        new ServiceCollection().AddSingleton(store).AddDataProtection().SetApplicationName("test").PersistKeysToRaftKv().Services.BuildServiceProvider();
+    private static ServiceProvider Replica(IKeyValueStore store) => new ServiceCollection().AddSingleton(store)
+        .AddDataProtection().SetApplicationName("test").PersistKeysToRaftKv().Services.BuildServiceProvider();
 
     private static Task<TestHost> StartAsync(TemporaryFolder folder) => TestHost.StartAsync(
         folder, static builder => builder.Services.AddDataProtection().SetApplicationName("test").PersistKeysToRaftKv());

@@ -20,7 +20,8 @@ internal static partial class ArgumentCheck
             // A password such as -abc may follow its option. What follows an equals sign is not an element of the arguments.
             bool isValue = previous is { Type: TokenType.Option } && !token.Value.StartsWith("--", StringComparison.Ordinal)
                 && command.Options.Any(option => option.Name == previous.Value && option.Arity.MinimumNumberOfValues > 0);
-            if (token.Type == TokenType.Argument && !isValue && args.Contains(token.Value) && OptionName().Match(token.Value) is { Success: true } name)
+            if (token.Type == TokenType.Argument && !isValue && args.Contains(token.Value)
+                && OptionName().Match(token.Value) is { Success: true } name)
             {
                 return $"{NameOf(parsed.CommandResult)} has no option {name.Groups[1].Value}; --help lists its options. "
                     + "To pass an argument that begins with a dash, put -- before it.";
@@ -40,7 +41,8 @@ internal static partial class ArgumentCheck
             .FirstOrDefault(mistake => mistake is not null);
     }
 
-    private static string NameOf(CommandResult command) => command.Parent is CommandResult parent ? $"{NameOf(parent)} {command.Command.Name}" : "raftkv";
+    private static string NameOf(CommandResult command) =>
+        command.Parent is CommandResult parent ? $"{NameOf(parent)} {command.Command.Name}" : "raftkv";
 
     // Negative numbers, a lone dash, PEM blocks and YAML documents are values.
     [GeneratedRegex(@"^(--?[A-Za-z][\w.-]*)(=|:|\z)")]

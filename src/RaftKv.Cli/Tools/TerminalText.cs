@@ -4,7 +4,7 @@ using System.Text;
 
 namespace RaftKv.Cli.Tools;
 
-/// <summary>Escapes control characters and invalid UTF-8 as <c>\x1b</c>, so that text from a cluster cannot control the operator's terminal.</summary>
+/// <summary>Escapes control characters and invalid UTF-8 as <c>\x1b</c>, so that text from a cluster cannot control the terminal.</summary>
 internal static class TerminalText
 {
     /// <param name="text">What is shown.</param>

@@ -33,7 +33,8 @@ internal sealed class StoreKeyRing(IKeyValueStore store, string prefix, TimeProv
         string value = element.ToString(SaveOptions.DisableFormatting);
         if (Interlocked.Exchange(ref _withoutKey, null) is { } read && time.GetElapsedTime(read.At) < CreationTimeMax && IsActiveKey(element))
         {
-            Transaction first = Transaction.When(Compare.ModRevision(KeyRange.Prefix(prefix)).Less(read.Revision + 1)).Then(Operation.Put(key, value));
+            Transaction first = Transaction.When(Compare.ModRevision(KeyRange.Prefix(prefix)).Less(read.Revision + 1))
+                .Then(Operation.Put(key, value));
             if (store.TransactAsync(first).AsTask().GetAwaiter().GetResult().Succeeded || Array.Exists(Read().Elements, IsActiveKey))
                 return;
         }

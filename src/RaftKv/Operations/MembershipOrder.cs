@@ -43,9 +43,10 @@ public sealed record MembershipOrder
 
     private static NodeId Number(long member) => member >= 1 ? new NodeId(member) : throw Invalid("A member's number is 1 or more.");
 
-    private EndPoint Place() => AddressText.Parse(Address ?? "") is { } address && AddressText.IsDestination(address) && MemberAddress.IsValid(Address)
-        ? address
-        : throw Invalid($"'{Address}' is no address of a member; write host:port.");
+    private EndPoint Place() =>
+        AddressText.Parse(Address ?? "") is { } address && AddressText.IsDestination(address) && MemberAddress.IsValid(Address)
+            ? address
+            : throw Invalid($"'{Address}' is no address of a member; write host:port.");
 
     private static RaftKvException Invalid(string message) => new(message, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidTarget };
 }

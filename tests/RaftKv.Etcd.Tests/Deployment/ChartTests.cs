@@ -57,7 +57,8 @@ public sealed class ChartTests
         YamlMappingNode wanted = (YamlMappingNode)monitor["selector"]["matchLabels"];
 
         YamlNode service = Assert.Single(
-            await Chart.ManifestsAsync("replicas=3", "Service"), one => wanted.All(label => one["metadata"]["labels"][label.Key].Equals(label.Value)));
+            await Chart.ManifestsAsync("replicas=3", "Service"),
+            one => wanted.All(label => one["metadata"]["labels"][label.Key].Equals(label.Value)));
 
         Assert.Contains((YamlSequenceNode)service["spec"]["ports"], port => port["name"].Equals(monitor["endpoints"][0]["port"]));
         Assert.Equal("raftkv-shop", $"{service["metadata"]["labels"][monitor["jobLabel"]]}");

@@ -91,7 +91,10 @@ internal static class AllSettings
             T options = Sources.With(source, $"Store:{key}", text).GetSection("Store").Get<T>()!;
             return (ValueOf(options, key), string.Join('\n', mistakes(options)));
         })))
-        .Select(setting => setting with { Kind = setting.Kind switch { Kind.Switch => Kind.BoundSwitch, Kind.Size => Kind.Number, var kind => kind } });
+        .Select(setting => setting with
+        {
+            Kind = setting.Kind switch { Kind.Switch => Kind.BoundSwitch, Kind.Size => Kind.Number, var kind => kind },
+        });
 
     private static (object?, string) ReadClient(string key, string source, string text)
     {

@@ -28,7 +28,8 @@ public sealed class SettingsPageTests
     // A default in code marks is read as a setting, and must give what leaving it out gives.
     private static void Check(string heading, string reader, object defaults)
     {
-        Dictionary<string, string> listed = Rows(heading).Select(row => row.Split(" | ")).ToDictionary(row => row[0].Trim('|', ' ', '`'), row => row[1]);
+        Dictionary<string, string> listed =
+            Rows(heading).Select(row => row.Split(" | ")).ToDictionary(row => row[0].Trim('|', ' ', '`'), row => row[1]);
         Setting[] settings = [.. AllSettings.Find(scratch: "").Where(setting => setting.Reader == reader)];
 
         Assert.Equal(settings.Select(setting => setting.Name).Order(), listed.Keys.Order());
