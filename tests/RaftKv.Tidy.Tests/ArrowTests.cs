@@ -63,7 +63,9 @@ public sealed class ArrowTests
         foreach (string project in Repository.Files("src/", ".csproj"))
         {
             string name = Path.GetFileNameWithoutExtension(project);
-            wrong.AddRange(Items(project, "InternalsVisibleTo").Where(friend => friend != name + ".Tests" && !Reaches(friend, name))
+            // The program has no test project. Its flags and commands are enumerated beside the settings of applications.
+            string tests = name == "RaftKv.Cli" ? "RaftKv.Hosting.Tests" : $"{name}.Tests";
+            wrong.AddRange(Items(project, "InternalsVisibleTo").Where(friend => friend != tests && !Reaches(friend, name))
                 .Select(friend => $"{project} -> {friend}"));
         }
 

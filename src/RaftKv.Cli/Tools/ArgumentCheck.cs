@@ -5,9 +5,12 @@ using System.Text.RegularExpressions;
 namespace RaftKv.Cli.Tools;
 
 /// <summary>Finds mistakes that the command-line parser accepts, for every command.</summary>
-internal static partial class ArgumentCheck
+internal static class ArgumentCheck
 {
     private static readonly string[] Paths = ["--data-dir", "--wal-dir", "--output", "--file", "file"];
+
+    // Negative numbers, a lone dash, PEM blocks and YAML documents are values.
+    private static readonly Regex OptionName = new(@"^(--?[A-Za-z][\w.-]*)(=|:|\z)");
 
     /// <summary>The parser takes an option that it does not know for a key, a value or a file name.</summary>
     /// <returns>The message, or null if all options are known.</returns>
@@ -21,7 +24,7 @@ internal static partial class ArgumentCheck
             bool isValue = previous is { Type: TokenType.Option } && !token.Value.StartsWith("--", StringComparison.Ordinal)
                 && command.Options.Any(option => option.Name == previous.Value && option.Arity.MinimumNumberOfValues > 0);
             if (token.Type == TokenType.Argument && !isValue && args.Contains(token.Value)
-                && OptionName().Match(token.Value) is { Success: true } name)
+                && OptionName.Match(token.Value) is { Success: true } name)
             {
                 return $"{NameOf(parsed.CommandResult)} has no option {name.Groups[1].Value}; --help lists its options. "
                     + "To pass an argument that begins with a dash, put -- before it.";
@@ -43,8 +46,4 @@ internal static partial class ArgumentCheck
 
     private static string NameOf(CommandResult command) =>
         command.Parent is CommandResult parent ? $"{NameOf(parent)} {command.Command.Name}" : "raftkv";
-
-    // Negative numbers, a lone dash, PEM blocks and YAML documents are values.
-    [GeneratedRegex(@"^(--?[A-Za-z][\w.-]*)(=|:|\z)")]
-    private static partial Regex OptionName();
 }

@@ -1,9 +1,7 @@
-using System.Text.RegularExpressions;
-
 namespace RaftKv;
 
 /// <summary>Finds paths that the file system would accept as the name of a local folder, although their author meant something else.</summary>
-internal static partial class PathText
+internal static class PathText
 {
     /// <summary>Returns a sentence that names the setting and says what to write, or null if the path means what it says.</summary>
     public static string? Mistake(string setting, string? path)
@@ -24,19 +22,19 @@ internal static partial class PathText
     {
         if (path.Any(char.IsControl) || path.Trim().Length != path.Length || path[0] is '"' or '\'')
             return "has quotes, spaces or a line break around it. Remove them";
-        string? meant = Windows().IsMatch(path) ? OperatingSystem.IsWindows() ? null : "is a Windows path. Write a path of this machine"
-            : Remote().IsMatch(path) ? "is a URL or a remote location, not a path. Mount the storage and write the path of the mount point"
-            : Unexpanded().IsMatch(path) ? "begins with ~ or a variable, and only a shell expands those. Write the full path"
+        string? meant = IsOfWindows(path) ? OperatingSystem.IsWindows() ? null : "is a Windows path. Write a path of this machine"
+            : IsRemote(path) ? "is a URL or a remote location, not a path. Mount the storage and write the path of the mount point"
+            : IsUnexpanded(path) ? "begins with ~ or a variable, and only a shell expands those. Write the full path"
             : null;
         return meant is null ? null : $"{meant}, or write './{path}' if you mean a local folder of that name";
     }
 
-    [GeneratedRegex(@"^([A-Za-z]:[\\/]|\\\\)")]
-    private static partial Regex Windows();
+    private static bool IsOfWindows(string path) => path is ['\\', '\\', ..] || (path is [_, ':', '\\' or '/', ..] && char.IsAsciiLetter(path[0]));
 
-    [GeneratedRegex(@"^([^\\/]+:[\\/]|[^\\/]+@[^\\/]+:)")]
-    private static partial Regex Remote();
+    // s3://bucket, host:/export or user@host:folder, but not a name with a time such as backup-12:00.
+    private static bool IsRemote(string path) => path.Split('/', '\\') is [var first, .. var rest]
+        && ((first is [_, .., ':'] && rest.Length > 0)
+            || (first.IndexOf('@', StringComparison.Ordinal) is > 0 and var at && first.IndexOf(':', at) > 0));
 
-    [GeneratedRegex(@"^(~|\$[{(A-Za-z_]|%\w+%)")]
-    private static partial Regex Unexpanded();
+    private static bool IsUnexpanded(string path) => path is ['~', ..] or ['$', _, ..] || (path[0] == '%' && path.IndexOf('%', 1) > 1);
 }

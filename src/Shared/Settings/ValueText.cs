@@ -4,10 +4,12 @@ using System.Text.RegularExpressions;
 namespace RaftKv;
 
 /// <summary>Parses switches and sizes in settings.</summary>
-internal static partial class ValueText
+internal static class ValueText
 {
     // MB and GB are refused: people mean powers of 1000 as often as powers of 1024.
     public const string SizeWanted = "a number of bytes, such as 1048576, 64MiB or 1GiB";
+
+    private static readonly Regex Size = new(@"^\s*([0-9]{1,12}(?:\.[0-9]{1,6})?) ?([KMGTkmgt])[Ii][Bb]?\s*$");
 
     /// <summary>Returns null if the text is neither true nor false.</summary>
     public static bool? Switch(string text) => text.Trim().ToUpperInvariant() switch
@@ -20,12 +22,9 @@ internal static partial class ValueText
     /// <summary>Rewrites a size such as <c>64MiB</c> or <c>2Gi</c> as a number of bytes. Any other text is returned unchanged.</summary>
     public static string InBytes(string text)
     {
-        if (Size().Match(text) is not { Success: true } size)
+        if (Size.Match(text) is not { Success: true } size)
             return text;
         long unit = 1L << (10 * ("KMGT".IndexOf(size.Groups[2].Value, StringComparison.OrdinalIgnoreCase) + 1));
         return decimal.Truncate(decimal.Parse(size.Groups[1].Value, CultureInfo.InvariantCulture) * unit).ToString(CultureInfo.InvariantCulture);
     }
-
-    [GeneratedRegex(@"^\s*([0-9]{1,12}(?:\.[0-9]{1,6})?) ?([KMGTkmgt])[Ii][Bb]?\s*$")]
-    private static partial Regex Size();
 }
