@@ -47,6 +47,15 @@ internal static class ErrorMap
         RaftKvError.InvalidTarget => EtcdStatus.BadTransferee,
         RaftKvError.NoSpace => EtcdStatus.NoSpace,
         RaftKvError.Witness => new Status(StatusCode.Unavailable, WriteStatuses.Witness),
+        // Clients retry Unavailable, so a refusal that would be repeated needs another code.
+        RaftKvError.AnswerTooLarge => failed.Outcome switch
+        {
+            WriteOutcome.Applied => new Status(StatusCode.ResourceExhausted, WriteStatuses.AnswerNotKept),
+            WriteOutcome.Unknown => new Status(StatusCode.Aborted, WriteStatuses.BranchUnknown),
+            _ => new Status(StatusCode.InvalidArgument, WriteStatuses.AnswerTooLarge),
+        },
+        RaftKvError.MembershipRefused or RaftKvError.InvalidOptions => new Status(StatusCode.FailedPrecondition, $"etcdserver: {failed.Message}"),
+        RaftKvError.AccessDenied => EtcdStatus.PermissionDenied,
         _ => new Status(StatusCode.Unavailable, $"etcdserver: {failed.Message}"),
     };
 }

@@ -1,3 +1,5 @@
+using System.ComponentModel;
+
 namespace RaftKv;
 
 /// <summary>Options for a put.</summary>
@@ -22,4 +24,12 @@ public sealed class PutOptions
     /// <summary>Whether to keep the key attached to its current lease.</summary>
     /// <value>Default false. When true <see cref="Lease"/> must be 0, and the key must exist.</value>
     public bool KeepsLease { get; init; }
+
+    /// <summary>
+    /// Set by the distributed cache: the key prefix of its entries. The store or client then drops replaced and removed entries from the history.
+    /// A decorator only has to pass these options on.
+    /// </summary>
+    /// <value>Default empty. It is ignored in a transaction.</value>
+    [EditorBrowsable(EditorBrowsableState.Never)]
+    public ReadOnlyMemory<byte> CachePrefix { get; init; }
 }
