@@ -85,7 +85,7 @@ internal sealed class LoadOptions(ParseResult parsed)
                 .AcceptOnlyFromAmong(ServerProgram.RaftKvName, ServerProgram.EtcdName),
             new Option<string>("--stores") { Description = "For ascending and random: some of tree,mvcc,lmdb,sqlite,rocksdb" },
             new Option<string>("--shop") { Description = "For starts: samples/Orders as a native program" },
-            new Option<string>("--release") { Description = "For log-release: a clone of a release, built in the configuration of this program" },
+            new Option<string>("--release") { Description = "For *-release: a clone of a release, built in the configuration of this program" },
             new Option<string>("--directory") { Description = "A folder on the disk to be measured (the temporary one)" },
             new Option<bool>("--threads") { Description = "Print the servers' process ids, and a request's time and context switches by thread" },
             new Option<bool>("--write") { Description = "Put the figures into docs/benchmarks.md and README.md" },

@@ -1,9 +1,10 @@
 using System.CommandLine;
 using RaftKv.Load;
+using RaftKv.Load.Embedded;
 using RaftKv.Load.Storage;
 
 // What measurements start this program as.
-if (await MemberProcess.RunAsChildAsync(args) || await ReplicaProcess.RunAsChildAsync(args)
+if (await MemberProcess.RunAsChildAsync(args) || await ReplicaProcess.RunAsChildAsync(args) || await ObjectMemory.RunAsChildAsync(args)
     || OpeningBenchmark.RunAsChild(args) || MemoryBenchmark.RunAsChild(args))
     return 0;
 

@@ -74,6 +74,7 @@ internal static class ToolCommands
         KeyCommands.List(output, new(variables)),
         KeyCommands.Put(output, new(variables)),
         KeyCommands.Delete(output, new(variables)),
+        ObjectCommands.Create(output, () => new(variables)),
         MaintenanceCommands.Compact(output, new(variables)),
         MaintenanceCommands.Disarm(output, new(variables)),
         MaintenanceCommands.ActivateFormat(output, new(variables)),

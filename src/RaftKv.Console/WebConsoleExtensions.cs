@@ -63,6 +63,7 @@ public static class WebConsoleExtensions
         new KeyEndpoints(store, gate).Map(console);
         new WatchEndpoint(store, gate, lifetime.ApplicationStopping).Map(console);
         new LeaseEndpoint(store, gate).Map(console);
+        new ObjectEndpoints(store, gate).Map(console);
         new OperatorEndpoints(store, gate, time).Map(console);
         return console;
     }

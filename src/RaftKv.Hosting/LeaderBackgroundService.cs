@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Hosting;
 using RaftKv.Coordination;
 using RaftKv.Hosting.Running;
+using RaftKv.Objects;
 
 namespace RaftKv.Hosting;
 
@@ -9,7 +10,8 @@ namespace RaftKv.Hosting;
 /// Added as any other: <c>services.AddHostedService&lt;Invoices&gt;()</c>. When the instance stops, hangs or cannot reach the cluster, another one
 /// takes over: at once when it stops in order, else after <see cref="TimeToLive"/>. While the cluster cannot be asked the service waits; if
 /// <see cref="LeadAsync"/> fails for that reason, only the turn ends. Whatever else it throws is handled as with any
-/// <see cref="BackgroundService"/>, after another instance was let in.
+/// <see cref="BackgroundService"/>, after another instance was let in. If it fails because a replicated object has a fault on this instance,
+/// the instance leaves the election until the object runs again.
 /// </remarks>
 /// <param name="store">The store through which the instances agree.</param>
 public abstract class LeaderBackgroundService(IKeyValueStore store) : BackgroundService
@@ -49,6 +51,14 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
             {
                 await foreach (Leadership turn in Store.Elections.LeadAsync(ElectionName, instance, options, stoppingToken).ConfigureAwait(false))
                     await TakeTurnAsync(turn).ConfigureAwait(false);
+            }
+            catch (Exception failed) when (ObjectFaults.Find(failed) is { } persists)
+            {
+                // Ending the host would take this member's vote with it. A replica whose object runs takes the job.
+                HostingLog.TurnEnded(StoreLoggers.Of(Store), GetType().Name, failed.Message);
+                do
+                    await Task.Delay(TurnMin, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                while (persists() && !stoppingToken.IsCancellationRequested);
             }
             catch (Exception failed) when (Outages.IsPassing(Store, failed))
             {

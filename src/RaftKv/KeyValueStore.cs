@@ -46,6 +46,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     private readonly StoreKeeper _keeper;
     private readonly BackupKeeper? _backups;
     private readonly LeaderEvents _leaderEvents;
+    private readonly ObjectHub _objects;
 
     private KeyValueStore(IRaftNode node, KeyValueStateMachine machine, KeyValueStoreOptions options)
     {
@@ -75,9 +76,10 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         (machine.Signal.Restarted, machine.Signal.Closed) = (Watches.Restart, Watches.End);
         MemberInspector inspector = new(node, machine, _reader, options, AddFacts, () => BackupStatus);
         Diagnostics = new StoreDiagnostics(node, options.ClusterId, inspector);
+        _objects = new ObjectHub(HostObjects(options));
+        ReplicatedObjects = new ObjectOperations(_objects);
         node.ReceiveDatagrams(Hear);
         _leaderEvents = new LeaderEvents(this);
-        Objects = HostObjects(options);
         Operations = new StoreOperations(options.ClusterId, () => Status, () => Members, Alarms);
         if (options.ServesOperators)
             node.ServeOperators(new OperatorService(this, () => StoreCopy.Begin(machine, _reader), StoreLog.Of(options)).Serve);
@@ -99,7 +101,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
 
     internal HistorySize History { get; }
 
-    internal ObjectHost Objects { get; }
+    internal ObjectHost Objects => _objects.Host;
 
     /// <summary>The clock that the member goes by.</summary>
     internal TimeProvider Time => _node.Time;
@@ -137,6 +139,9 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
 
     /// <summary>What operators ask of this member, by whichever tool.</summary>
     public StoreOperations Operations { get; }
+
+    /// <summary>Shows the state and the log of replicated objects to operators, and skips a command that stops one.</summary>
+    public ObjectOperations ReplicatedObjects { get; }
 
     /// <summary>Facts about all members, for <c>raftkv doctor</c> and the console.</summary>
     public StoreDiagnostics Diagnostics { get; }
@@ -253,6 +258,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         KeepsOldValues = options.Backup is not null,
         UntilOpenAsync = () => (_node as OpeningNode)?.DemandAsync() ?? Task.CompletedTask,
         StoreBytesUsed = () => _machine.Store.UsedBytes,
+        QuotaBytes = StoreGuard.QuotaOf(options.StoreBytesMax),
         LimitHistoryAsync = LimitHistoryOfObjectsAsync,
     };
 
@@ -552,7 +558,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     public ReplicatedObject<TState> OpenObject<TState, [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] TContext>(
         string name)
         where TState : class, new()
-        where TContext : JsonSerializerContext => OpenObject(name, new JsonObjectSerializer<TState>(typeof(TContext)));
+        where TContext : JsonSerializerContext => new(_objects, name, new JsonCodec<TState>(JsonContract<TState>.Of(typeof(TContext))));
 
     /// <summary>Starts this member's replica of an object with a serializer of its own. Calls wait until it has loaded the state.</summary>
     /// <typeparam name="TState">The state.</typeparam>
@@ -563,7 +569,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         where TState : class, new()
     {
         ArgumentNullException.ThrowIfNull(serializer);
-        return new ReplicatedObject<TState>(Objects, name, serializer);
+        return new ReplicatedObject<TState>(_objects, name, new CustomCodec<TState>(serializer));
     }
 
     /// <summary>Gives up the history before a revision, on all members. The revision itself stays readable.</summary>
@@ -708,6 +714,8 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     {
         if (FactsMessage.Is(datagram.Span))
             Diagnostics.Exchange.Hear(from, datagram);
+        else if (MemberProbe.Is(datagram.Span))
+            _objects.Probe.Hear(from, datagram);
         else
             _leases.Hear(from, datagram);
     }
@@ -718,6 +726,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         (facts.Revision, facts.CompactedRevision) = (status.Revision, status.CompactedRevision);
         (facts.StoreBytes, facts.StoreBytesUsed) = (status.StoreBytes, status.StoreBytesUsed);
         (facts.HistoryWarning, facts.Conflict) = (status.HistoryWarning, status.Conflict);
+        (facts.Objects, facts.ObjectCount) = ReplicatedObjects.Describe();
         facts.Leases = HeldLeases?.Invoke(MemberInspector.ItemsMax) ?? [];
         if (((_node as OpeningNode)?.Member ?? _node as RaftNode)?.GetDiskStatus() is { } disk)
         {

@@ -71,6 +71,8 @@ internal sealed class OperatorService(KeyValueStore store, Func<StoreCopy> begin
                 return Read(request, connection, stopping);
             case OperatorRequest.Backup:
                 return BackUp(request, connection, stopping);
+            case OperatorRequest.ObjectState or OperatorRequest.ObjectLog or OperatorRequest.ObjectSkip:
+                return ServeObject(request, connection, stopping);
             default:
                 string unknown = $"Member {store.Status.NodeId} runs an older release, which does not know the operation {request.Operation}.";
                 throw new RaftKvException(unknown, WriteOutcome.NotApplied) { Error = RaftKvError.FormatNotSpoken };
@@ -102,6 +104,26 @@ internal sealed class OperatorService(KeyValueStore store, Func<StoreCopy> begin
             connection.Send(message.AsSpan(0, 1 + count));
         }
         return new OperatorResponse { Revision = copy.Revision };
+    }
+
+    // The response is text, which is sent in pieces as a backup is.
+    private OperatorResponse ServeObject(OperatorRequest request, IOperatorConnection connection, CancellationToken stopping)
+    {
+        string name = request.Object ?? "";
+        if (request.Operation == OperatorRequest.ObjectSkip)
+        {
+            store.ReplicatedObjects.SkipCommandAsync(name, request.Position ?? "", stopping).GetAwaiter().GetResult();
+            return new OperatorResponse();
+        }
+        Task<Stream> opening = request.Operation == OperatorRequest.ObjectState
+            ? store.ReplicatedObjects.ReadStateAsync(name, stopping)
+            : store.ReplicatedObjects.ReadLogAsync(name, stopping);
+        using Stream text = opening.GetAwaiter().GetResult();
+        byte[] message = new byte[1 + PageBytes];
+        message[0] = OperatorResponse.PieceMark;
+        while (text.ReadAtLeast(message.AsSpan(1), PageBytes, throwOnEndOfStream: false) is > 0 and var count)
+            connection.Send(message.AsSpan(0, 1 + count));
+        return new OperatorResponse();
     }
 
     private static T Wait<T>(ValueTask<T> call) => call.AsTask().GetAwaiter().GetResult();

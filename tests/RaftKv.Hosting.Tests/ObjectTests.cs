@@ -48,14 +48,14 @@ public sealed class ObjectTests
     }
 
     [Fact]
-    public async Task A_command_of_a_newer_build_makes_the_replica_unready_and_leaves_it_alive()
+    public async Task A_stored_command_of_a_newer_build_makes_the_replica_unready_and_leaves_it_alive()
     {
         using TemporaryFolder folder = new();
-        await using TestHost host = await TestHost.StartAsync(folder, Add<OlderBankJson>);
-        using ReplicatedObject<Bank> newer = host.Store.OpenObject<Bank, BankJson>("bank");
-        await UntilReadyCheckAsync(host, HealthStatus.Healthy);
+        await using TestHost host = TestHost.Build(folder, new() { ["RaftKv:RequestTimeout"] = TestHost.RequestTime }, Add<OlderBankJson>);
+        using (ReplicatedObject<Bank> newer = host.Store.OpenObject<Bank, BankJson>("bank"))
+            await newer.ExecuteAsync(new Note("new"), Token);
 
-        await newer.ExecuteAsync(new Note("new"), Token);
+        await host.Host.StartAsync(Token);
 
         HealthReport report = await UntilReadyCheckAsync(host, HealthStatus.Unhealthy);
         Assert.Contains("has no command 'Note'", report.Entries["raftkv-ready"].Description, StringComparison.Ordinal);

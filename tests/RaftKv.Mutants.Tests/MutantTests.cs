@@ -1,6 +1,7 @@
 using RaftKv.Raft.Tests.Schedules;
 using RaftKv.Testing.Scenarios;
 using RaftKv.Testing.Stores;
+using RaftKv.Tests.Objects.Upgrades;
 
 namespace RaftKv.Mutants.Tests;
 
@@ -12,6 +13,7 @@ public sealed class MutantTests
 
     private static readonly Dictionary<string, Mutant> All = Catalog.Read().ToDictionary(mutant => mutant.Name);
     private static readonly Simulation Store = new(() => new KeyValueWorkload());
+    private static readonly Simulation Upgrades = new(() => new UpgradeWorkload());
 
     public static TheoryData<string> Names => [.. Environment.GetEnvironmentVariable("RAFTKV_MUTANTS")?.Split(',') ?? [.. All.Keys]];
 
@@ -36,7 +38,9 @@ public sealed class MutantTests
     private static Find? Try(Mutant mutant, ulong seed) =>
         ActiveMutant.With(mutant.Name, () => Run(mutant, seed)) is { } failure && Run(mutant, seed) is null ? new Find(seed, failure) : null;
 
-    private static string? Run(Mutant mutant, ulong seed) => mutant.Project == "RaftKv.Raft" ? RunSchedule(seed) : Store.Run(seed).Failure;
+    private static string? Run(Mutant mutant, ulong seed) => mutant.Project == "RaftKv.Raft"
+        ? RunSchedule(seed)
+        : (mutant.Name.StartsWith("Upgrade", StringComparison.Ordinal) ? Upgrades : Store).Run(seed).Failure;
 
     private static string? RunSchedule(ulong seed)
     {

@@ -6,7 +6,7 @@ internal static class SourceCopy
     private static readonly string[] Projects =
     [
         "src/Shared", "src/RaftKv.Raft", "src/RaftKv.Storage", "src/RaftKv.Node", "src/RaftKv", "src/RaftKv.Testing",
-        "tests/RaftKv.Raft.Tests", "tests/RaftKv.Mutants", "tests/RaftKv.Mutants.Tests",
+        "tests/RaftKv.Raft.Tests", "tests/RaftKv.Mutants", "tests/RaftKv.Mutants.Tests", "tests/RaftKv.Tests/Objects/Upgrades",
     ];
 
     private static readonly string[] Settings =

@@ -87,6 +87,10 @@ internal sealed class EmbeddedCluster(IReadOnlyList<EndPoint> named, OperatorAcc
         await member.BackupAsync(destination, serializable, progress, cancellationToken).ConfigureAwait(false);
     }
 
+    /// <summary>Runs an operation on a replicated object at a member that responded to the survey.</summary>
+    public Task OperateObjectAsync(MemberView member, OperatorRequest request, Stream destination, CancellationToken cancellationToken) =>
+        _answered[member.Id].OperateObjectAsync(request, destination, cancellationToken);
+
     public ValueTask DisposeAsync() => ValueTask.CompletedTask;
 
     private async Task<RemoteMember> AnyAsync(CancellationToken cancellationToken) =>

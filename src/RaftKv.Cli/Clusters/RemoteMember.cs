@@ -111,6 +111,11 @@ internal sealed class RemoteMember(EndPoint address, OperatorAccess access)
         return new BackupResult { Revision = end.Revision, Bytes = done };
     }
 
+    /// <summary>Runs an operation on a replicated object, and writes the text that it returns.</summary>
+    public Task OperateObjectAsync(OperatorRequest request, Stream destination, CancellationToken cancellationToken) => RunAsync(
+        request, request.Position is null ? WriteOutcome.NotApplied : WriteOutcome.Unknown, takePage: null, piece => destination.Write(piece.Span),
+        cancellationToken);
+
     private Task<OperatorResponse> ReadAsync(OperatorRequest request, CancellationToken cancellationToken) =>
         RunAsync(request, WriteOutcome.NotApplied, takePage: null, takePiece: null, cancellationToken);
 

@@ -35,6 +35,7 @@ internal static class DoctorCommand
         ["lastBackupAgeSeconds"] = facts.FindBackup()?.AgeSeconds,
         ["notExamined"] = List(NotExamined(facts)),
         ["hashed"] = List(hashed),
+        ["objects"] = new JsonArray([.. ObjectCommands.Rows(facts)]),
         ["findings"] = new JsonArray(
         [
             .. findings.Select(finding => new JsonObject
@@ -62,6 +63,8 @@ internal static class DoctorCommand
             { AgeSeconds: { } age } => $"The last good backup is {Span(TimeSpan.FromSeconds(age))} old.",
             _ => "There is no backup yet.",
         };
+        foreach (string line in ObjectChecks.Summarize(facts))
+            yield return line;
         foreach (Finding finding in findings)
             yield return $"\n{finding.Severity} ({finding.Check}): {finding.Text}\n  Next step: {finding.NextStep}";
         if (findings.Count == 0)

@@ -11,6 +11,7 @@ namespace RaftKv.WebConsole.Answers;
 [JsonSerializable(typeof(HistoryAnswer))]
 [JsonSerializable(typeof(ChangesAnswer))]
 [JsonSerializable(typeof(LeasesAnswer))]
+[JsonSerializable(typeof(ObjectsAnswer))]
 [JsonSerializable(typeof(ErrorAnswer))]
 [JsonSerializable(typeof(DoneAnswer))]
 [JsonSerializable(typeof(KeyChange))]

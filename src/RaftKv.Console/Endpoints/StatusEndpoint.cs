@@ -18,6 +18,8 @@ internal sealed class StatusEndpoint(KeyValueStore store, ClusterMonitor monitor
     {
         Examination examination = await examiner.GetAsync().WaitAsync(context.RequestAborted).ConfigureAwait(false);
         bool mayWrite = await gate.MayWriteAsync(context).ConfigureAwait(false);
+        if (!await ObjectEndpoints.MayReadAsync(gate, context).ConfigureAwait(false))
+            examination = examination with { Findings = ObjectEndpoints.Redact(examination) };
         await ConsoleGate.SendAsync(context, Describe(examination, mayWrite), ConsoleJson.Default.StatusAnswer).ConfigureAwait(false);
     }
 

@@ -104,7 +104,7 @@ public abstract class ObjectWorkload<TState> : Workload
 
     /// <inheritdoc/>
     public sealed override string Fingerprint(SimulatedNode node) =>
-        Look(ReplicaOf(node).Object, Fingerprint) ?? FormattableString.Invariant($"no state on {node.Id}");
+        Look(ReplicaOf(node).Object, Fingerprint) ?? FormattableString.Invariant($"no state on {node.Id} {ReplicaOf(node).Object.Fault}");
 
     // All is on one thread, so a replica that can answer does so at once.
     private static string? Look(ReplicatedObject<TState> replica, Func<TState, string> query)

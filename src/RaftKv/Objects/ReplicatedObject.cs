@@ -15,29 +15,36 @@ public sealed class ReplicatedObject<TState> : IDisposable
     where TState : class, new()
 {
     private readonly ObjectHost _host;
-    private readonly IObjectSerializer<TState> _serializer;
+    private readonly ObjectCodec<TState> _codec;
     private readonly ObjectRunner<TState> _runner;
 
-    internal ReplicatedObject(ObjectHost host, string name, IObjectSerializer<TState> serializer)
+    internal ReplicatedObject(ObjectHub hub, string name, ObjectCodec<TState> codec)
     {
-        (_host, Name, _serializer) = (host, name, serializer);
-        _runner = new ObjectRunner<TState>(host, new ObjectKeys(name), serializer);
+        (_host, Name, _codec) = (hub.Host, name, codec);
+        _runner = new ObjectRunner<TState>(hub, new ObjectKeys(name), codec);
     }
 
     /// <summary>What all replicas know the object by.</summary>
     public string Name { get; }
 
-    /// <summary>Why this replica has stopped, such as a command of a newer build; null while it has not. All calls then fail with it.</summary>
+    /// <summary>Why this replica has stopped, such as a command of a newer build; null while it runs. All calls fail with it.</summary>
+    /// <remarks>The replica resumes automatically when a later snapshot or a skipped command removes the cause.</remarks>
     public RaftKvException? Fault => _runner.Fault;
 
-    /// <summary>A mistake of the application that this replica has found and goes on with; null for none.</summary>
-    /// <remarks>Commands are not deterministic, which stays until a restart, or the state cannot be serialized.</remarks>
+    /// <summary>A problem that this replica continues with, and its fix; null if there is none.</summary>
+    /// <remarks>
+    /// A snapshot would change the state or has no room, a migration has failed, or commands are not deterministic. The last two stay until a
+    /// restart.
+    /// </remarks>
     public string? Warning => _runner.Replica.Warning;
 
     /// <summary>Applies a command on all replicas, exactly once. Returns when it is on the disks of a majority, and applied here.</summary>
     /// <param name="command">The command. It is copied during the call; those of one replica are applied in the order of their calls.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
-    /// <returns>What its <c>Apply</c> returned. What that threw is thrown here, and then the state is unchanged.</returns>
+    /// <returns>What its <c>Apply</c> returned. What that threw is thrown here; the command then never takes effect, in any build.</returns>
+    /// <exception cref="RaftKvException">
+    /// <see cref="RaftKvError.FormatNotActive"/>: a running replica cannot read the command yet; nothing was sent.
+    /// </exception>
     /// <exception cref="ArgumentException">The command cannot be serialized and read again, or is too large; nothing was sent.</exception>
     public ValueTask<TResult> ExecuteAsync<TResult>(ICommand<TState, TResult> command, CancellationToken cancellationToken = default) =>
         new(Send(command, static (copy, state) => ((ICommand<TState, TResult>)copy!).Apply(state), cancellationToken));
@@ -103,9 +110,9 @@ public sealed class ReplicatedObject<TState> : IDisposable
     /// <summary>Stores a snapshot now, as replicas do by themselves from time to time. No replica needs the commands before it again.</summary>
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <remarks>It also looks for the mistakes that <see cref="Warning"/> tells of.</remarks>
-    /// <exception cref="InvalidOperationException">The state cannot be serialized; nothing is lost.</exception>
+    /// <exception cref="InvalidOperationException">A snapshot would change the state, or drop what a later build stored; nothing is lost.</exception>
     public Task SnapshotAsync(CancellationToken cancellationToken = default) =>
-        _runner.Replica.SnapshotAsync(ObjectEntry.AnyCheckpoint, cancellationToken);
+        _runner.Replica.Snapshots.SnapshotAsync(ObjectEntry.AnyCheckpoint, cancellationToken);
 
     /// <summary>Ends this replica, as closing its store does. The object stays in the store.</summary>
     public void Dispose() => _runner.Dispose();
@@ -125,7 +132,7 @@ public sealed class ReplicatedObject<TState> : IDisposable
             throw new InvalidRequestException(RequestError.RequestTooLarge, $"The command {command.GetType().Name} has {bytes.Length} bytes, "
                 + $"the limit is {_host.PayloadBytesMax} (by the option RequestBytesMax).");
         }
-        ObjectCall<TState, TResult> call = new(copy, apply, _host.Waiting) { Command = bytes };
+        ObjectCall<TState, TResult> call = new(copy, apply, _host.Waiting) { Command = bytes, Copy = copy };
         call.Observe(cancellationToken);
         _runner.Sender.Add(call);
         return call.Task;
@@ -136,8 +143,8 @@ public sealed class ReplicatedObject<TState> : IDisposable
     {
         try
         {
-            byte[] bytes = _serializer.WriteCommand(command);
-            ICommand<TState> copy = _serializer.ReadCommand(bytes);
+            byte[] bytes = _codec.WriteCommand(command);
+            ICommand<TState> copy = _codec.ReadCommand(bytes, isOwn: true);
             return copy.GetType() == command.GetType() ? (bytes, copy) : throw new InvalidDataException($"It comes back as {copy.GetType().Name}.");
         }
         catch (Exception failure) when (failure is not OutOfMemoryException)

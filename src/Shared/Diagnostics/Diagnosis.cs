@@ -11,7 +11,7 @@ internal static class Diagnosis
     /// <param name="earlier">How it was <see cref="LagInterval"/> or more before; without that, lag is not judged.</param>
     public static IReadOnlyList<Finding> Of(ClusterFacts facts, ClusterFacts? earlier) =>
     [
-        .. AvailabilityChecks.Run(facts, earlier).Concat(StorageChecks.Run(facts)).Concat(UpkeepChecks.Run(facts))
+        .. AvailabilityChecks.Run(facts, earlier).Concat(StorageChecks.Run(facts)).Concat(UpkeepChecks.Run(facts)).Concat(ObjectChecks.Run(facts))
             .OrderBy(static finding => !finding.IsCritical),
     ];
 }

@@ -24,4 +24,5 @@ internal static class Checks
     public const string Hash = "hash";
     public const string Certificate = "certificate";
     public const string Backup = "backup";
+    public const string Object = "object";
 }

@@ -86,6 +86,12 @@ internal sealed class MemberFacts
     /// <summary>Leases of the locks, elections and semaphores that its process holds or waits for.</summary>
     public IReadOnlyList<long> Leases { get; set; } = [];
 
+    /// <summary>Its replicas of objects, those with a problem first. The list is cut to fit a datagram.</summary>
+    public IReadOnlyList<ObjectFacts> Objects { get; set; } = [];
+
+    /// <summary>How many replicas of objects it has.</summary>
+    public int ObjectCount { get; set; }
+
     public HashFacts? Hash { get; set; }
 
     /// <summary>The damage that it met while it made the hash.</summary>

@@ -14,6 +14,9 @@ internal sealed record OperatorRequest(string Operation)
     public const string Compact = "compact";
     public const string Backup = "backup";
     public const string Diagnose = "diagnose";
+    public const string ObjectState = "object-state";
+    public const string ObjectLog = "object-log";
+    public const string ObjectSkip = "object-skip";
 
     public MembershipOrder? Order { get; init; }
 
@@ -39,6 +42,12 @@ internal sealed record OperatorRequest(string Operation)
     public bool Serializable { get; init; }
 
     public bool WithHashes { get; init; }
+
+    /// <summary>The name of a replicated object.</summary>
+    public string? Object { get; init; }
+
+    /// <summary>The position of one of its commands.</summary>
+    public string? Position { get; init; }
 
     public static OperatorRequest About(string operation, KeyRange range) =>
         new(operation) { Key = range.Start, IsRange = !range.IsSingle, End = range.IsSingle ? null : range.End?.ToArray() };

@@ -49,7 +49,7 @@ public sealed partial class ObjectJsonTests
 
     [Theory]
     [InlineData(true, "A Circle would come back as a Shape")]
-    [InlineData(false, "It is another one after it was written and read")]
+    [InlineData(false, "Sound.Stack with another value. It reverses a stack")]
     public async Task A_state_that_would_come_back_changed_gets_no_snapshot(bool isDerived, string reason)
     {
         await using OneMember member = await OneMember.OpenAsync();
@@ -87,27 +87,6 @@ public sealed partial class ObjectJsonTests
         Assert.Equal(reason is null, refused is null);
         Assert.Contains(reason ?? "", refused?.Message ?? "", StringComparison.Ordinal);
         Assert.Equal(1, await stock.QueryAsync(state => state.ByName["ADA"]));
-    }
-
-    [Fact]
-    public async Task Builds_work_together_when_the_state_gains_a_member_but_the_older_reads_nothing_that_it_would_lose()
-    {
-        await using OneMember member = await OneMember.OpenAsync();
-        using ReplicatedObject<Older> older = member.Store.OpenObject<Older, Types>("counter");
-        using ReplicatedObject<Newer> newer = member.Store.OpenObject<Newer, NewerTypes>("counter");
-        await newer.ExecuteAsync(new NewerAdd(1, null));
-        await older.SnapshotAsync();
-        await older.ExecuteAsync(new Add(1));
-        await newer.SnapshotAsync();
-
-        Assert.Equal((2, 2), (await older.QueryAsync(state => state.Count), await newer.QueryAsync(state => state.Count)));
-        Assert.Equal((null, null), (older.Warning, newer.Warning));
-        RaftKvException state =
-            await Assert.ThrowsAsync<RaftKvException>(async () => await member.Store.OpenObject<Older, Types>("counter").QueryAsync(_ => 0));
-        Assert.Contains("cannot read its state", state.Message, StringComparison.Ordinal);
-        await newer.ExecuteAsync(new NewerAdd(1, "why"));
-        RaftKvException command = await Assert.ThrowsAsync<RaftKvException>(async () => await older.QueryAsync(_ => 0));
-        Assert.Contains("'Reason'", command.Message, StringComparison.Ordinal);
     }
 
     internal sealed class Names
@@ -237,34 +216,8 @@ public sealed partial class ObjectJsonTests
         public void Apply(Sound state) => (state.Shape, state.Stack) = IsDerived ? (new Circle(1), []) : ((Shape?)null, new Stack<int>([1, 2]));
     }
 
-    internal sealed class Older
-    {
-        public int Count { get; set; }
-    }
-
-    internal sealed class Newer
-    {
-        public int Count { get; set; }
-
-        public List<string> Reasons { get; set; } = [];
-    }
-
-    internal sealed record Add(int Amount) : ICommand<Older>
-    {
-        public void Apply(Older state) => state.Count += Amount;
-    }
-
-    internal sealed record NewerAdd(int Amount, [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] string? Reason)
-        : ICommand<Newer>
-    {
-        public void Apply(Newer state) => state.Count += Amount;
-    }
-
     [JsonSerializable(typeof(Names)), JsonSerializable(typeof(Greet)), JsonSerializable(typeof(Stock)), JsonSerializable(typeof(Entangle))]
     [JsonSerializable(typeof(Leaky)), JsonSerializable(typeof(Touch)), JsonSerializable(typeof(Sound)), JsonSerializable(typeof(Fill))]
-    [JsonSerializable(typeof(Spoil)), JsonSerializable(typeof(Older)), JsonSerializable(typeof(Add))]
+    [JsonSerializable(typeof(Spoil))]
     internal sealed partial class Types : JsonSerializerContext;
-
-    [JsonSerializable(typeof(Newer)), JsonSerializable(typeof(NewerAdd), TypeInfoPropertyName = "Add")]
-    internal sealed partial class NewerTypes : JsonSerializerContext;
 }

@@ -82,7 +82,7 @@ public sealed class ReplicatedObjectTests
 
         Assert.Contains("add [JsonSerializable(typeof(Note))]", unknown.Message, StringComparison.Ordinal);
         Assert.Equal(RequestError.RequestTooLarge, large.Error);
-        Assert.Equal(1, await member.Store.ReadBarrierAsync());
+        Assert.Equal(0, await member.Store.CountAsync(new ObjectKeys("bank").Entries));
     }
 
     [Fact]
@@ -103,19 +103,19 @@ public sealed class ReplicatedObjectTests
     }
 
     [Fact]
-    public async Task An_older_build_stops_the_object_at_a_new_command_and_the_store_goes_on()
+    public async Task An_older_build_that_starts_after_a_new_command_stops_the_object_until_the_next_snapshot_and_the_store_goes_on()
     {
         await using OneMember member = await OneMember.OpenAsync();
-        using ReplicatedObject<Bank> newer = Open(member.Store), older = member.Store.OpenObject<Bank, OlderBankJson>("bank");
-        await newer.ExecuteAsync(new Transfer("reserve", "a", 1));
-        Assert.Equal(2, await older.ExecuteAsync(new Transfer("reserve", "a", 1)));
-
+        using ReplicatedObject<Bank> newer = Open(member.Store);
         await newer.ExecuteAsync(new Close("a"));
+
+        using ReplicatedObject<Bank> older = member.Store.OpenObject<Bank, OlderBankJson>("bank");
 
         RaftKvException stopped = await Assert.ThrowsAsync<RaftKvException>(async () => await older.QueryAsync(state => state.Sum()));
         Assert.Equal(
-            "The object 'bank' has stopped on this replica; the store goes on. This build cannot read one of its commands. Start one that can. "
-            + "OlderBankJson has no command 'Close'.",
+            "The object 'bank' has stopped on this replica; the store goes on. This build cannot read one of its commands. OlderBankJson has no "
+            + "command 'Close'. If the command was renamed, set TypeInfoPropertyName = \"Close\" in its [JsonSerializable]. Otherwise restore the "
+            + "command, or deploy the build that has it.",
             stopped.Message);
         Assert.Equal(stopped.Message, older.Fault?.Message);
         RaftKvException refused = await Assert.ThrowsAsync<RaftKvException>(async () => await older.ExecuteAsync(new Transfer("reserve", "a", 1)));
@@ -123,6 +123,9 @@ public sealed class ReplicatedObjectTests
         await Assert.ThrowsAsync<RaftKvException>(async () => await older.QueryAsync(state => state.Sum(), serializable: true));
         await member.PutAsync("key");
         Assert.Equal(1, await newer.ExecuteAsync(new Transfer("reserve", "a", 1)));
+        await newer.SnapshotAsync();
+        await Until.True(() => older.Fault is null, "it resumes");
+        Assert.Equal(2, await older.ExecuteAsync(new Transfer("reserve", "a", 1)));
     }
 
     [Fact]
@@ -211,7 +214,7 @@ public sealed class ReplicatedObjectTests
 
         Assert.Equal("a b", await member.Store.OpenObject("bank", new NoteSerializer()).QueryAsync(state => string.Join(' ', state.Notes)));
         ObjectKeys keys = new("bank");
-        Assert.Equal("raftkv/objects/bank/e00000000001a00000000000000ff", Encoding.UTF8.GetString(keys.Entry(26, 255)));
+        Assert.Equal("raftkv/objects/bank/e00000000001a000000000000000ff", Encoding.UTF8.GetString(keys.Entry(26, 255)));
         Assert.Equal("raftkv/objects/bank/s00000000001a00000002", Encoding.UTF8.GetString(keys.Chunk(26, 2)));
         Assert.Equal(
             "0101F8B4366501026162", Convert.ToHexString(new ObjectEntry { Commands = ["ab"u8.ToArray()] }.Write("k"u8, isTransient: true).Span));

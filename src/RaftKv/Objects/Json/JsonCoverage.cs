@@ -13,30 +13,63 @@ internal static class JsonCoverage
 {
     private const BindingFlags Declared = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;
 
-    /// <summary>Looks at some types, and at all that they hold.</summary>
+    /// <summary>Lists some types and all types that they hold, each with the first member path that leads to it.</summary>
+    public static List<(JsonTypeInfo Info, string Path)> Reach(IEnumerable<JsonTypeInfo> roots)
+    {
+        List<(JsonTypeInfo Info, string Path)> found = [.. roots.Select(static root => (root, root.Type.Name))];
+        HashSet<Type> seen = [.. found.Select(static root => root.Info.Type)];
+        for (int i = 0; i < found.Count; i++)
+        {
+            foreach ((Type declared, string step) in HeldTypes(found[i].Info))
+            {
+                Type held = Nullable.GetUnderlyingType(declared) ?? declared;
+                if (seen.Add(held) && found[i].Info.Options.TryGetTypeInfo(held, out JsonTypeInfo? next))
+                    found.Add((next, found[i].Path + step));
+            }
+        }
+        return found;
+    }
+
+    /// <summary>Rejects classes with members that JSON never stores.</summary>
     /// <exception cref="ArgumentException">Something would be lost; the message names all of it.</exception>
     public static void Require(IEnumerable<JsonTypeInfo> roots)
     {
-        Queue<JsonTypeInfo> open = new(roots);
-        HashSet<Type> seen = [.. open.Select(static root => root.Type)];
-        List<string> lost = [];
-        while (open.TryDequeue(out JsonTypeInfo? info))
-        {
-            if (info.Kind == JsonTypeInfoKind.Object && !info.Type.IsAbstract)
-                lost.AddRange(LostMembers(info).Select(member => $"{info.Type.Name}.{member}"));
-            foreach (Type held in HeldTypes(info).Select(static type => Nullable.GetUnderlyingType(type) ?? type))
-            {
-                if (seen.Add(held) && info.Options.TryGetTypeInfo(held, out JsonTypeInfo? next))
-                    open.Enqueue(next);
-            }
-        }
-        if (lost.Count > 0)
+        string[] lost =
+        [
+            .. Reach(roots).Select(static one => one.Info).Where(static info => info.Kind == JsonTypeInfoKind.Object && !info.Type.IsAbstract)
+                .SelectMany(static info => LostMembers(info).Select(member => $"{info.Type.Name}.{member}")),
+        ];
+        if (lost.Length > 0)
         {
             throw new ArgumentException($"JSON would not bring back {string.Join(", ", lost)}. "
                 + "Make each a public property with get and set, or mark it [JsonIgnore] if nothing is lost with it. "
                 + "For a tuple or another type that is not yours, take a record or a list.");
         }
     }
+
+    /// <summary>Names the members whose types JSON restores for some values only, each with the fix; null if there are none.</summary>
+    public static string? FindRisks(JsonTypeInfo state) =>
+        string.Join(' ', Reach([state]).Select(static one => Risk(one.Info, one.Path)).OfType<string>()) is { Length: > 0 } risks ? risks : null;
+
+    /// <summary>The instance fields of a class and its bases below <paramref name="stop"/>, without those marked as ignored.</summary>
+    [UnconditionalSuppressMessage("Trimming", "IL2070", Justification = "Members that trimming hides are not judged; untrimmed runs judge them.")]
+    [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "Members that trimming hides are not judged; untrimmed runs judge them.")]
+    public static IEnumerable<FieldInfo> StoredFields(Type type, Type? stop)
+    {
+        HashSet<string> ignored = new(StringComparer.OrdinalIgnoreCase);
+        List<FieldInfo> fields = [];
+        for (Type? level = type; level is not null && level != stop; level = level.BaseType)
+        {
+            ignored.UnionWith(level.GetProperties(Declared).Where(IsIgnored).Select(static property => Stem(property.Name)));
+            fields.AddRange(level.GetFields(Declared).Where(static field => !IsIgnored(field)));
+        }
+        return fields.Where(field => !ignored.Contains(Stem(field.Name)));
+    }
+
+    public static bool IsStack(Type type) => TypeLayout.CollectionBase(type)?.Name.Contains("Stack", StringComparison.Ordinal) == true;
+
+    /// <summary>The name of a type without its count of type parameters.</summary>
+    public static string NameOf(Type type) => type.Name.Split('`')[0];
 
     /// <summary>Has a type refuse to write an instance of a derived class as one of its own.</summary>
     public static void RefuseDerived(JsonTypeInfo info)
@@ -55,14 +88,29 @@ internal static class JsonCoverage
         };
     }
 
-    private static IEnumerable<Type> HeldTypes(JsonTypeInfo info) =>
+    private static string? Risk(JsonTypeInfo info, string path)
+    {
+        if (info.Type == typeof(object))
+            return $"{path} is declared as object, which JSON brings back as a JsonElement. Declare the type that it holds.";
+        if (info.Kind is not (JsonTypeInfoKind.Enumerable or JsonTypeInfoKind.Dictionary))
+            return null;
+        if (IsStack(info.Type))
+            return $"{path} is a stack, which JSON reverses. Use a List<T>.";
+        // A collection class that is written from scratch keeps its items in its fields, so only its values tell.
+        return TypeLayout.CollectionBase(info.Type) is { } platform && StoredFields(info.Type, platform).FirstOrDefault() is { } field
+            ? $"JSON stores only the items of {NameOf(info.Type)}, and loses {path}.{Stem(field.Name)}. Use a class that has the collection as a "
+                + "property."
+            : null;
+    }
+
+    private static IEnumerable<(Type Type, string Step)> HeldTypes(JsonTypeInfo info) =>
     [
-        .. info.Properties.Where(static property => property is { Get: not null, CustomConverter: null }).Select(static held => held.PropertyType),
-        .. info.PolymorphismOptions?.DerivedTypes.Select(static derived => derived.DerivedType) ?? [],
-        .. info.ElementType is { } element ? [element] : Type.EmptyTypes,
+        .. info.Properties.Where(static property => property is { Get: not null, CustomConverter: null, IsExtensionData: false })
+            .Select(static held => (held.PropertyType, $".{TypeLayout.NameOf(held)}")),
+        .. info.PolymorphismOptions?.DerivedTypes.Select(static derived => (derived.DerivedType, "")) ?? [],
+        .. (info.ElementType is { } element ? [element] : Type.EmptyTypes).Select(static type => (type, "[]")),
     ];
 
-    [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "Members that trimming hides are not judged; untrimmed runs judge them.")]
     private static List<string> LostMembers(JsonTypeInfo info)
     {
         HashSet<string> covered = new(StringComparer.OrdinalIgnoreCase);
@@ -71,24 +119,19 @@ internal static class JsonCoverage
             if (property.AttributeProvider is MemberInfo member && (ComesBack(property, info) || IsIgnored(member)))
                 covered.Add(Stem(member.Name));
         }
-        List<string> lost = [];
-        for (Type? type = info.Type; type is not null; type = type.BaseType)
-        {
-            covered.UnionWith(type.GetProperties(Declared).Where(IsIgnored).Select(static property => Stem(property.Name)));
-            lost.AddRange(type.GetFields(Declared).Where(static field => !IsIgnored(field)).Select(static field => Stem(field.Name)));
-        }
-        lost.RemoveAll(covered.Contains);
-        return lost;
+        return [.. StoredFields(info.Type, null).Select(static field => Stem(field.Name)).Where(name => !covered.Contains(name))];
     }
 
-    private static bool ComesBack(JsonPropertyInfo property, JsonTypeInfo owner) => property.Get is not null
-        && (property.Set is not null || property.AssociatedParameter is not null || JsonObjectCreationHandling.Populate
-            == (property.ObjectCreationHandling ?? owner.PreferredPropertyObjectCreationHandling ?? owner.Options.PreferredObjectCreationHandling));
+    public static bool ComesBack(JsonPropertyInfo property, JsonTypeInfo owner) =>
+        property.Get is not null && (property.Set is not null || property.AssociatedParameter is not null || IsPopulated(property, owner));
+
+    public static bool IsPopulated(JsonPropertyInfo property, JsonTypeInfo owner) => JsonObjectCreationHandling.Populate
+        == (property.ObjectCreationHandling ?? owner.PreferredPropertyObjectCreationHandling ?? owner.Options.PreferredObjectCreationHandling);
 
     private static bool IsIgnored(MemberInfo member) => member.GetCustomAttribute<JsonIgnoreAttribute>() is { Condition: JsonIgnoreCondition.Always };
 
     // A field belongs to the property of its name, whether the compiler named it or a person.
-    private static string Stem(string name) => name switch
+    public static string Stem(string name) => name switch
     {
         ['<', ..] => name[1..name.IndexOf('>', StringComparison.Ordinal)],
         ['m', '_', ..] => name[2..],

@@ -1,3 +1,4 @@
+using RaftKv.Calls;
 using RaftKv.Transactions;
 
 namespace RaftKv.Objects;
@@ -6,10 +7,14 @@ namespace RaftKv.Objects;
 /// Writes the commands of one replica to the store in the order of their calls. One write is under way at a time, and takes all that came in during
 /// the last one. The store applies a write once, however often it sends it.
 /// </summary>
-internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys)
+internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, ReplicaRoster roster)
 {
     private const int EntryBytesUsual = 128 * 1024;
     private const int LengthBytesMax = 4;
+
+    // What the condition on the declarations adds to a request.
+    private const int GuardBytesMax = 192;
+    private const int AttemptsMax = 16;
 
     // Beyond these, calls are refused as busy.
     private const int CallsMax = 65_536;
@@ -18,12 +23,15 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys)
     private readonly Lock _lock = new();
     private readonly Queue<ObjectCall<TState>> _queued = new();
     private readonly SortedDictionary<long, Sent> _sent = [];
-    private long _lastId = host.Node.DrawNumber();
+    private long _lastId = roster.Replica;
     private int _calls;
     private long _bytes;
     private bool _isSending;
     private bool _isStarted;
     private RaftKvException? _refusal;
+
+    /// <summary>Whether any call waits.</summary>
+    public bool HasCalls => Volatile.Read(ref _calls) > 0;
 
     /// <summary>Takes a call; it ends at once if it is refused.</summary>
     public void Add(ObjectCall<TState> call)
@@ -43,6 +51,28 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys)
             Send();
         else
             call.End(Copy(refusal, WriteOutcome.NotApplied));
+    }
+
+    /// <summary>Writes a migration, ahead of the calls that wait for <see cref="Start"/>.</summary>
+    public async Task MigrateAsync(int version)
+    {
+        ObjectCall<TState, bool> call = new(null, static (_, _) => true, TaskCreationOptions.None) { Version = version };
+        Sent sent;
+        lock (_lock)
+        {
+            if (_refusal is not null)
+                throw Copy(_refusal, WriteOutcome.NotApplied);
+            sent = _sent[++_lastId] = new Sent(_lastId, [Count(call, 1)]);
+        }
+        await WriteAsync(sent).InPlace();
+        await call.Task.InPlace();
+    }
+
+    /// <summary>Takes calls again after <see cref="Stop"/>. They are sent after <see cref="Start"/>.</summary>
+    public void Resume()
+    {
+        lock (_lock)
+            (_isStarted, _refusal) = (false, null);
     }
 
     /// <summary>The replica follows the store from now on, so it will meet what is sent.</summary>
@@ -81,29 +111,30 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys)
         unsent.ForEach(call => call.End(reason()));
         foreach (long id in unapplied)
         {
-            string message = $"The command is stored and counts, but this replica of '{keys.Name}' is too far behind to tell its result.";
-            Fail(id, new RaftKvException(message, WriteOutcome.Applied) { Error = RaftKvError.Timeout });
+            string message = $"The command is stored, but this replica of '{keys.Name}' is too far behind to know whether it succeeded.";
+            Fail(id, new RaftKvException(message, WriteOutcome.Unknown) { Error = RaftKvError.Timeout });
         }
     }
 
-    /// <summary>Ends all calls, and refuses others until the next <see cref="Start"/>.</summary>
+    /// <summary>Ends all calls, and refuses others until <see cref="Resume"/>.</summary>
     public void Stop(RaftKvException reason)
     {
         List<ObjectCall<TState>> unsent = [];
-        (long Id, WriteOutcome Outcome)[] sent;
+        long[] sent;
         lock (_lock)
         {
             _refusal = reason;
             while (_queued.TryDequeue(out ObjectCall<TState>? call))
                 unsent.Add(Count(call, -1));
-            sent = [.. _sent.Select(static one => (one.Key, one.Value.WrittenAt is null ? WriteOutcome.Unknown : WriteOutcome.Applied))];
+            sent = [.. _sent.Keys];
         }
         unsent.ForEach(call => call.End(Copy(reason, WriteOutcome.NotApplied)));
-        foreach ((long id, WriteOutcome outcome) in sent)
-            Fail(id, Copy(reason, outcome));
+        // Even a command that is stored may throw, or be skipped.
+        foreach (long id in sent)
+            Fail(id, Copy(reason, WriteOutcome.Unknown));
     }
 
-    /// <summary>An exception for one caller, to which throwing adds his stack.</summary>
+    /// <summary>An exception for one caller, so that callers do not share a stack trace.</summary>
     public static RaftKvException Copy(RaftKvException reason, WriteOutcome outcome) =>
         new(reason.Message, outcome, reason.LeaderHint, reason.InnerException) { Error = reason.Error };
 
@@ -121,29 +152,93 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys)
     private async Task SendAsync()
     {
         while (TakeNext() is { } sent)
+            await WriteAsync(sent).InPlace();
+    }
+
+    private async ValueTask WriteAsync(Sent sent)
+    {
+        try
         {
-            try
-            {
-                byte[] key = keys.Entry(host.Signal.Revision, sent.Id);
-                ObjectEntry entry = sent.Calls[0].Command is null
-                    ? new ObjectEntry { Commands = [], Follows = sent.Calls[0].Revision }
-                    : new ObjectEntry { Commands = sent.Calls.ConvertAll(static call => (ReadOnlyMemory<byte>)call.Command) };
-                Transaction append = Transaction.When(Compare.Version(KeyRange.Single(key)).Equal(0))
-                    .Then(Operation.Put(key, entry.Write(key, !host.KeepsOldValues)), Operation.Put(keys.Counter.Start, default));
-                await host.Proposer.RunAsync<TransactionResult>(Operation.Nested(append), default).InPlace();
-                lock (_lock)
-                    sent.WrittenAt = host.Node.Time.GetTimestamp();
-            }
-            catch (RaftKvException odd) when (odd.Error is RaftKvError.Unspecified or RaftKvError.LeaseNotFound or RaftKvError.KeyNotFound)
-            {
-                // No sound member refuses such a write so. The others may have applied it.
-                Fail(sent.Id, Copy(odd, WriteOutcome.Unknown));
-            }
-            catch (Exception failure)
-            {
-                Fail(sent.Id, failure);
-            }
+            await AppendAsync(sent).InPlace();
         }
+        catch (RaftKvException odd) when (odd.Error is RaftKvError.Unspecified or RaftKvError.LeaseNotFound or RaftKvError.KeyNotFound)
+        {
+            // No sound member refuses such a write so. The others may have applied it.
+            Fail(sent.Id, Copy(odd, WriteOutcome.Unknown));
+        }
+        catch (RaftKvException unanswered) when (unanswered.Outcome == WriteOutcome.Applied)
+        {
+            // The transaction has run, but its condition may have failed.
+            Fail(sent.Id, Copy(unanswered, WriteOutcome.Unknown));
+        }
+        catch (Exception failure)
+        {
+            Fail(sent.Id, failure);
+        }
+    }
+
+    // The write takes effect only if no replica has declared itself since the commands were checked against the declarations.
+    private async ValueTask AppendAsync(Sent sent)
+    {
+        for (int attempt = 0; attempt < AttemptsMax; attempt++)
+        {
+            RosterView view = roster.Current;
+            if (view.HasOtherBuilds)
+                await new ReadThread(host.Node, default);
+            if (Admit(sent, view) is not { } entry)
+                return;
+            byte[] key = keys.Entry(host.Signal.Revision, sent.Id);
+            ReadOnlyMemory<byte> value = entry.Write(key, !host.KeepsOldValues);
+            Compare isNew = Compare.Version(KeyRange.Single(key)).Equal(0);
+            Transaction guarded = value.Length > host.PayloadBytesMax - GuardBytesMax
+                ? Transaction.When(isNew)
+                : Transaction.When(isNew, Compare.ModRevision(keys.Declarations).Less(view.Revision + 1));
+            if (!(await host.TransactAsync(guarded.Then(Operation.Put(key, value), Operation.Put(keys.Counter.Start, default))).InPlace()).Succeeded)
+            {
+                await new ReadThread(host.Node, default);
+                roster.Refresh();
+                continue;
+            }
+            lock (_lock)
+                sent.WrittenAt = host.Node.Time.GetTimestamp();
+            return;
+        }
+        throw Busy();
+    }
+
+    // Refuses the calls that a running replica could not read. Null if none is left.
+    private ObjectEntry? Admit(Sent sent, RosterView view)
+    {
+        ObjectCall<TState>[] calls;
+        lock (_lock)
+            calls = _sent.ContainsKey(sent.Id) ? [.. sent.Calls] : [];
+        Dictionary<ObjectCall<TState>, string> refused = [];
+        foreach (ObjectCall<TState> call in view.HasOtherBuilds ? calls : [])
+        {
+            if ((call.Command is { } command ? roster.FindRefusal(view, command) : roster.FindRefusal(view, call.Version)) is { } reason)
+                refused[call] = reason;
+        }
+        if (refused.Count > 0)
+        {
+            lock (_lock)
+            {
+                if (!_sent.ContainsKey(sent.Id))
+                    return null;
+                sent.Calls.RemoveAll(refused.ContainsKey);
+                foreach (ObjectCall<TState> call in refused.Keys)
+                    Count(call, -1);
+                if ((calls = [.. sent.Calls]).Length == 0)
+                    _sent.Remove(sent.Id);
+            }
+            foreach ((ObjectCall<TState> call, string reason) in refused)
+                call.End(new RaftKvException(reason, WriteOutcome.NotApplied) { Error = RaftKvError.FormatNotActive });
+        }
+        return calls switch
+        {
+            [] => null,
+            [{ Command: null } only] => new ObjectEntry { Commands = [], Follows = only.Revision, Version = only.Version },
+            _ => new ObjectEntry { Commands = Array.ConvertAll(calls, static call => (ReadOnlyMemory<byte>)call.Command) },
+        };
     }
 
     // Commands, or one checkpoint. Null when there is nothing, and then nobody is sending.
@@ -152,7 +247,7 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys)
         lock (_lock)
         {
             List<ObjectCall<TState>> calls = [];
-            long room = Math.Min(EntryBytesUsual, host.PayloadBytesMax);
+            long room = Math.Min(EntryBytesUsual, host.PayloadBytesMax - GuardBytesMax);
             while (_queued.TryPeek(out ObjectCall<TState>? call))
             {
                 if (call.IsOver)

@@ -1,6 +1,6 @@
 namespace RaftKv.Objects;
 
-/// <summary>A command, a query or a checkpoint that somebody waits for.</summary>
+/// <summary>A command, a query, a migration or a checkpoint that somebody waits for.</summary>
 internal abstract class ObjectCall<TState>
 {
     private CancellationTokenRegistration _cancellation;
@@ -10,6 +10,12 @@ internal abstract class ObjectCall<TState>
 
     /// <summary>For a checkpoint, <see cref="ObjectEntry.Follows"/>; for a query, the revision that it must see.</summary>
     public long Revision { get; init; }
+
+    /// <summary>For a migration, <see cref="ObjectEntry.Version"/>.</summary>
+    public int Version { get; init; }
+
+    /// <summary>The copy of the command that was read from <see cref="Command"/>.</summary>
+    public ICommand<TState>? Copy { get; init; }
 
     /// <summary>When it began to wait.</summary>
     public long Since { get; set; }

@@ -14,6 +14,20 @@ internal static partial class ObjectLog
     [LoggerMessage(202, LogLevel.Error, "{Warning}")]
     public static partial void NotSerialized(ILogger logger, string warning, Exception? cause);
 
-    [LoggerMessage(203, LogLevel.Warning, "The object '{Name}' could not store a snapshot or delete old commands, and tries again later: {Reason}")]
-    public static partial void SnapshotFailed(ILogger logger, string name, string reason);
+    [LoggerMessage(204, LogLevel.Warning, "The command at {Position} of the object '{Name}' succeeded on this replica, but is recorded as failed or "
+        + "skipped. The replica rebuilds its state without it.")]
+    public static partial void Overruled(ILogger logger, string name, string position);
+
+    [LoggerMessage(203, LogLevel.Warning, "The object '{Name}' could not {Action}, and tries again later: {Reason}")]
+    public static partial void UpkeepFailed(ILogger logger, string name, string action, string reason);
+
+    [LoggerMessage(205, LogLevel.Warning, "The command at {Position} of the object '{Name}' throws here, and no replica of the build that sent it "
+        + "runs any more. It is recorded as failed.")]
+    public static partial void Orphaned(ILogger logger, string name, string position, Exception? cause);
+
+    [LoggerMessage(206, LogLevel.Information, "The object '{Name}' was migrated to version {Version}.")]
+    public static partial void Migrated(ILogger logger, string name, int version);
+
+    [LoggerMessage(207, LogLevel.Warning, "{Warning}")]
+    public static partial void Warned(ILogger logger, string warning, Exception? cause);
 }

@@ -1,21 +1,30 @@
+using RaftKv.Diagnostics;
+
 namespace RaftKv.Objects;
 
 /// <summary>
 /// Runs a replica whenever the store moves, a query waits or a second has passed: on the member's read threads, one step at a time. So the
 /// application's code never holds up the store, no thread of the pool is needed, and a simulation stays on its thread.
 /// </summary>
-internal sealed class ObjectRunner<TState> : IDisposable
+internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
     where TState : class, new()
 {
-    private static readonly TimeSpan Tick = TimeSpan.FromSeconds(1);
+    /// <summary>The environment variable that lists objects which must not run, for a command that crashes the process.</summary>
+    private const string SuspendVariable = "RAFTKV_SUSPEND_OBJECTS";
+
+    private const int IdleTicksMin = 2;
+    private const int MemoryRetryTicks = 30;
 
     // A caller's thread waits no longer for the state; then its query is queued.
     private static readonly TimeSpan CallerPatience = TimeSpan.FromMilliseconds(1);
 
     private readonly ObjectHost _host;
+    private readonly ObjectHub _hub;
+    private readonly ObjectCodec<TState> _codec;
+    private readonly ObjectReader _reader;
+    private readonly Chore _withdrawing;
     private readonly string _name;
     private readonly Action _step;
-    private readonly ITimer _ticks;
     private readonly Lock _lock = new();
 
     // Each ends by its deadline at the latest.
@@ -25,27 +34,40 @@ internal sealed class ObjectRunner<TState> : IDisposable
     private bool _isOpen;
     private bool _isRunning;
     private bool _isDue;
+    private bool _isSending;
     private volatile RaftKvException? _closedBy;
     private volatile RaftKvException? _fault;
 
     // The store's count of restarts at the fault: another member's state in its place may be without the cause.
     private long _faultedAt;
 
-    // What is wrong with its keys, unlike what a build does not know, may pass: with the next snapshot, or by an operator's hand.
-    private volatile bool _isRetryDue;
-    private long _triedRevision;
+    // The store as it was at the last attempt to load, which tells whether another attempt can succeed.
+    private (long Revision, (long, long, long) Landmark, long Tick) _tried;
+    private long _checkedTick;
 
-    public ObjectRunner(ObjectHost host, ObjectKeys keys, IObjectSerializer<TState> serializer)
+    private long _tick;
+    private long _busyTick;
+
+    // The tick at which a parked replica has work again; 0 while it is not parked.
+    private long _parkedUntil;
+
+    public ObjectRunner(ObjectHub hub, ObjectKeys keys, ObjectCodec<TState> codec)
     {
-        (_host, _name, _step) = (host, keys.Name, Step);
-        Sender = new CommandSender<TState>(host, keys);
-        Replica = new ObjectReplica<TState>(host, keys, serializer, Sender);
-        _ticks = host.Node.Time.CreateTimer(static self => ((ObjectRunner<TState>)self!).Expire(), this, Tick, Tick);
-        host.Signal.Moved += Wake;
+        (_hub, _host, _codec, _name, _step) = (hub, hub.Host, codec, keys.Name, Step);
+        _reader = new ObjectReader(_host.Reader, keys);
+        _withdrawing = new Chore(_host, _name, "delete this replica's declaration", TimeSpan.Zero);
+        Replica = new ObjectReplica<TState>(hub, keys, codec, Wake);
+        hub.Add(this);
         _ = StartAsync();
     }
 
-    public CommandSender<TState> Sender { get; }
+    public string Name => _name;
+
+    public long Id => Replica.Roster.Replica;
+
+    public int? LatestVersion => Fault is null ? Replica.Roster.LatestVersion : null;
+
+    public CommandSender<TState> Sender => Replica.Sender;
 
     public ObjectReplica<TState> Replica { get; }
 
@@ -93,7 +115,37 @@ internal sealed class ObjectRunner<TState> : IDisposable
         }
     }
 
-    public void Dispose() => Close(new RaftKvException($"The object '{_name}' was closed.", WriteOutcome.NotApplied) { Error = RaftKvError.Stopped });
+    public void Dispose()
+    {
+        if (Close(new RaftKvException($"The object '{_name}' was closed.", WriteOutcome.NotApplied) { Error = RaftKvError.Stopped }))
+            new Chore(_host, _name, "delete this replica's declaration", TimeSpan.Zero).Start(Replica.Roster.WithdrawAsync);
+    }
+
+    // On the timer's thread, so that callers learn of their deadlines while an Apply hangs.
+    public void Tick(long tick)
+    {
+        Volatile.Write(ref _tick, tick);
+        if (tick < Volatile.Read(ref _parkedUntil) && !Sender.HasCalls && !Replica.Roster.IsInDoubt)
+            return;
+        Sender.Expire(Late);
+        FailQueries(null, query => _host.Node.Time.GetElapsedTime(query.Since) > _host.RequestTimeout);
+        Wake();
+    }
+
+    public ObjectFacts Describe() => Replica.Describe() with { Fault = Fault?.Message };
+
+    public string NameOf(ReadOnlySpan<byte> command) => _codec.NameOf(command);
+
+    public Task<StateBytes> ReadJsonAsync(CancellationToken cancellationToken)
+    {
+        ObjectCall<TState, StateBytes> call = new(null, (_, state) => StateBytes.Write(json => _codec.WriteJson(state, json)), _host.Waiting)
+        {
+            Revision = Math.Max(1, _host.Signal.Revision),
+        };
+        call.Observe(cancellationToken);
+        Query(call);
+        return call.Task;
+    }
 
     private async Task StartAsync()
     {
@@ -110,7 +162,7 @@ internal sealed class ObjectRunner<TState> : IDisposable
         }
     }
 
-    private void Wake()
+    public void Wake()
     {
         if (_host.Signal.ClosedBy is { } closedBy)
             CloseWithStore(closedBy);
@@ -130,7 +182,9 @@ internal sealed class ObjectRunner<TState> : IDisposable
         bool isBehind = false;
         try
         {
-            if (Fault is { } fault && !_isRetryDue)
+            if (Interlocked.Exchange(ref _parkedUntil, 0) != 0)
+                Replica.SkipTo(_hub.Unpark(this));
+            if (Fault is { } fault && !IsRetryDue(fault))
                 FailQueries(fault, static _ => true);
             else if (_closedBy is null)
                 isBehind = Advance();
@@ -149,6 +203,8 @@ internal sealed class ObjectRunner<TState> : IDisposable
             _isRunning = false;
             isBehind |= _isDue;
         }
+        if (_closedBy is { } reason)
+            EndDelegated(reason);
         if (isBehind)
             Wake();
     }
@@ -156,34 +212,87 @@ internal sealed class ObjectRunner<TState> : IDisposable
     private bool Advance()
     {
         (_fault, _faultedAt) = (Fault, _host.Signal.Restarts);
-        (_isRetryDue, _triedRevision) = (false, _host.Signal.Revision);
-        bool wasLoaded = Replica.IsLoaded;
-        bool hasChanged = Replica.Advance();
-        if (!wasLoaded)
+        if (!Replica.IsLoaded)
         {
-            _fault = null;
-            Sender.Start();
-            if (_closedBy is { } reason)
-                Sender.Stop(reason);
+            _tried = (_host.Signal.Revision, _reader.ReadLandmark(), Volatile.Read(ref _tick));
+            if (Environment.GetEnvironmentVariable(SuspendVariable)?.Split(',').Contains(_name) == true)
+                throw new NotSupportedException($"It is suspended by {SuspendVariable}. Restart without that variable to run it.");
         }
+        bool hasChanged = Replica.Advance();
+        if (!Replica.IsLoaded)
+        {
+            // It waits for the outcome of a command.
+            FailQueries(_fault, _ => _fault is not null);
+            return false;
+        }
+        if (Interlocked.Exchange(ref _fault, null) is not null)
+            Sender.Resume();
         if (hasChanged)
             TellChange();
-        foreach (ObjectCall<TState> query in TakeQueries(query => query.Revision <= Replica.Applied))
+        Replica.Maintain();
+        StartSender();
+        long served = Replica.Upgrades.HasJoined ? Replica.Applied : 0;
+        List<ObjectCall<TState>> ready = TakeQueries(query => query.Revision <= served);
+        foreach (ObjectCall<TState> query in ready)
         {
             if (!query.IsOver && !Replica.TryQuery(query, Timeout.InfiniteTimeSpan))
                 Query(query);
         }
-        Replica.Maintain();
+        ParkIfIdle(isBusy: hasChanged || ready.Count > 0);
         return Replica.Applied < _host.Signal.Revision;
+    }
+
+    private void StartSender()
+    {
+        if (!_isSending && Replica.Upgrades.HasJoined)
+        {
+            _isSending = true;
+            Sender.Start();
+        }
+        if (_closedBy is { } reason)
+            Sender.Stop(reason);
+    }
+
+    private void ParkIfIdle(bool isBusy)
+    {
+        long tick = Volatile.Read(ref _tick);
+        if (isBusy || Sender.HasCalls || _busyTick == 0)
+            _busyTick = tick;
+        if (tick - _busyTick < IdleTicksMin || Replica.Applied < _host.Signal.Revision)
+            return;
+        long idleTicks = (long)Math.Min(Replica.IdleFor.TotalSeconds, int.MaxValue);
+        lock (_lock)
+        {
+            if (idleTicks < IdleTicksMin || _queries.Count > 0 || _isDue)
+                return;
+        }
+        Volatile.Write(ref _parkedUntil, tick + idleTicks);
+        _hub.Park(this, Replica.Applied, Replica.LoadedAt);
+    }
+
+    // A fault may pass with a snapshot, a skipped command, repaired keys or free memory. That is checked once a second.
+    private bool IsRetryDue(RaftKvException fault)
+    {
+        long tick = Volatile.Read(ref _tick);
+        if (Interlocked.Exchange(ref _checkedTick, tick) == tick)
+            return false;
+        return (fault.GetBaseException() is OutOfMemoryException && tick - _tried.Tick >= MemoryRetryTicks)
+            || (_tried.Revision != _host.Signal.Revision
+                && (fault.InnerException is InvalidDataException { InnerException: null } || _tried.Landmark != _reader.ReadLandmark()));
     }
 
     private void Halt(Exception cause)
     {
         string message = $"The object '{_name}' has stopped on this replica; the store goes on. {cause.Message}";
         bool isNews = _fault?.Message != message;
+        ObjectFaults.Add(cause, () => Fault is not null && _closedBy is null);
         RaftKvException fault = _fault = new RaftKvException(message, WriteOutcome.NotApplied, null, cause) { Error = RaftKvError.Faulted };
+        _isSending = false;
         Replica.Unload();
         End(fault);
+        EndDelegated(fault);
+        if (_withdrawing.IsReady)
+            _withdrawing.Start(Replica.Roster.WithdrawAsync);
         if (isNews)
             ObjectLog.Stopped(_host.Logger, message, cause);
     }
@@ -191,29 +300,23 @@ internal sealed class ObjectRunner<TState> : IDisposable
     private void CloseWithStore(Exception reason) => Close(reason as RaftKvException
         ?? new RaftKvException("The store was closed.", WriteOutcome.NotApplied, null, reason) { Error = RaftKvError.Stopped });
 
-    private void Close(RaftKvException reason)
+    private bool Close(RaftKvException reason)
     {
         if (Interlocked.CompareExchange(ref _closedBy, reason, null) is not null)
-            return;
-        _host.Signal.Moved -= Wake;
-        _ticks.Dispose();
+            return false;
+        _hub.Remove(this);
         End(reason);
+        EndDelegated(reason);
+        return true;
     }
+
+    private void EndDelegated(RaftKvException reason) => Replica.Snapshots.EndDelegated(CommandSender<TState>.Copy(reason, WriteOutcome.Unknown));
 
     private void End(RaftKvException reason)
     {
         Sender.Stop(reason);
         FailQueries(reason, static _ => true);
         TellChange();
-    }
-
-    // On the timer's thread, so that callers hear of their deadlines while an Apply hangs.
-    private void Expire()
-    {
-        Sender.Expire(Late);
-        _isRetryDue = _fault?.InnerException is InvalidDataException { InnerException: null } && _triedRevision != _host.Signal.Revision;
-        FailQueries(null, query => _host.Node.Time.GetElapsedTime(query.Since) > _host.RequestTimeout);
-        Wake();
     }
 
     private RaftKvException Late() => _host.Node.Status.StopReason is { } notOpen

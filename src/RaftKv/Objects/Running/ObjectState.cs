@@ -1,129 +1,176 @@
 namespace RaftKv.Objects;
 
 /// <summary>
-/// The application's state on one replica, with what it takes to make it again: its bytes at some earlier point, and the commands since. For one
-/// thread at a time.
+/// The application's state on one replica, with what it takes to rebuild it: its bytes at an earlier point, and the commands since. For one thread
+/// at a time.
 /// </summary>
-/// <param name="serializer">Writes and reads the state and its commands.</param>
-/// <param name="diverged">Hears that the same commands have given another state.</param>
-internal sealed class ObjectState<TState>(IObjectSerializer<TState> serializer, Action diverged)
+/// <param name="codec">Writes and reads the state and its commands.</param>
+/// <param name="diverged">Is notified when the same commands have produced another state.</param>
+internal sealed class ObjectState<TState>(ObjectCodec<TState> codec, Action diverged)
     where TState : class, new()
 {
-    // With fewer commands since the bytes were taken, the next rollback is cheap without new ones.
-    private const int RebaseCommandsMin = 256;
-
     // With more, applying all of them twice would cost a busy object too much.
     private const int ReplayCheckCommandsMax = 4096;
 
-    private readonly List<ReadOnlyMemory<byte>> _since = [];
-    private byte[]? _base;
+    // A larger state is never in memory twice, unless its last snapshot failed.
+    private const int SmallBytesMax = 8 * 1024 * 1024;
 
-    /// <summary>The state, once it was loaded.</summary>
-    public TState Value { get; private set; } = null!;
+    // A step with a version is a migration.
+    private readonly List<(ReadOnlyMemory<byte> Command, int Version)> _since = [];
+    private StateBytes? _base;
+    private bool _isBaseOwn;
+    private bool _hasFailedRebase;
+    private TState? _value;
 
-    /// <summary>Begins anew.</summary>
+    /// <summary>The state. After a command has thrown it is rebuilt here.</summary>
+    public TState Value => _value ??= Replay();
+
+    public int Version => (Value as IVersionedState)?.Version ?? 0;
+
+    /// <summary>The paths of stored values that only a later build knows.</summary>
+    public SortedSet<string> Dropped { get; } = new(StringComparer.Ordinal);
+
+    /// <summary>The size of the commands that a rebuild applies; 0 while the state needs none.</summary>
+    public long RebuildBytes => _value is null ? _since.Sum(static step => (long)step.Command.Length) : 0;
+
+    /// <summary>Frees the memory of a state that is about to be loaded again.</summary>
+    public void Release()
+    {
+        (_value, _base) = (null, null);
+        _since.Clear();
+    }
+
     /// <param name="bytes">The state; null for a new one.</param>
     /// <exception cref="InvalidDataException">This build cannot read it.</exception>
-    public void Load(byte[]? bytes)
+    public void Load(StateBytes? bytes)
     {
-        _base = bytes;
-        _since.Clear();
-        Value = ReadBase();
+        Release();
+        Dropped.Clear();
+        (_base, _isBaseOwn) = (bytes, false);
+        _value = ReadBase();
     }
 
     /// <summary>Applies a command. One that throws changes nothing.</summary>
     /// <param name="bytes">The command.</param>
     /// <param name="call">Its call, which has read it already and takes the result; null if nobody waits here.</param>
+    /// <returns>What it threw; null if it succeeded.</returns>
     /// <exception cref="InvalidDataException">This build cannot read it.</exception>
-    public void Apply(ReadOnlyMemory<byte> bytes, ObjectCall<TState>? call)
+    public Exception? Apply(ReadOnlyMemory<byte> bytes, ObjectCall<TState>? call)
     {
-        ICommand<TState>? command = call is null ? ReadCommand(bytes) : null;
+        ICommand<TState> command = call?.Copy ?? ReadCommand(bytes);
+        TState state = Value;
         try
         {
-            command?.Apply(Value);
-            call?.Run(Value);
-            _since.Add(bytes);
+            (command as IValidatedCommand<TState>)?.Validate(state);
+            _value = null;
+            if (call is null)
+                command.Apply(state);
+            else
+                call.Run(state);
         }
-        catch (Exception thrown) when (IsSameEverywhere(thrown))
+        catch (Exception thrown)
         {
-            call?.Failure = thrown;
-            RollBack();
+            return thrown;
         }
+        _since.Add((bytes, 0));
+        _value = state;
+        return null;
+    }
+
+    /// <summary>Applies the migrations up to a version that the state lacks. If one throws, nothing changes.</summary>
+    /// <param name="version">The version, which this build knows.</param>
+    /// <param name="isRehearsal">Whether the result is discarded.</param>
+    /// <returns>What a migration threw; null if all succeeded.</returns>
+    public Exception? Migrate(int version, bool isRehearsal)
+    {
+        TState state = Value;
+        _value = null;
+        try
+        {
+            RunMigrations(state, version);
+        }
+        catch (Exception thrown)
+        {
+            return thrown;
+        }
+        if (!isRehearsal)
+        {
+            _since.Add((default, version));
+            _value = state;
+        }
+        return null;
     }
 
     /// <summary>
-    /// Serializes the state, and goes on with a copy that was read from those bytes. So all replicas have the very state that one has which starts
+    /// Serializes the state, and continues with a copy that was read from those bytes. All replicas then have exactly the state of one that starts
     /// from here, down to the order within dictionaries.
     /// </summary>
     /// <param name="replays">Whether the commands since the last time are applied to another copy too, which must come out the same.</param>
     /// <param name="failure">Why the state cannot be written and read again; it is unchanged then.</param>
-    /// <returns>The bytes; null on failure.</returns>
-    public byte[]? TryRebase(bool replays, out Exception? failure)
+    /// <returns>The bytes, and a function that compares another state with this one; null on failure.</returns>
+    public (StateBytes Bytes, Func<TState, StateDifference?> Compare)? TryRebase(bool replays, out Exception? failure)
     {
+        _ = Value;
         try
         {
-            byte[] bytes = serializer.WriteState(Value);
-            if (replays && _since.Count <= ReplayCheckCommandsMax && serializer.WriteState(Replay()) is var replayed
-                && !serializer.AreEqual(bytes, replayed))
+            (StateBytes bytes, Func<TState, StateDifference?> compare) = Capture();
+            bool isSmall = bytes.Length <= SmallBytesMax;
+            if (replays && isSmall && _since.Count <= ReplayCheckCommandsMax && Replay() is var replayed && compare(replayed) is not null
+                && !codec.WriteState(replayed).Hash.Span.SequenceEqual(bytes.Hash.Span))
             {
-                // If a query has changed the state, this one is right.
-                bytes = replayed;
+                // If a query has changed the state, the replayed one is right.
+                _value = replayed;
+                (bytes, compare) = Capture();
                 diverged();
             }
-            TState copy = serializer.ReadState(bytes);
-            if ((serializer as JsonObjectSerializer<TState>)?.FindLoss(Value, copy) is { } loss)
-                throw new InvalidDataException(loss);
-            if (!serializer.AreEqual(bytes, serializer.WriteState(copy)))
-                throw new InvalidDataException("It is another one after it was written and read, as a Stack is, which JSON turns round.");
+            if (!isSmall && !_hasFailedRebase)
+                _value = null;
+            TState copy = codec.ReadState(bytes, dropped: null);
+            if (compare(copy) is { } loss)
+                throw new InvalidDataException(loss.Advice);
             _since.Clear();
-            (Value, _base, failure) = (copy, bytes, null);
-            return bytes;
+            (_value, _base, _isBaseOwn, _hasFailedRebase, failure) = (copy, bytes, true, false, null);
+            return (bytes, compare);
         }
-        catch (Exception thrown) when (IsSameEverywhere(thrown))
+        catch (Exception thrown)
         {
-            failure = thrown;
+            (_hasFailedRebase, failure) = (true, thrown);
             return null;
         }
     }
 
-    /// <summary>Whether another replica's state differs from one of this replica. One that this build cannot read does not.</summary>
-    public bool Differs(byte[] own, byte[] other)
+    private static void RunMigrations(TState state, int version)
     {
-        try
+        IVersionedState versioned = (IVersionedState)state;
+        for (int next = versioned.Version + 1; next <= version; next++)
         {
-            // Written again by this build, which may have more members.
-            return !serializer.AreEqual(own, serializer.WriteState(serializer.ReadState(other)));
-        }
-        catch (Exception thrown) when (IsSameEverywhere(thrown))
-        {
-            return false;
+            versioned.MigrateTo(next);
+            versioned.Version = next;
         }
     }
 
-    // Lack of memory is this process's own: to go on without the command would split the replicas.
-    private static bool IsSameEverywhere(Exception thrown) => thrown is not OutOfMemoryException;
-
-    private void RollBack()
+    // In a method of its own, so that no local variable keeps a released state alive.
+    private (StateBytes Bytes, Func<TState, StateDifference?> Compare) Capture()
     {
-        Value = Replay();
-        // The next checkpoint reports a failure.
-        if (_since.Count >= RebaseCommandsMin)
-            TryRebase(replays: false, out _);
+        StateBytes bytes = codec.WriteState(Value);
+        return (bytes, codec.Remember(Value, bytes));
     }
 
     private TState Replay()
     {
         TState state = ReadBase();
-        for (int i = 0; i < _since.Count; i++)
+        foreach ((ReadOnlyMemory<byte> bytes, int version) in _since)
         {
-            ICommand<TState> command = ReadCommand(_since[i]);
+            ICommand<TState>? command = version == 0 ? ReadCommand(bytes) : null;
             try
             {
-                command.Apply(state);
+                if (command is null)
+                    RunMigrations(state, version);
+                command?.Apply(state);
             }
-            catch (Exception thrown) when (IsSameEverywhere(thrown))
+            catch (Exception thrown) when (thrown is not OutOfMemoryException)
             {
-                // It did not throw the first time. Beginning again without it would let such commands take time by their square.
+                // It did not throw the first time. Starting again without it would take quadratic time with many such commands.
                 diverged();
             }
         }
@@ -134,11 +181,11 @@ internal sealed class ObjectState<TState>(IObjectSerializer<TState> serializer, 
     {
         try
         {
-            return _base is null ? new TState() : serializer.ReadState(_base);
+            return _base is null ? new TState() : codec.ReadState(_base, _isBaseOwn ? null : Dropped);
         }
-        catch (Exception thrown) when (IsSameEverywhere(thrown))
+        catch (Exception thrown) when (thrown is not OutOfMemoryException)
         {
-            throw new InvalidDataException($"This build cannot read its state. Start one that can. {thrown.Message}", thrown);
+            throw new InvalidDataException($"This build cannot read its state. {thrown.Message}", thrown);
         }
     }
 
@@ -146,11 +193,11 @@ internal sealed class ObjectState<TState>(IObjectSerializer<TState> serializer, 
     {
         try
         {
-            return serializer.ReadCommand(bytes.Span);
+            return codec.ReadCommand(bytes, isOwn: false);
         }
-        catch (Exception thrown) when (IsSameEverywhere(thrown))
+        catch (Exception thrown) when (thrown is not OutOfMemoryException)
         {
-            throw new InvalidDataException($"This build cannot read one of its commands. Start one that can. {thrown.Message}", thrown);
+            throw new InvalidDataException($"This build cannot read one of its commands. {thrown.Message}", thrown);
         }
     }
 }

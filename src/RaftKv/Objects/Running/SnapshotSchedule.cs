@@ -7,6 +7,8 @@ internal sealed class SnapshotSchedule(TimeProvider time, TimeSpan requestTimeou
 {
     private const long LogBytesMin = 1024 * 1024;
 
+    private const long TightLogBytesMin = 64 * 1024;
+
     // What an entry costs beside its value.
     private const int EntryBytes = 128;
 
@@ -27,36 +29,52 @@ internal sealed class SnapshotSchedule(TimeProvider time, TimeSpan requestTimeou
     private long _stateBytes;
     private long _lastCommand;
     private long _snapshot;
+    private bool _isRequested;
 
     /// <summary>Whether the entries since the last checkpoint outweigh a snapshot, so that writing one at most doubles what is written.</summary>
-    public bool IsLogLong => _logBytes >= Math.Max(LogBytesMin, _stateBytes);
+    /// <param name="roomBytes">What the store still takes. The snapshot comes earlier if the entries would use up the room for it.</param>
+    public bool IsLogLong(long roomBytes) =>
+        _logBytes >= Math.Min(Math.Max(LogBytesMin, _stateBytes), Math.Max(Math.Max(TightLogBytesMin, _stateBytes / 8), roomBytes - _stateBytes));
 
-    /// <summary>The replica begins anew.</summary>
-    public void Reset()
+    /// <summary>Makes a snapshot due at once.</summary>
+    public void Request() => _isRequested = true;
+
+    /// <summary>Counts a rollback, which has replayed the log. After several of them a snapshot is cheaper than the next one.</summary>
+    public void NoteRollback(long replayedBytes) => _logBytes += replayedBytes / 8;
+
+    /// <summary>The replica has loaded the snapshot of a revision, or 0 for none.</summary>
+    public void Reset(long revision)
     {
-        _snapshots.Clear();
+        // Earlier snapshots keep their turn, or a replica that loads often would never delete entries.
+        if (revision < _snapshot)
+            _snapshots.Clear();
         (_snapshot, _logBytes, _stateBytes, _lastCommand) = (0, 0, 0, 0);
     }
 
     public void NoteCommands(KeyValue entry) => (_lastCommand, _logBytes) = (entry.ModRevision, _logBytes + entry.Value.Length + EntryBytes);
 
-    public void NoteCheckpoint() => (_logBytes, _checkpointAt) = (0, time.GetTimestamp());
+    // The interval grows also if the snapshot fails, because each attempt stays in the log and is repeated at every start.
+    public void NoteCheckpoint()
+    {
+        (_logBytes, _checkpointAt, _isRequested) = (0, time.GetTimestamp(), false);
+        _interval = _interval * 2 < IntervalMax ? _interval * 2 : IntervalMax;
+    }
 
     public void NoteSnapshot(SnapshotHeader header)
     {
         if (header.Revision == _snapshot)
             return;
         (_snapshot, _stateBytes) = (header.Revision, header.Length);
-        _interval = _interval * 2 < IntervalMax ? _interval * 2 : IntervalMax;
         _snapshots.Enqueue((header.Revision, time.GetTimestamp()));
     }
 
-    /// <summary>Whether commands have waited for a snapshot for long enough.</summary>
-    public bool IsSnapshotOld(bool leads)
-    {
-        TimeSpan waited = Waited(_checkpointAt, leads);
-        return _lastCommand > _snapshot && waited >= _interval && waited.TotalSeconds >= _stateBytes / BytesPerSecondMax;
-    }
+    /// <summary>How long until commands have waited for a snapshot for long enough; zero or less if they have.</summary>
+    public TimeSpan UntilSnapshot(bool leads) => _isRequested ? TimeSpan.Zero
+        : _lastCommand <= _snapshot ? TimeSpan.MaxValue
+        : TimeSpan.FromSeconds(Math.Max(_interval.TotalSeconds, _stateBytes / BytesPerSecondMax)) - Waited(_checkpointAt, leads);
+
+    /// <summary>Whether entries wait to be deleted.</summary>
+    public bool HasTruncations => _snapshots.Count > 0;
 
     /// <summary>The revision up to which entries may go now; 0 if that has been told before.</summary>
     public long TakeTruncation(bool leads)

@@ -9,6 +9,12 @@ internal sealed class ObjectChanges
     /// <summary>The entries to apply, in their order.</summary>
     public required IReadOnlyList<ObjectEntry> Entries { get; init; }
 
+    /// <summary>The commands that were recorded as failed.</summary>
+    public IReadOnlyList<CommandPosition> Failures { get; init; } = [];
+
+    /// <summary>Whether the schema or the replicas' declarations may have changed.</summary>
+    public bool HasDeclarations { get; init; }
+
     /// <summary>The newest snapshot that was met; null for none.</summary>
     public SnapshotHeader? Header { get; init; }
 
@@ -16,5 +22,5 @@ internal sealed class ObjectChanges
     public bool IsWhole { get; init; }
 
     /// <summary>The state of the snapshot to begin with; null for a new one.</summary>
-    public byte[]? State { get; init; }
+    public StateBytes? State { get; init; }
 }

@@ -2,17 +2,22 @@ using RaftKv.Commands;
 
 namespace RaftKv.Objects;
 
-/// <summary>One write to an object's log: the commands of several callers, or a checkpoint, at which every replica serializes its state.</summary>
+/// <summary>One write to an object's log: the commands of several callers, a migration, or a checkpoint for a snapshot.</summary>
 internal sealed class ObjectEntry
 {
     /// <summary>As <see cref="Follows"/>: whichever checkpoint is the last.</summary>
     public const long AnyCheckpoint = -1;
 
-    /// <summary>The commands; none for a checkpoint.</summary>
+    /// <summary>The commands; none for a checkpoint or a migration.</summary>
     public required IReadOnlyList<ReadOnlyMemory<byte>> Commands { get; init; }
 
     /// <summary>The revision of the checkpoint before this one, or 0. Of several that replicas ask for at once, the first counts.</summary>
     public long Follows { get; init; }
+
+    /// <summary>The version that a migration brings the state to; 0 for other entries.</summary>
+    public int Version { get; init; }
+
+    public bool IsCheckpoint => Commands.Count == 0 && Version == 0;
 
     /// <summary>The key and value that it was read from.</summary>
     public KeyValue? Source { get; private init; }
@@ -21,6 +26,11 @@ internal sealed class ObjectEntry
     public static ObjectEntry Read(KeyValue pair)
     {
         WireReader reader = ObjectValue.Open(pair);
+        if (reader.Format == ObjectValue.SecondFormat)
+        {
+            ObjectEntry migration = new() { Commands = [], Version = (int)reader.Varint(int.MaxValue), Source = pair };
+            return reader.Complete && migration.Version > 0 ? migration : throw ObjectValue.Foreign(pair.Key);
+        }
         ReadOnlyMemory<byte>[] commands = new ReadOnlyMemory<byte>[reader.Count(int.MaxValue)];
         for (int i = 0; i < commands.Length; i++)
             commands[i] = reader.Bytes();
@@ -28,12 +38,16 @@ internal sealed class ObjectEntry
         return reader.Complete ? new ObjectEntry { Commands = commands, Follows = follows, Source = pair } : throw ObjectValue.Foreign(pair.Key);
     }
 
-    public ReadOnlyMemory<byte> Write(ReadOnlySpan<byte> key, bool isTransient) => ObjectValue.Write(key, isTransient, writer =>
+    public ReadOnlyMemory<byte> Write(ReadOnlySpan<byte> key, bool isTransient) => Version > 0
+        ? ObjectValue.Write(key, isTransient: false, writer => writer.Varint(Version), isSecondFormat: true)
+        : ObjectValue.Write(key, isTransient, WriteCommands);
+
+    private void WriteCommands(WireWriter writer)
     {
         writer.Varint(Commands.Count);
         for (int i = 0; i < Commands.Count; i++)
             writer.Bytes(Commands[i].Span);
         if (Commands.Count == 0)
             writer.Fixed(Follows);
-    });
+    }
 }

@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging;
 using RaftKv.Calls;
 using RaftKv.Machine;
 using RaftKv.Node;
+using RaftKv.Transactions;
 
 namespace RaftKv.Objects;
 
@@ -31,9 +32,18 @@ internal sealed class ObjectHost
 
     public required Func<long> StoreBytesUsed { get; init; }
 
+    /// <summary>The size from which the store refuses puts; 0 for none.</summary>
+    public required long QuotaBytes { get; init; }
+
     /// <summary>Tells the cluster what keeps objects from filling the history, given how large the store was. It may be called again.</summary>
     public required Func<long, Task> LimitHistoryAsync { get; init; }
 
     /// <summary>The most that one command or chunk may have: a request, less the keys and what frames them.</summary>
     public int PayloadBytesMax => Proposer.RequestBytesMax - 384;
+
+    /// <summary>How many more bytes the store takes.</summary>
+    public long RoomBytes => QuotaBytes == 0 ? long.MaxValue : QuotaBytes - StoreBytesUsed();
+
+    public ValueTask<TransactionResult> TransactAsync(Transaction transaction) =>
+        Proposer.RunAsync<TransactionResult>(Operation.Nested(transaction), default);
 }

@@ -10,8 +10,11 @@ internal sealed class ObjectKeys
 
     private const int NameLengthMax = 64;
     private const int RevisionDigits = 12;
+    private const int IdDigits = 16;
 
     private readonly string _entries;
+    private readonly string _failures;
+    private readonly string _declarations;
     private readonly string _chunks;
 
     /// <exception cref="ArgumentException">The name is none.</exception>
@@ -24,6 +27,10 @@ internal sealed class ObjectKeys
         Header = KeyRange.Single($"{Root}{name}/h");
         Counter = KeyRange.Single($"{Root}{name}/n");
         Entries = KeyRange.Prefix(_entries);
+        (_failures, _declarations) = ($"{Root}{name}/f", $"{Root}{name}/m");
+        (Failures, Declarations, Chunks) = (KeyRange.Prefix(_failures), KeyRange.Prefix(_declarations), KeyRange.Prefix(_chunks));
+        Schema = KeyRange.Single($"{Root}{name}/k");
+        HeaderAndDeclarations = KeyRange.Between(Header.Start, Counter.Start);
         Followed = KeyRange.Between(Entries.Start, Counter.End!.Value);
     }
 
@@ -38,13 +45,39 @@ internal sealed class ObjectKeys
     /// <summary>All entries. Their order is that of their revisions, which is only about that of their keys.</summary>
     public KeyRange Entries { get; }
 
-    /// <summary>The entries, the header and the counter.</summary>
+    /// <summary>The records of commands that failed.</summary>
+    public KeyRange Failures { get; }
+
+    /// <summary>The key of the stored <see cref="ObjectSchema"/>.</summary>
+    public KeyRange Schema { get; }
+
+    /// <summary>What each replica knows.</summary>
+    public KeyRange Declarations { get; }
+
+    /// <summary>The header, the schema and the declarations: all that decides whether a replica may store a snapshot.</summary>
+    public KeyRange HeaderAndDeclarations { get; }
+
+    public KeyRange Chunks { get; }
+
+    /// <summary>All keys but the chunks.</summary>
     public KeyRange Followed { get; }
 
     /// <summary>The key of a new entry.</summary>
     /// <param name="seen">A revision that its writer has seen, so one before its own.</param>
-    /// <param name="id">A number that no other entry has.</param>
-    public byte[] Entry(long seen, long id) => KeyRange.Bytes($"{_entries}{seen:x12}{id:x16}");
+    /// <param name="id">A number that no other entry has. Its top 16 bits are the writer's build.</param>
+    /// <remarks>The leading zero of the id tells the entry from one of release 4ad1ca47, which reads it all the same.</remarks>
+    public byte[] Entry(long seen, long id) => KeyRange.Bytes($"{_entries}{seen:x12}0{id:x16}");
+
+    /// <summary>The build that wrote an entry; null for release 4ad1ca47, which records no failures.</summary>
+    public ushort? BuildOf(ReadOnlySpan<byte> key) =>
+        key.Length > _entries.Length + RevisionDigits + IdDigits ? Objects.Declaration.BuildOf(IdOf(key)) : null;
+
+    public byte[] Failure(long revision, long id) => KeyRange.Bytes($"{_failures}{revision:x12}{id:x16}");
+
+    /// <summary>The records of failures in the entries from one revision to another, both included.</summary>
+    public KeyRange FailuresOf(long first, long last) => KeyRange.Between($"{_failures}{first:x12}", $"{_failures}{last + 1:x12}");
+
+    public byte[] Declaration(long member, long replica) => KeyRange.Bytes($"{_declarations}{member:x16}{replica:x16}");
 
     /// <summary>The id in the key of an entry.</summary>
     public long IdOf(ReadOnlySpan<byte> key) =>
@@ -56,6 +89,8 @@ internal sealed class ObjectKeys
     public byte[] Chunk(long revision, int index) => KeyRange.Bytes($"{_chunks}{revision:x12}{index:x8}");
 
     public KeyRange ChunksOf(long revision) => KeyRange.Prefix($"{_chunks}{revision:x12}");
+
+    public KeyRange ChunksBetween(long first, long last) => KeyRange.Between($"{_chunks}{first:x12}", $"{_chunks}{last + 1:x12}");
 
     public KeyRange ChunksBefore(long revision) => KeyRange.Between(_chunks, $"{_chunks}{revision:x12}");
 }

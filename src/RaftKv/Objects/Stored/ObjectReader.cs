@@ -1,4 +1,3 @@
-using System.Security.Cryptography;
 using RaftKv.Calls;
 using RaftKv.Machine;
 using RaftKv.Storage.Mvcc;
@@ -27,9 +26,33 @@ internal sealed class ObjectReader(StoreReader reader, ObjectKeys keys)
         return (applied + 1 < view.CompactedRevision ? ReadKeys(view, applied, count) : ReadHistory(view, applied, count)) ?? ReadAll(view);
     });
 
-    /// <summary>The state of a snapshot; null if another has taken its place.</summary>
-    public byte[]? ReadState(long revision) =>
-        reader.Read(view => Header(view) is { } header && header.Revision == revision ? State(view, header) : null);
+    public SnapshotHeader? ReadHeader() => reader.Read(Header);
+
+    /// <summary>The failures that are recorded for the entries from one revision to another, both included.</summary>
+    public CommandPosition[] ReadFailures(long first, long last) => reader.Read(view => Failures(view, keys.FailuresOf(first, last), 0));
+
+    /// <summary>The entries that the snapshot does not include, with the failures among them.</summary>
+    public (ObjectEntry[] Entries, CommandPosition[] Failures) ReadLog() =>
+        reader.Read(view => (EntriesAfter(view, Header(view)?.Revision ?? 0), Failures(view, keys.Failures, 0)));
+
+    /// <summary>The schema and the declarations, with the revision at which they were read.</summary>
+    public (KeyValue? Schema, KeyValue[] Declarations, long Revision) ReadDeclarations() => reader.Read(view =>
+        (Pairs(view, keys.Schema, RangeOptions.Default).FirstOrDefault(), Pairs(view, keys.Declarations, RangeOptions.Default), view.Revision));
+
+    /// <summary>A value that changes when a replica that has stopped may be able to continue: with a snapshot, a skip or a deletion.</summary>
+    public (long, long, long) ReadLandmark() => reader.Read(view => (
+        Pairs(view, KeyRange.Between(keys.Failures.Start, keys.Declarations.Start), new RangeOptions { KeysOnly = true })
+            .Select(static pair => pair.ModRevision).DefaultIfEmpty().Max(),
+        Counter(view)?.CreateRevision ?? 0,
+        Pairs(view, keys.Schema, new RangeOptions { KeysOnly = true }).FirstOrDefault()?.CreateRevision ?? 0));
+
+    /// <summary>The latest revision at which a chunk was written that is not part of the snapshot; 0 if there is no such chunk.</summary>
+    public long ReadStrayChunks() => reader.Read(view =>
+    {
+        KeyRange kept = keys.ChunksOf(Header(view)?.Revision ?? 0);
+        return Pairs(view, keys.Chunks, new RangeOptions { KeysOnly = true }).Where(chunk => !kept.Contains(chunk.Key.Span))
+            .Select(static chunk => chunk.ModRevision).DefaultIfEmpty().Max();
+    });
 
     private ObjectChanges ReadAll(MvccReadTransaction view)
     {
@@ -40,6 +63,7 @@ internal sealed class ObjectReader(StoreReader reader, ObjectKeys keys)
         return new ObjectChanges
         {
             Revision = view.Revision, Entries = entries, Header = header, IsWhole = true, State = header is null ? null : State(view, header),
+            Failures = Failures(view, keys.Failures, 0), HasDeclarations = true,
         };
     }
 
@@ -51,7 +75,9 @@ internal sealed class ObjectReader(StoreReader reader, ObjectKeys keys)
             FromRevision = applied + 1, Key = keys.Followed.Start, RangeEnd = keys.Followed.End!.Value, BytesMax = ChangeBytesMax,
         });
         List<ObjectEntry> entries = [];
+        List<CommandPosition> failures = [];
         SnapshotHeader? header = null;
+        bool hasDeclarations = false;
         long counted = count;
         foreach (StoreChange change in read.Changes)
         {
@@ -62,6 +88,10 @@ internal sealed class ObjectReader(StoreReader reader, ObjectKeys keys)
                     return null;
                 counted = change.Current.Version;
             }
+            else if (keys.Declarations.Contains(key) || keys.Schema.Contains(key))
+            {
+                hasDeclarations = true;
+            }
             // The value of an entry that has been deleted since may have left the history.
             else if (change.Kind == ChangeKind.Put && !change.Current.Value.IsEmpty)
             {
@@ -69,11 +99,16 @@ internal sealed class ObjectReader(StoreReader reader, ObjectKeys keys)
                     header = SnapshotHeader.Read(Queries.Pair(change.Current));
                 else if (keys.Entries.Contains(key))
                     entries.Add(ObjectEntry.Read(Queries.Pair(change.Current)));
+                else if (keys.Failures.Contains(key))
+                    failures.AddRange(FailureRecord.Read(Queries.Pair(change.Current)));
             }
         }
         return read.Status == RevisionStatus.Compacted || count + entries.Count != counted
             ? null
-            : new ObjectChanges { Revision = read.NextRevision - 1, Entries = entries, Header = header };
+            : new ObjectChanges
+            {
+                Revision = read.NextRevision - 1, Entries = entries, Header = header, Failures = failures, HasDeclarations = hasDeclarations,
+            };
     }
 
     // The history was compacted, but the entries may all be there as keys.
@@ -84,8 +119,15 @@ internal sealed class ObjectReader(StoreReader reader, ObjectKeys keys)
         bool wasDeleted = count > 0 && counter?.CreateRevision > applied;
         return wasDeleted || count + entries.Length != (counter?.Version ?? 0)
             ? null
-            : new ObjectChanges { Revision = view.Revision, Entries = entries, Header = Header(view) };
+            : new ObjectChanges
+            {
+                Revision = view.Revision, Entries = entries, Header = Header(view), Failures = Failures(view, keys.Failures, applied),
+                HasDeclarations = true,
+            };
     }
+
+    private static CommandPosition[] Failures(MvccReadTransaction view, KeyRange range, long after) =>
+        [.. Pairs(view, range, new RangeOptions { ModRevisionMin = after + 1 }).SelectMany(FailureRecord.Read)];
 
     private ObjectEntry[] EntriesAfter(MvccReadTransaction view, long revision) =>
     [
@@ -98,16 +140,13 @@ internal sealed class ObjectReader(StoreReader reader, ObjectKeys keys)
     private SnapshotHeader? Header(MvccReadTransaction view) =>
         Pairs(view, keys.Header, RangeOptions.Default) is [var pair] ? SnapshotHeader.Read(pair) : null;
 
-    private byte[] State(MvccReadTransaction view, SnapshotHeader header)
+    private StateBytes State(MvccReadTransaction view, SnapshotHeader header)
     {
-        byte[] state = new byte[header.Length];
-        int length = 0;
-        for (int index = 0; Pairs(view, KeyRange.Single(keys.Chunk(header.Revision, index)), RangeOptions.Default) is [var pair]; index++)
-        {
-            ReadOnlyMemory<byte> chunk = ObjectValue.Open(pair).Bytes();
-            length += chunk.TryCopyTo(state.AsMemory(length)) ? chunk.Length : 0;
-        }
-        return header.Hash.Span.SequenceEqual(SHA256.HashData(state))
+        List<ReadOnlyMemory<byte>> chunks = [];
+        while (Pairs(view, KeyRange.Single(keys.Chunk(header.Revision, chunks.Count)), RangeOptions.Default) is [var pair])
+            chunks.Add(ObjectValue.Open(pair).Bytes());
+        StateBytes state = header.IsCompressed ? new StateBytes(chunks).Decompress() : new StateBytes(chunks);
+        return header.Hash.Span.SequenceEqual(state.Hash.Span)
             ? state
             : throw new InvalidDataException($"Keys of its snapshot were deleted from {keys.ChunksOf(header.Revision)}. Restore a backup.");
     }

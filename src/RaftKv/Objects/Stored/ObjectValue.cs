@@ -8,17 +8,20 @@ namespace RaftKv.Objects;
 /// <summary>What frames every value of an object: its format, whether it leaves the history when deleted, and a checksum with its key.</summary>
 internal static class ObjectValue
 {
+    /// <summary>The format of values that release 4ad1ca47 must refuse: migrations, and snapshots that are migrated or compressed.</summary>
+    public const byte SecondFormat = 2;
+
     private const byte Format = 1;
     private const int FrameBytes = 6;
 
     /// <summary>What values begin with that are not kept in the history.</summary>
     public static ReadOnlyMemory<byte> Transient { get; } = new byte[] { Format, 1 };
 
-    public static ReadOnlyMemory<byte> Write(ReadOnlySpan<byte> key, bool isTransient, Action<WireWriter> body)
+    public static ReadOnlyMemory<byte> Write(ReadOnlySpan<byte> key, bool isTransient, Action<WireWriter> body, bool isSecondFormat = false)
     {
         ReadOnlyMemory<byte> value = WireWriter.Write(writer =>
         {
-            writer.Byte(Format);
+            writer.Byte(isSecondFormat ? SecondFormat : Format);
             writer.Flag(isTransient);
             for (int i = 0; i < sizeof(uint); i++)
                 writer.Byte(0);
@@ -33,8 +36,9 @@ internal static class ObjectValue
     public static WireReader Open(KeyValue pair)
     {
         ReadOnlySpan<byte> value = pair.Value.Span;
-        return value is [Format, _, _, _, _, _, ..] && BinaryPrimitives.ReadUInt32LittleEndian(value[2..]) == Checksum(pair.Key.Span, value)
-            ? new WireReader(pair.Value[FrameBytes..])
+        return value is [Format or SecondFormat, _, _, _, _, _, ..]
+            && BinaryPrimitives.ReadUInt32LittleEndian(value[2..]) == Checksum(pair.Key.Span, value)
+            ? new WireReader(pair.Value[FrameBytes..]) { Format = value[0] }
             : throw Foreign(pair.Key);
     }
 

@@ -3,7 +3,7 @@ using RaftKv.Commands;
 namespace RaftKv.Objects;
 
 /// <summary>Says which snapshot of an object counts.</summary>
-internal sealed class SnapshotHeader
+internal sealed record SnapshotHeader
 {
     /// <summary>The revision of the checkpoint whose state it is.</summary>
     public required long Revision { get; init; }
@@ -17,6 +17,15 @@ internal sealed class SnapshotHeader
     /// <summary>SHA-256 of the state.</summary>
     public required ReadOnlyMemory<byte> Hash { get; init; }
 
+    /// <summary>The state's <see cref="IVersionedState.Version"/>.</summary>
+    public int Version { get; init; }
+
+    /// <summary>Whether the chunks hold the state compressed by Deflate.</summary>
+    public bool IsCompressed { get; init; }
+
+    /// <summary>The revision at which the header was stored.</summary>
+    public long StoredAt { get; private init; }
+
     /// <exception cref="InvalidDataException">It is none.</exception>
     public static SnapshotHeader Read(KeyValue pair)
     {
@@ -24,15 +33,26 @@ internal sealed class SnapshotHeader
         SnapshotHeader header = new()
         {
             Revision = reader.Fixed(), Count = reader.Fixed(), Length = (int)reader.Varint(Array.MaxLength), Hash = reader.Bytes(),
+            StoredAt = pair.ModRevision,
         };
+        if (reader.Format == ObjectValue.SecondFormat)
+            header = header with { Version = (int)reader.Varint(int.MaxValue), IsCompressed = reader.Flag() };
         return reader.Complete ? header : throw ObjectValue.Foreign(pair.Key);
     }
 
-    public ReadOnlyMemory<byte> Write(ReadOnlySpan<byte> key) => ObjectValue.Write(key, isTransient: false, writer =>
+    public ReadOnlyMemory<byte> Write(ReadOnlySpan<byte> key) => ObjectValue.Write(key, isTransient: false, WriteBody, IsSecondFormat);
+
+    private bool IsSecondFormat => Version > 0 || IsCompressed;
+
+    private void WriteBody(WireWriter writer)
     {
         writer.Fixed(Revision);
         writer.Fixed(Count);
         writer.Varint(Length);
         writer.Bytes(Hash.Span);
-    });
+        if (!IsSecondFormat)
+            return;
+        writer.Varint(Version);
+        writer.Flag(IsCompressed);
+    }
 }

@@ -1,4 +1,3 @@
-using System.Security.Cryptography;
 using RaftKv.Calls;
 using RaftKv.Commands;
 using RaftKv.Transactions;
@@ -6,12 +5,14 @@ using RaftKv.Transactions;
 namespace RaftKv.Objects;
 
 /// <summary>Stores the snapshots of an object, and deletes the entries that they hold. Any replica may do either at any time.</summary>
-/// <remarks>Calls throw <see cref="RaftKvException"/> as writes do. What they leave half done, the next snapshot clears away.</remarks>
+/// <remarks>Calls throw <see cref="RaftKvException"/> as writes do.</remarks>
 internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
 {
     private const int ChunkBytesMax = 256 * 1024;
     private const int EntriesAtOnce = 1024;
+    private const int CommitAttemptsMax = 16;
 
+    private readonly ObjectReader _reader = new(host.Reader, keys);
     private volatile bool _hasLimitedHistory;
     private long? _storeBytes;
 
@@ -21,35 +22,50 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
     /// </summary>
     public void NoteOwnEntry() => _storeBytes ??= host.StoreBytesUsed();
 
+    /// <summary>Whether the store has room for a snapshot beside the present one. Writing it anyway would raise the alarm for all writers.</summary>
+    public bool HasRoomFor(StateBytes state) => host.RoomBytes > state.Length + (state.Length / 16);
+
     /// <summary>Stores the state of a checkpoint in place of the snapshot before it, unless a later one is there.</summary>
     /// <param name="checkpoint">The checkpoint's entry.</param>
-    /// <param name="count">How many entries there have been, with that one.</param>
-    /// <param name="state">The state there.</param>
-    public async Task WriteAsync(KeyValue checkpoint, long count, ReadOnlyMemory<byte> state)
+    /// <param name="header">The header to store.</param>
+    /// <param name="state">The contents of the chunks.</param>
+    /// <param name="approve">Gets the present header, and throws if the snapshot must not replace it any more.</param>
+    public async Task WriteAsync(KeyValue checkpoint, SnapshotHeader header, StateBytes state, Action<SnapshotHeader?> approve)
     {
-        long revision = checkpoint.ModRevision;
         if (!_hasLimitedHistory && host.Node.Status.ActiveFormat.Machine >= MachineFormat.Second)
         {
             await host.LimitHistoryAsync(_storeBytes ?? host.StoreBytesUsed()).InPlace();
             _hasLimitedHistory = true;
         }
-        int chunkBytes = Math.Min(ChunkBytesMax, host.PayloadBytesMax);
-        for (int index = 0; index == 0 || (long)index * chunkBytes < state.Length; index++)
+        bool isStored = false;
+        try
         {
-            ReadOnlyMemory<byte> rest = state[(index * chunkBytes)..];
-            byte[] key = keys.Chunk(revision, index);
-            ReadOnlyMemory<byte> chunk =
-                ObjectValue.Write(key, !host.KeepsOldValues, writer => writer.Bytes(rest.Span[..Math.Min(chunkBytes, rest.Length)]));
-            await host.Proposer.RunAsync(PutCommand.Of(key, chunk, null), default).InPlace();
+            await WriteChunksAsync(header.Revision, state).InPlace();
+            isStored = await TryCommitAsync(checkpoint, header, approve).InPlace();
         }
-        // What follows a write runs on the member's own threads, which must not be held up.
-        await new ReadThread(host.Node, default);
-        SnapshotHeader header = new() { Revision = revision, Count = count, Length = state.Length, Hash = SHA256.HashData(state.Span) };
-        if (!await TryCommitAsync(checkpoint, header).InPlace())
-            await TransactAsync(Transaction.Always(Operation.Delete(keys.ChunksOf(revision)))).InPlace();
+        finally
+        {
+            if (!isStored)
+                await DeleteStrayChunksAsync(header.Revision, header.Revision).InPlace();
+        }
     }
 
-    /// <summary>Deletes the entries up to the revision of a snapshot that was stored.</summary>
+    /// <summary>Deletes the chunks of checkpoints between two revisions, unless they are the snapshot. A writer then fails to commit them.</summary>
+    public async Task DeleteStrayChunksAsync(long first, long last)
+    {
+        await new ReadThread(host.Node, default);
+        SnapshotHeader? present = _reader.ReadHeader();
+        long kept = present?.Revision ?? 0;
+        Operation[] deletions =
+        [
+            .. new[] { (First: first, Last: Math.Min(last, kept - 1)), (First: Math.Max(first, kept + 1), Last: last) }
+                .Where(static part => part.First <= part.Last).Select(part => Operation.Delete(keys.ChunksBetween(part.First, part.Last))),
+        ];
+        if (deletions.Length > 0)
+            await host.TransactAsync(Transaction.When(Compare.ModRevision(keys.Header).Equal(present?.StoredAt ?? 0)).Then(deletions)).InPlace();
+    }
+
+    /// <summary>Deletes the entries up to the revision of a stored snapshot, and then the records of their failures.</summary>
     public async Task TruncateAsync(long revision)
     {
         for (KeyRange rest = keys.EntriesUpTo(revision); ;)
@@ -57,38 +73,60 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
             await new ReadThread(host.Node, default);
             IReadOnlyList<KeyValue> page = host.Reader.Page(rest, revision: 0, EntriesAtOnce, keysOnly: true).Items;
             if (page.Count == 0)
-                return;
+                break;
             KeyValue[] run = [.. page.SkipWhile(entry => entry.ModRevision > revision).TakeWhile(entry => entry.ModRevision <= revision)];
             rest = rest.After(run.Length == 0 ? page[^1].Key : run[^1].Key);
             if (run.Length == 0)
                 continue;
             // A writer that is far behind may put a new entry among these at any moment.
             KeyRange held = KeyRange.Between(run[0].Key, rest.Start);
-            await TransactAsync(Transaction.When(Compare.ModRevision(held).Less(revision + 1)).Then(Operation.Delete(held))).InPlace();
+            await host.TransactAsync(Transaction.When(Compare.ModRevision(held).Less(revision + 1)).Then(Operation.Delete(held))).InPlace();
+        }
+        if (host.Reader.Count(keys.FailuresOf(0, revision), revision: 0) > 0)
+            await host.TransactAsync(Transaction.Always(Operation.Delete(keys.FailuresOf(0, revision)))).InPlace();
+    }
+
+    private async Task WriteChunksAsync(long revision, StateBytes state)
+    {
+        byte[] buffer = new byte[Math.Clamp(state.Length, 1, Math.Min(ChunkBytesMax, host.PayloadBytesMax))];
+        using Stream input = state.Open();
+        for (int index = 0; index == 0 || (long)index * buffer.Length < state.Length; index++)
+        {
+            int length = input.ReadAtLeast(buffer, buffer.Length, throwOnEndOfStream: false);
+            byte[] key = keys.Chunk(revision, index);
+            ReadOnlyMemory<byte> chunk = ObjectValue.Write(key, !host.KeepsOldValues, writer => writer.Bytes(buffer.AsSpan(0, length)));
+            await host.Proposer.RunAsync(PutCommand.Of(key, chunk, null), default).InPlace();
         }
     }
 
-    // Each turn but the last is lost to an older snapshot, of which there are few. The checkpoint must be in the store as this replica saw it: not
+    // The commit takes effect only if nothing that was approved has changed. The checkpoint must be in the store as this replica saw it: not
     // deleted with its object, and not moved by a write that this member alone has missed.
-    private async Task<bool> TryCommitAsync(KeyValue checkpoint, SnapshotHeader header)
+    private async Task<bool> TryCommitAsync(KeyValue checkpoint, SnapshotHeader header, Action<SnapshotHeader?> approve)
     {
         Compare isSeenRight = Compare.ModRevision(KeyRange.Single(checkpoint.Key)).Equal(header.Revision);
-        Compare hasChunks = Compare.Version(KeyRange.Single(keys.Chunk(header.Revision, 0))).Greater(0);
-        for (KeyValue? present = host.Reader.Get(keys.Header.Start.Span); present is null || SnapshotHeader.Read(present).Revision < header.Revision;)
+        byte[] firstChunk = keys.Chunk(header.Revision, 0);
+        for (int attempt = 0; attempt < CommitAttemptsMax; attempt++)
         {
-            long known = present?.ModRevision ?? 0;
-            TransactionResult result = await TransactAsync(Transaction.When(Compare.ModRevision(keys.Header).Equal(known), isSeenRight, hasChunks)
-                .Then(Operation.Put(keys.Header.Start, header.Write(keys.Header.Start.Span)), Operation.Delete(keys.ChunksBefore(header.Revision)))
-                .Else(Operation.Range(keys.Header))).InPlace();
-            if (result.Succeeded)
-                return true;
-            present = ((RangeResult)result.Results[0]).Items is [var other] ? other : null;
-            if ((present?.ModRevision ?? 0) == known)
+            // What follows a write runs on the member's own threads, which must not be held up.
+            await new ReadThread(host.Node, default);
+            long seen = host.Signal.Revision;
+            SnapshotHeader? present = _reader.ReadHeader();
+            if (present?.Revision >= header.Revision)
+                return false;
+            if (host.Reader.Get(checkpoint.Key.Span)?.ModRevision != header.Revision || host.Reader.Get(firstChunk) is null)
                 break;
+            approve(present);
+            Transaction commit = Transaction.When(
+                    isSeenRight, Compare.Version(KeyRange.Single(firstChunk)).Greater(0),
+                    Compare.ModRevision(keys.HeaderAndDeclarations).Less(seen + 1),
+                    Compare.ModRevision(keys.FailuresOf(0, header.Revision)).Less(seen + 1))
+                .Then(Operation.Put(keys.Header.Start, header.Write(keys.Header.Start.Span)), Operation.Delete(keys.ChunksBefore(header.Revision)));
+            if ((await host.TransactAsync(commit).InPlace()).Succeeded)
+                return true;
         }
-        return false;
+        throw new RaftKvException($"The object '{keys.Name}' changed while its snapshot was stored; try again.", WriteOutcome.NotApplied)
+        {
+            Error = RaftKvError.Busy,
+        };
     }
-
-    private ValueTask<TransactionResult> TransactAsync(Transaction transaction) =>
-        host.Proposer.RunAsync<TransactionResult>(Operation.Nested(transaction), default);
 }

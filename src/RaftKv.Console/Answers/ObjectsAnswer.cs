@@ -1,0 +1,12 @@
+using RaftKv.Diagnostics;
+
+namespace RaftKv.WebConsole.Answers;
+
+/// <summary>The replicas of all replicated objects.</summary>
+/// <param name="Replicas">Those that the members have listed.</param>
+/// <param name="Unlisted">The number of further replicas.</param>
+/// <param name="MayRead">Whether the user may read states, warnings and faults.</param>
+internal sealed record ObjectsAnswer(IReadOnlyList<ReplicaAnswer> Replicas, int Unlisted, bool MayRead);
+
+/// <summary>A replica, with the name of its member.</summary>
+internal sealed record ReplicaAnswer(string Member, ObjectFacts Facts);

@@ -1,0 +1,129 @@
+using System.Buffers;
+using System.Text;
+using System.Text.Json;
+
+namespace RaftKv.Objects;
+
+/// <summary>Stores the state as JSON, and a command as its name, a space and its JSON.</summary>
+internal sealed class JsonCodec<TState>(JsonContract<TState> contract) : ObjectCodec<TState>(contract.Context)
+    where TState : class, new()
+{
+    private const byte Space = (byte)' ';
+
+    private readonly JsonDocumentOptions _reading = new() { MaxDepth = contract.State.Options.MaxDepth };
+    private volatile JsonAdapter _adapter = new(contract.Schema, null, contract.State.Options.PropertyNameCaseInsensitive);
+
+    public override ObjectSchema Schema => contract.Schema;
+
+    public override ReadOnlyMemory<byte> SchemaBytes => contract.SchemaBytes;
+
+    public override string? Risks => contract.Risks;
+
+    public override void Use(ObjectSchema? stored)
+    {
+        if (stored is not null)
+            Schema.RequireSameNumbers(stored);
+        _adapter = new JsonAdapter(Schema, stored, contract.State.Options.PropertyNameCaseInsensitive);
+    }
+
+    public override byte[] WriteCommand(ICommand<TState> command)
+    {
+        JsonCommand known = contract.CommandOfType.GetValueOrDefault(command.GetType())
+            ?? throw new NotSupportedException(contract.Missing(command.GetType()));
+        try
+        {
+            return [.. known.Utf8Name, Space, .. JsonSerializer.SerializeToUtf8Bytes(command, known.Info)];
+        }
+        catch (Exception failure) when (failure is not OutOfMemoryException)
+        {
+            throw new InvalidDataException(JsonBlame.Explain(command, known.Info, failure), failure);
+        }
+    }
+
+    public override ICommand<TState> ReadCommand(ReadOnlyMemory<byte> bytes, bool isOwn)
+    {
+        JsonCommand known = Find(bytes.Span);
+        ReadOnlyMemory<byte> json = bytes[known.Utf8Name.Length..];
+        JsonAdapter adapter = _adapter;
+        try
+        {
+            if (isOwn || !adapter.FillsCommand(known.Name))
+                return Read(json.Span, known);
+        }
+        catch (JsonException) when (!isOwn)
+        {
+            // It may have a property that this build can ignore. Otherwise the second attempt throws.
+        }
+        ArrayBufferWriter<byte> adapted = new();
+        using (JsonDocument document = JsonDocument.Parse(json, _reading))
+        using (Utf8JsonWriter output = new(adapted))
+            adapter.AdaptCommand(known.Name, document.RootElement, output);
+        return Read(adapted.WrittenSpan, known);
+    }
+
+    public override string NameOf(ReadOnlySpan<byte> command) => Encoding.UTF8.GetString(command[..Math.Max(0, command.IndexOf(Space))]);
+
+    public override StateBytes WriteState(TState state)
+    {
+        try
+        {
+            return StateBytes.Write(output => JsonSerializer.Serialize(output, state, contract.State));
+        }
+        catch (Exception failure) when (failure is not OutOfMemoryException)
+        {
+            throw new InvalidDataException(JsonBlame.Explain(state, contract.State, failure), failure);
+        }
+    }
+
+    public override TState ReadState(StateBytes bytes, ISet<string>? dropped)
+    {
+        JsonAdapter adapter = _adapter;
+        try
+        {
+            if (dropped is null || !adapter.FillsState)
+                return Read(bytes);
+        }
+        catch (JsonException) when (dropped is not null)
+        {
+            // It may have a property that this build can ignore. Otherwise the second attempt throws.
+        }
+        return Read(StateBytes.Write(adapted =>
+        {
+            using JsonDocument document = JsonDocument.Parse(bytes.ToMemory(), _reading);
+            using Utf8JsonWriter output = new(adapted);
+            adapter.AdaptState(document.RootElement, output, dropped!);
+        }));
+    }
+
+    public override Func<TState, StateDifference?> Remember(TState state, StateBytes bytes)
+    {
+        StateFingerprint original = contract.Fingerprint(state);
+        return other => contract.Fingerprint(other) is var copy && original.FindLoss(copy) is { } loss
+            ? new StateDifference(original.FindChange(copy), loss)
+            : null;
+    }
+
+    public override void WriteJson(TState state, Stream destination) => JsonSerializer.Serialize(destination, state, contract.WholeState);
+
+    private static ICommand<TState> Read(ReadOnlySpan<byte> json, JsonCommand command) =>
+        (ICommand<TState>?)JsonSerializer.Deserialize(json, command.Info) ?? throw new JsonException("The command is null.");
+
+    private TState Read(StateBytes bytes)
+    {
+        using Stream json = bytes.Open();
+        return JsonSerializer.Deserialize(json, contract.State) ?? throw new JsonException("The state is null.");
+    }
+
+    private JsonCommand Find(ReadOnlySpan<byte> command)
+    {
+        ReadOnlySpan<byte> stored = command[..Math.Max(0, command.IndexOf(Space))];
+        foreach (JsonCommand known in contract.Commands)
+        {
+            if (stored.SequenceEqual(known.Utf8Name))
+                return known;
+        }
+        string name = NameOf(command);
+        throw new NotSupportedException($"{contract.Context.Name} has no command '{name}'. If the command was renamed, set TypeInfoPropertyName = "
+            + $"\"{name}\" in its [JsonSerializable]. Otherwise restore the command, or deploy the build that has it.");
+    }
+}

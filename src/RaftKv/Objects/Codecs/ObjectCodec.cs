@@ -1,0 +1,55 @@
+using System.Text;
+
+namespace RaftKv.Objects;
+
+/// <summary>Serializes the state and the commands of one replica. It is called from several threads.</summary>
+/// <param name="serializer">The application's context or serializer.</param>
+internal abstract class ObjectCodec<TState>(Type serializer)
+{
+    /// <summary>Tells this build of the application from others, with a chance of 1 in 65,536 to confuse two.</summary>
+    public ushort Build { get; } = (ushort)Crc32C.Compute(Encoding.UTF8.GetBytes(
+        $"{typeof(TState)} {serializer} {typeof(TState).Module.ModuleVersionId} {serializer.Module.ModuleVersionId}"));
+
+    /// <summary>What this build knows; null if the serializer does not tell.</summary>
+    public virtual ObjectSchema? Schema => null;
+
+    public virtual ReadOnlyMemory<byte> SchemaBytes => default;
+
+    /// <inheritdoc cref="JsonContract{TState}.Risks"/>
+    public virtual string? Risks => null;
+
+    /// <summary>Reads by the object's stored schema from now on.</summary>
+    /// <exception cref="InvalidDataException">This build would misread the stored data.</exception>
+    public virtual void Use(ObjectSchema? stored)
+    {
+    }
+
+    public abstract byte[] WriteCommand(ICommand<TState> command);
+
+    /// <param name="bytes">The command.</param>
+    /// <param name="isOwn">Whether this build wrote the bytes.</param>
+    public abstract ICommand<TState> ReadCommand(ReadOnlyMemory<byte> bytes, bool isOwn);
+
+    /// <summary>The name of a command for messages, without its data.</summary>
+    public virtual string NameOf(ReadOnlySpan<byte> command) => "command";
+
+    public abstract StateBytes WriteState(TState state);
+
+    /// <param name="bytes">The state.</param>
+    /// <param name="dropped">Receives the paths of values that only a later build knows; null if this build wrote the bytes.</param>
+    public abstract TState ReadState(StateBytes bytes, ISet<string>? dropped);
+
+    /// <summary>Records a state, so that it can be compared after it has been released.</summary>
+    /// <returns>A function that describes how another state differs, or returns null if it does not.</returns>
+    public abstract Func<TState, StateDifference?> Remember(TState state, StateBytes bytes);
+
+    /// <summary>Writes the state for operators.</summary>
+    /// <exception cref="NotSupportedException">The state has no JSON form.</exception>
+    public virtual void WriteJson(TState state, Stream destination) =>
+        throw new NotSupportedException($"The state is stored by {serializer.Name}, not as JSON.");
+}
+
+/// <summary>How two states differ.</summary>
+/// <param name="Path">The member that differs.</param>
+/// <param name="Advice">The cause and the fix, if the second state was read from the first one's bytes.</param>
+internal sealed record StateDifference(string Path, string Advice);

@@ -1,0 +1,116 @@
+using System.Collections.Concurrent;
+using System.Diagnostics.CodeAnalysis;
+using System.Reflection;
+using System.Runtime.CompilerServices;
+using System.Text;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+
+namespace RaftKv.Objects;
+
+/// <summary>What a generated context says about a state and its commands. All objects with that context share it.</summary>
+internal sealed class JsonContract<TState>
+    where TState : class, new()
+{
+    private static readonly ConditionalWeakTable<Type, JsonContract<TState>> Known = [];
+
+    private readonly ConcurrentDictionary<Type, TypeLayout> _layouts = new();
+
+    private JsonContract([DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] Type contextType)
+    {
+        Context = contextType;
+        if (contextType.GetProperty("Default", BindingFlags.Public | BindingFlags.Static)?.GetValue(null) is not JsonSerializerContext context)
+            throw new ArgumentException($"{Context.Name} is no generated context: make it partial, and give it [JsonSerializable] for each type.");
+        JsonDefaults defaults = new();
+        JsonSerializerOptions whole = new(context.Options)
+        {
+            UnmappedMemberHandling = JsonUnmappedMemberHandling.Disallow,
+            TypeInfoResolver = context.WithAddedModifier(JsonCoverage.RefuseDerived),
+        };
+        JsonSerializerOptions stored = new(whole) { TypeInfoResolver = whole.TypeInfoResolver.WithAddedModifier(defaults.Modify) };
+        whole.MakeReadOnly();
+        stored.MakeReadOnly();
+        WholeState = whole.TryGetTypeInfo(typeof(TState), out JsonTypeInfo? state)
+            ? (JsonTypeInfo<TState>)state
+            : throw new ArgumentException(Missing(typeof(TState)));
+        State = (JsonTypeInfo<TState>)stored.GetTypeInfo(typeof(TState));
+        List<JsonCommand> commands = [];
+        foreach (PropertyInfo property in contextType.GetProperties(BindingFlags.Public | BindingFlags.Instance))
+        {
+            if (property.GetValue(context) is JsonTypeInfo { Type: { IsAbstract: false } type } && type.IsAssignableTo(typeof(ICommand<TState>)))
+                commands.Add(new JsonCommand(property.Name, Encoding.UTF8.GetBytes(property.Name), stored.GetTypeInfo(type)));
+        }
+        if (commands.Count == 0)
+            throw new ArgumentException($"{Context.Name} has no command for {typeof(TState).Name}: give it [JsonSerializable] for each one.");
+        (Commands, CommandOfType) = ([.. commands], commands.DistinctBy(static one => one.Info.Type).ToDictionary(static one => one.Info.Type));
+        JsonTypeInfo[] roots = [State, .. commands.Select(static command => command.Info)];
+        JsonCoverage.Require(roots);
+        JsonTypeInfo[] types = [.. JsonCoverage.Reach(roots).Select(static one => one.Info)];
+        defaults.IsOff = types.Any(static owner => owner.Properties.Any(property => JsonCoverage.IsPopulated(property, owner)
+            && owner.Options.TryGetTypeInfo(property.PropertyType, out JsonTypeInfo? held) && held.Kind == JsonTypeInfoKind.Object));
+        Schema = new SchemaBuilder(whole, defaults).Build(State, commands.Select(static command => (command.Name, command.Info)));
+        SchemaBytes = Schema.Write();
+        bool hasConverters = types.Any(static info => info.Converter.GetType().Assembly != typeof(JsonConverter).Assembly
+            || info.Properties.Any(static property => property.CustomConverter is not null));
+        string? firstLoss = CheckFirstState(hasConverters);
+        Risks = JsonCoverage.FindRisks(State) ?? firstLoss;
+    }
+
+    public Type Context { get; }
+
+    /// <summary>The state as it is stored.</summary>
+    public JsonTypeInfo<TState> State { get; }
+
+    /// <summary>The state with its empty values too.</summary>
+    public JsonTypeInfo<TState> WholeState { get; }
+
+    public JsonCommand[] Commands { get; }
+
+    public Dictionary<Type, JsonCommand> CommandOfType { get; }
+
+    public ObjectSchema Schema { get; }
+
+    public byte[] SchemaBytes { get; }
+
+    /// <summary>What is known before any command about members that snapshots would change; null if nothing is.</summary>
+    public string? Risks { get; }
+
+    /// <param name="contextType">A generated context. Trimming keeps its properties, which are the only list of its types.</param>
+    /// <exception cref="ArgumentException">It lacks the state or commands, or would leave out a part of them.</exception>
+    public static JsonContract<TState> Of([DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] Type contextType) =>
+        Known.TryGetValue(contextType, out JsonContract<TState>? known) ? known : Known.GetOrAdd(contextType, new JsonContract<TState>(contextType));
+
+    public StateFingerprint Fingerprint(TState state) => new(state, LayoutOf);
+
+    public string Missing(Type type) => $"{Context.Name} does not know {type.Name}: add [JsonSerializable(typeof({type.Name}))] to it.";
+
+    private TypeLayout LayoutOf(object value) =>
+        _layouts.GetOrAdd(value.GetType(), static (_, given) => new TypeLayout(given.value, given.Options), (value, State.Options));
+
+    // It throws only for what release 4ad1ca47 refused too. Every other state must still open, because it may have stored commands.
+    private string? CheckFirstState(bool hasConverters)
+    {
+        TState first = new();
+        bool wasChecked = State.CreateObject is not null;
+        StateFingerprint original, whole, stored;
+        try
+        {
+            (whole, stored, original) = (OfCopy(WholeState), OfCopy(State), Fingerprint(first));
+        }
+        catch (Exception failure) when (failure is not OutOfMemoryException)
+        {
+            string reason = JsonBlame.Explain(first, WholeState, failure);
+            return wasChecked ? throw new ArgumentException(reason, failure) : reason;
+        }
+        return wasChecked && !hasConverters && original.FindLostComparers(whole) is { } comparers
+            ? throw new ArgumentException(comparers)
+            : original.FindLoss(stored);
+
+        StateFingerprint OfCopy(JsonTypeInfo<TState> info) =>
+            Fingerprint(JsonSerializer.Deserialize(JsonSerializer.SerializeToUtf8Bytes(first, info), info)!);
+    }
+}
+
+/// <summary>A command under the name of its property in the generated context.</summary>
+internal sealed record JsonCommand(string Name, byte[] Utf8Name, JsonTypeInfo Info);

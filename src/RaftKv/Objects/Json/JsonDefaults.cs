@@ -1,0 +1,109 @@
+using System.Collections;
+using System.Collections.Concurrent;
+using System.Diagnostics.CodeAnalysis;
+using System.Reflection;
+using System.Runtime.CompilerServices;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+
+namespace RaftKv.Objects;
+
+/// <summary>
+/// Finds the initial value of each property, and omits empty values that a missing property restores. A property that was added but never set then
+/// stays out of the stored JSON, so that even a build of release 4ad1ca47 without the property reads it.
+/// </summary>
+internal sealed class JsonDefaults
+{
+    private readonly ConcurrentDictionary<JsonPropertyInfo, Member> _members = new();
+
+    /// <summary>Whether nothing is omitted. An object that is populated in place starts with its owner's values, not with its own.</summary>
+    public bool IsOff { get; set; }
+
+    /// <summary>The defaults of a property; null if they are unknown.</summary>
+    public Member? Of(JsonPropertyInfo property) => _members.GetValueOrDefault(property);
+
+    /// <summary>A modifier for the type resolver.</summary>
+    public void Modify(JsonTypeInfo info)
+    {
+        if (info.Kind != JsonTypeInfoKind.Object || info.Type.IsAbstract)
+            return;
+        object? instance = Try(() => Construct(info));
+        foreach (JsonPropertyInfo property in info.Properties)
+        {
+            if (property is not { Get: not null, IsExtensionData: false } || Try(() => Examine(property, info, instance)) is not { } member)
+                continue;
+            _members[property] = member;
+            if (member.IsOmitted)
+                property.ShouldSerialize = (_, value) => IsOff || !IsSameEmpty(value, member.Initial);
+            else if (member.WasOmittedByOptions && !Equals(member.Initial, Argument(null, property.PropertyType)))
+                property.ShouldSerialize = static (_, _) => true;
+        }
+    }
+
+    /// <summary>Runs the application's code on made-up arguments, which it may reject. The result is then unknown.</summary>
+    public static T? Try<T>(Func<T?> probe)
+        where T : class
+    {
+        try
+        {
+            return probe();
+        }
+        catch (Exception rejected) when (rejected is not OutOfMemoryException)
+        {
+            return null;
+        }
+    }
+
+    private static Member? Examine(JsonPropertyInfo property, JsonTypeInfo owner, object? instance)
+    {
+        JsonParameterInfo? parameter = property.AssociatedParameter;
+        bool isArgument = parameter is { IsMemberInitializer: false };
+        if (!isArgument && instance is null)
+            return null;
+        object? initial = isArgument ? Argument(parameter!.DefaultValue, property.PropertyType) : property.Get!(instance!);
+        bool isPlainSetter = owner.CreateObject is not null && property.Set is not null
+            && (property.AttributeProvider as PropertyInfo)?.SetMethod?.IsDefined(typeof(CompilerGeneratedAttribute)) == true;
+        // A missing initializer becomes null, which for a nullable number is not the same as 0.
+        bool isTypeDefault = IsDefault(initial) && Equals(initial, Argument(null, property.PropertyType));
+        bool isRestored = parameter is not null ? isTypeDefault : isPlainSetter && (IsDefault(initial) || IsEmptyCollection(initial));
+        JsonIgnoreCondition condition =
+            (property.AttributeProvider as MemberInfo)?.GetCustomAttribute<JsonIgnoreAttribute>()?.Condition ?? owner.Options.DefaultIgnoreCondition;
+        return new Member(
+            initial,
+            IsOmitted: isRestored && property is { IsRequired: false, CustomConverter: null } && condition != JsonIgnoreCondition.WhenWriting,
+            IsOverwritten: parameter is { IsMemberInitializer: true } && !property.IsRequired
+                && !Equals(initial, Argument(null, property.PropertyType)),
+            WasOmittedByOptions: condition == JsonIgnoreCondition.WhenWritingDefault
+                || (condition == JsonIgnoreCondition.WhenWritingNull && Argument(null, property.PropertyType) is null));
+    }
+
+    private static object? Construct(JsonTypeInfo info) => info.CreateObject?.Invoke() ?? (info.ConstructorAttributeProvider is ConstructorInfo make
+        ? make.Invoke([.. make.GetParameters().Select(static one => Argument(one.ParameterType == typeof(string) ? "" : null, one.ParameterType))])
+        : Argument(null, info.Type));
+
+    [UnconditionalSuppressMessage("Trimming", "IL2067", Justification = "No constructor runs, and the generated context keeps the value type.")]
+    private static object? Argument(object? given, Type type) => given is not null
+        ? (Nullable.GetUnderlyingType(type) ?? type) is { IsEnum: true } names ? Enum.ToObject(names, given) : given
+        : type.IsValueType && Nullable.GetUnderlyingType(type) is null ? RuntimeHelpers.GetUninitializedObject(type) : null;
+
+    private static bool IsDefault(object? value) => value switch
+    {
+        null or false or 0 or 0L or 0U or 0UL or (short)0 or (byte)0 => true,
+        decimal number => number is { Scale: 0 } and 0,
+        double number => BitConverter.DoubleToInt64Bits(number) == 0,
+        Enum name => name.Equals(Enum.ToObject(name.GetType(), 0)),
+        _ => false,
+    };
+
+    private static bool IsEmptyCollection(object? value) => value is IEnumerable items
+        && (items is Array || items.GetType().Namespace == "System.Collections.Generic") && !items.GetEnumerator().MoveNext();
+
+    private static bool IsSameEmpty(object? value, object? initial) =>
+        value?.GetType() == initial?.GetType() && (initial is IEnumerable ? IsEmptyCollection(value) : IsDefault(value));
+
+    /// <param name="Initial">The value in a new instance.</param>
+    /// <param name="IsOmitted">Whether that value is left out of the JSON.</param>
+    /// <param name="IsOverwritten">Whether the generated deserializer replaces that value with the type's default when it is missing.</param>
+    /// <param name="WasOmittedByOptions">Whether the application's options leave out the type's default.</param>
+    internal sealed record Member(object? Initial, bool IsOmitted, bool IsOverwritten, bool WasOmittedByOptions);
+}

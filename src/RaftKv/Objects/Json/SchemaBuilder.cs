@@ -1,0 +1,93 @@
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+
+namespace RaftKv.Objects;
+
+/// <summary>Derives a build's <see cref="ObjectSchema"/> from its JSON metadata.</summary>
+/// <param name="options">Options that omit nothing.</param>
+/// <param name="defaults">The defaults of the properties that are passed in.</param>
+internal sealed class SchemaBuilder(JsonSerializerOptions options, JsonDefaults defaults)
+{
+    // Types that refer to each other have exponentially many paths. The deepest ones are not described.
+    private const int ShapesMax = 8192;
+    private const int DepthMax = 48;
+    private const int InitialLengthMax = 256;
+
+    private readonly Queue<(Shape Shape, JsonTypeInfo Info, Type[] Ancestors)> _open = new();
+    private int _shapes;
+
+    public ObjectSchema Build(JsonTypeInfo state, IEnumerable<(string Name, JsonTypeInfo Info)> commands)
+    {
+        ObjectSchema schema = new() { Name = state.Type.Name, State = Add(state.Type, state, []) };
+        schema.Commands.Members = commands.ToDictionary(static command => command.Name, command => Add(command.Info.Type, state, []));
+        while (_shapes < ShapesMax && _open.TryDequeue(out (Shape Shape, JsonTypeInfo Info, Type[] Ancestors) next))
+            Describe(next.Shape, next.Info, [.. next.Ancestors, next.Info.Type]);
+        return schema.Link();
+    }
+
+    private Shape Add(Type declared, JsonTypeInfo owner, Type[] ancestors, JsonConverter? converter = null)
+    {
+        _shapes++;
+        Type type = Nullable.GetUnderlyingType(declared) ?? declared;
+        Shape shape = new() { RejectsNull = type == declared && (type.IsPrimitive || type.IsEnum || type == typeof(decimal)) };
+        if (type.IsEnum)
+            shape.Names = Enum.GetNames(type).ToDictionary(static name => name, name => EnumJson(type, name, converter));
+        else if (converter is not null || !owner.Options.TryGetTypeInfo(type, out JsonTypeInfo? info))
+            return shape;
+        else if (info.Kind == JsonTypeInfoKind.None)
+            shape.Type = type.Namespace == nameof(System) ? type.Name : null;
+        else if (Array.LastIndexOf(ancestors, type) is >= 0 and var level)
+            shape.Up = ancestors.Length - level;
+        else if (ancestors.Length < DepthMax)
+            _open.Enqueue((shape, info, ancestors));
+        return shape;
+    }
+
+    private void Describe(Shape shape, JsonTypeInfo info, Type[] ancestors)
+    {
+        if (info.Kind != JsonTypeInfoKind.Object)
+        {
+            shape.Items = Add(info.ElementType!, info, ancestors);
+            shape.Keys = info.KeyType is { } key ? Add(key, info, ancestors) : null;
+            return;
+        }
+        shape.Members = [];
+        foreach (JsonPropertyInfo property in info.Properties)
+        {
+            shape.IsOpen |= property.IsExtensionData;
+            if (!property.IsExtensionData)
+                shape.Members[property.Name] = DescribeMember(property, info, ancestors);
+        }
+        if (info.PolymorphismOptions is not { } family)
+            return;
+        (shape.Discriminator, shape.Derived) = (family.TypeDiscriminatorPropertyName, []);
+        foreach (JsonDerivedType derived in family.DerivedTypes.Where(static derived => derived.TypeDiscriminator is not null))
+            shape.Derived[$"{derived.TypeDiscriminator}"] = Add(derived.DerivedType, info, ancestors);
+    }
+
+    private Shape DescribeMember(JsonPropertyInfo property, JsonTypeInfo owner, Type[] ancestors)
+    {
+        if (!JsonCoverage.ComesBack(property, owner))
+            return new Shape { IsComputed = true };
+        Shape shape = Add(property.PropertyType, owner, ancestors, property.CustomConverter);
+        shape.IsRequired = property.IsRequired;
+        if (defaults.Of(property) is not { } member || ToJson(member.Initial, property.PropertyType, property.CustomConverter) is not { } json)
+            return shape;
+        shape.Initial = json.Length <= InitialLengthMax ? json : null;
+        shape.Omitted = member.IsOmitted && !defaults.IsOff ? json : null;
+        shape.LostInitializer = member.IsOverwritten ? json : null;
+        shape.WasOmittedByOptions = member.WasOmittedByOptions;
+        return shape;
+    }
+
+    private string EnumJson(Type type, string name, JsonConverter? converter) => ToJson(Enum.Parse(type, name), type, converter) ?? $"\"{name}\"";
+
+    private string? ToJson(object? value, Type type, JsonConverter? converter) => JsonDefaults.Try(() =>
+    {
+        if (value is null)
+            return "null";
+        JsonSerializerOptions used = converter is null ? options : new JsonSerializerOptions(options) { Converters = { converter } };
+        return JsonSerializer.Serialize(value, used.GetTypeInfo(type));
+    });
+}

@@ -1,0 +1,187 @@
+using System.Collections;
+using System.Runtime.InteropServices;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+
+namespace RaftKv.Objects;
+
+/// <summary>
+/// A hash of a state as it is in memory: its fields, run-time types, comparers and shared references. A snapshot is accepted only if the state that
+/// is read from it has the same fingerprint. The two states need not be in memory together.
+/// </summary>
+/// <remarks>Fingerprints are comparable only within one process.</remarks>
+internal sealed class StateFingerprint
+{
+    private readonly Func<object, TypeLayout> _layoutOf;
+    private readonly Dictionary<object, Place> _places = [];
+
+    // Whether each object was held in a way that lets commands change it.
+    private readonly Dictionary<object, bool> _seen = new(ReferenceEqualityComparer.Instance);
+
+    public StateFingerprint(object state, Func<object, TypeLayout> layoutOf)
+    {
+        _layoutOf = layoutOf;
+        Place root = _places[typeof(StateFingerprint)] = new Place(state.GetType().Name, 0);
+        Hash = root.Sum = Visit(state, root, isReadOnlyView: false);
+        _seen.Clear();
+        _seen.TrimExcess();
+    }
+
+    public ulong Hash { get; }
+
+    /// <summary>Names the collections whose comparers a copy lacks, with the fix; null if there are none.</summary>
+    public string? FindLostComparers(StateFingerprint copy) =>
+        Paths(copy, static (own, other) => other is not null && !own.Comparers.IsSubsetOf(other.Comparers)) is { Length: > 0 } paths
+            ? $"JSON would not bring back the comparer of {paths}. Derive a collection class whose constructor passes the comparer."
+            : null;
+
+    /// <summary>Names the member in which a copy differs, with the fix; null if the copy is the same.</summary>
+    public string? FindLoss(StateFingerprint copy)
+    {
+        if (Hash == copy.Hash)
+            return null;
+        if (Paths(copy, static (own, other) => own.IsShared && other?.IsShared != true) is { Length: > 0 } shared)
+        {
+            return $"JSON would make two objects of one that is held twice, once in {shared}. "
+                + "Hold its id in one of the places, or make it an immutable record.";
+        }
+        foreach ((Place own, Place other) in Changes(copy))
+        {
+            if (own.Types.Except(other.Types).FirstOrDefault() is { } lost && other.Types.Except(own.Types).Any())
+            {
+                return $"{own.Path} holds a {JsonCoverage.NameOf(lost)}, which JSON would bring back as a "
+                    + $"{JsonCoverage.NameOf(other.Types.Except(own.Types).First())}. Declare the member with the type that it holds.";
+            }
+        }
+        Place deepest = Changes(copy)[^1].Own;
+        return FindLostComparers(copy) ?? $"JSON would bring back {deepest.Path} with another value. "
+            + (deepest.Types.Any(JsonCoverage.IsStack)
+                ? "It reverses a stack: use a List<T>."
+                : "Store the value in a public property with get and set of an ordinary class, and check any converter, setter or "
+                    + "initializer that changes it. Mark a cache [JsonIgnore].");
+    }
+
+    /// <summary>The path of the innermost member in which a different state differs.</summary>
+    public string FindChange(StateFingerprint other) => Changes(other) is [.., var deepest] ? deepest.Own.Path : _places.Values.First().Path;
+
+    private static ulong Mix(ulong hash, ulong value)
+    {
+        ulong mixed = ((hash * 0x9E3779B97F4A7C15) + value + 1) * 0xBF58476D1CE4E5B9;
+        mixed = (mixed ^ (mixed >> 29)) * 0x94D049BB133111EB;
+        return mixed ^ (mixed >> 32);
+    }
+
+    private static ulong OfBytes(ReadOnlySpan<byte> bytes)
+    {
+        HashCode hash = new();
+        hash.AddBytes(bytes);
+        return Mix((uint)hash.ToHashCode(), (ulong)bytes.Length);
+    }
+
+    private static ulong OfValue(object value) => value switch
+    {
+        string text => OfBytes(MemoryMarshal.AsBytes(text.AsSpan())),
+        long number => (ulong)number,
+        double number => double.IsNaN(number) ? ulong.MaxValue : BitConverter.DoubleToUInt64Bits(number),
+        decimal number => Mix((uint)number.GetHashCode(), number.Scale),
+        DateTime time => Mix((ulong)time.Ticks, (ulong)time.Kind),
+        DateTimeOffset time => Mix((ulong)time.Ticks, (ulong)time.Offset.Ticks),
+        JsonElement json => OfValue(json.ValueKind == JsonValueKind.Undefined ? "" : JsonNode.Parse(json.GetRawText())?.ToJsonString() ?? "null"),
+        JsonDocument json => OfValue(json.RootElement),
+        JsonNode json => OfValue(json.ToJsonString()),
+        Uri address => OfValue(address.OriginalString),
+        ValueType => (uint)value.GetHashCode(),
+        _ => OfValue(value.ToString() ?? ""),
+    };
+
+    // From the outermost member to the innermost.
+    private (Place Own, Place Other)[] Changes(StateFingerprint copy) =>
+    [
+        .. _places.Where(place => copy._places.TryGetValue(place.Key, out Place? other) && other.Sum != place.Value.Sum)
+            .Select(place => (Own: place.Value, copy._places[place.Key])).OrderBy(static pair => pair.Own.Depth),
+    ];
+
+    private string Paths(StateFingerprint copy, Func<Place, Place?, bool> which) => string.Join(", ", _places
+        .Where(place => which(place.Value, copy._places.GetValueOrDefault(place.Key))).Select(static place => place.Value.Path)
+        .Distinct().Order(StringComparer.Ordinal));
+
+    private ulong Visit(object? value, Place place, bool isReadOnlyView)
+    {
+        if (value is null)
+            return 0;
+        if (value is JsonNode or JsonDocument)
+            return OfValue(value);
+        TypeLayout layout = place.LastLayout is { } last && last.Type == value.GetType() ? last : place.LastLayout = _layoutOf(value);
+        Type type = isReadOnlyView && layout.IsPlainCollection ? typeof(IEnumerable) : layout.Type;
+        if (type != place.LastType)
+            place.Types.Add(place.LastType = type);
+        ulong hash = (uint)type.GetHashCode();
+        if (layout.IsPlatformValue || value is string or Enum)
+            return Mix(hash, OfValue(value));
+        if (layout.HasIdentity && value is not Array { Length: 0 } && IsHeldTwice(value, !isReadOnlyView))
+        {
+            place.IsShared = true;
+            return 1;
+        }
+        if (value is byte[] or ReadOnlyMemory<byte> or Memory<byte>)
+            return Mix(hash, OfBytes((value as ReadOnlyMemory<byte>? ?? value as Memory<byte>? ?? (byte[])value).Span));
+        System.Runtime.CompilerServices.RuntimeHelpers.EnsureSufficientExecutionStack();
+        foreach (TypeLayout.Part part in layout.Parts)
+        {
+            ref Place? known = ref CollectionsMarshal.GetValueRefOrAddDefault(_places, part, out _);
+            Place inner = known ??= new Place($"{place.Path}.{part.Name}", place.Depth + 1);
+            ulong one = Visit(part.Get(value), inner, part.IsReadOnlyView);
+            inner.Sum += Mix(0, one);
+            hash = Mix(hash, one);
+        }
+        return layout.IsCollection ? Mix(hash, VisitItems((IEnumerable)value, layout, place)) : hash;
+    }
+
+    private ulong VisitItems(IEnumerable items, TypeLayout layout, Place place)
+    {
+        ulong hash = 0;
+        if (items is IDictionary map)
+        {
+            for (IDictionaryEnumerator entry = map.GetEnumerator(); entry.MoveNext();)
+                Add(Mix(Visit(entry.Key, place, isReadOnlyView: false), Visit(entry.Value, place, layout.HasShareableItems)));
+        }
+        else
+        {
+            foreach (object? item in items)
+                Add(Visit(item, place, layout.HasShareableItems));
+        }
+        if (layout.ComparerOf(items) is not { } comparer)
+            return hash;
+        place.Comparers.Add(comparer);
+        return Mix(hash, (uint)comparer.GetHashCode());
+
+        void Add(ulong item) => hash = layout.IsUnordered ? hash + Mix(0, item) : Mix(hash, item);
+    }
+
+    private bool IsHeldTwice(object value, bool mayChange)
+    {
+        ref bool mayChangeElsewhere = ref CollectionsMarshal.GetValueRefOrAddDefault(_seen, value, out bool wasSeen);
+        mayChangeElsewhere |= mayChange;
+        return wasSeen && mayChangeElsewhere;
+    }
+
+    /// <summary>All values of one field, under the first path that led to it.</summary>
+    private sealed class Place(string path, int depth)
+    {
+        public string Path => path;
+
+        public int Depth => depth;
+
+        public ulong Sum { get; set; }
+
+        public bool IsShared { get; set; }
+
+        public HashSet<Type> Types { get; } = [];
+
+        public HashSet<object> Comparers { get; } = [];
+
+        public TypeLayout? LastLayout { get; set; }
+
+        public Type? LastType { get; set; }
+    }
+}

@@ -1,0 +1,114 @@
+using System.Collections;
+using System.Collections.Concurrent;
+using System.Collections.Immutable;
+using System.Diagnostics.CodeAnalysis;
+using System.Reflection;
+using System.Runtime.CompilerServices;
+using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
+
+namespace RaftKv.Objects;
+
+/// <summary>What the instances of a type consist of in memory, whatever JSON shows of them.</summary>
+[UnconditionalSuppressMessage("Trimming", "IL2070", Justification = "JSON metadata replaces the fields that trimming hides.")]
+[UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "JSON metadata replaces the fields that trimming hides.")]
+internal sealed class TypeLayout
+{
+    private static readonly string[] UnorderedNames =
+        ["Dictionary`2", "HashSet`1", "ConcurrentDictionary`2", "ImmutableDictionary`2", "ImmutableHashSet`1", "Hashtable"];
+
+    private readonly PropertyInfo? _comparer;
+
+    [DynamicDependency("Comparer", typeof(Dictionary<,>)), DynamicDependency("Comparer", typeof(ConcurrentDictionary<,>))]
+    [DynamicDependency("Comparer", typeof(HashSet<>))]
+    public TypeLayout(object sample, JsonSerializerOptions options)
+    {
+        Type type = Type = sample.GetType();
+        Type? collection = CollectionBase(type);
+        // Types of the platform may cache what they compute, so their fields would differ between equal values.
+        IsPlatformValue = collection is null && !type.IsGenericType && type.Namespace?.Split('.')[0] == nameof(System)
+            && (type.IsValueType || sample.ToString() != type.ToString());
+        FieldInfo[] fields = IsPlatformValue ? [] : [.. JsonCoverage.StoredFields(type, collection)];
+        bool isImmutable = collection is null
+            ? type.IsValueType || IsPlatformValue || (fields.All(static field => field.IsInitOnly) && HasValueEquality(type))
+            : collection.Namespace is "System.Collections.Immutable" or "System.Collections.Frozen";
+        HasIdentity = !isImmutable || sample is System.Text.Json.Nodes.JsonNode;
+        Parts = [.. fields.Select(field => new Part(JsonCoverage.Stem(field.Name), field.GetValue, IsShareable(field.FieldType, isImmutable)))];
+        if (!RuntimeFeature.IsDynamicCodeSupported && !IsPlatformValue && options.TryGetTypeInfo(type, out JsonTypeInfo? info))
+        {
+            Parts = [.. Parts, .. info.Properties.Where(one => JsonCoverage.ComesBack(one, info) && !Parts.Any(part => part.Name == NameOf(one)))
+                .Select(one => new Part(NameOf(one), one.Get!, IsShareable(one.PropertyType, isImmutable)))];
+            HasIdentity &= fields.Length > 0 || collection is not null || !HasValueEquality(type);
+        }
+        if (collection is null)
+            return;
+        (IsCollection, IsUnordered) = (true, UnorderedNames.Contains(collection.Name));
+        HasShareableItems = (collection.GetElementType() ?? collection.GenericTypeArguments.LastOrDefault()) is { } item && IsShareable(item, false);
+        IsPlainCollection = collection == type && (type.IsArray || type.Name.StartsWith('<') || (type.IsGenericType
+            && type.GetGenericTypeDefinition() is var open
+            && (open == typeof(List<>) || open == typeof(ImmutableArray<>) || open == typeof(ImmutableList<>))));
+        _comparer = Array.Find(type.GetProperties(), static one => one.Name is "Comparer" or "KeyComparer");
+    }
+
+    public Type Type { get; }
+
+    /// <summary>The fields, without those of a collection class of the platform and those marked as ignored.</summary>
+    public Part[] Parts { get; }
+
+    public bool IsPlatformValue { get; }
+
+    /// <summary>Whether commands can tell one instance that is held twice from two equal instances.</summary>
+    public bool HasIdentity { get; }
+
+    public bool IsCollection { get; }
+
+    public bool IsUnordered { get; }
+
+    /// <summary>Whether it acts as any list does when it is held by a read-only interface.</summary>
+    public bool IsPlainCollection { get; }
+
+    public bool HasShareableItems { get; }
+
+    /// <summary>The first class in a hierarchy that is a collection of the platform or the compiler; null if there is none.</summary>
+    public static Type? CollectionBase(Type? type)
+    {
+        while (type is not null && !(type.IsAssignableTo(typeof(IEnumerable)) && (type.IsArray
+            || type.Name.StartsWith("<>z__", StringComparison.Ordinal)
+            || type.Namespace?.StartsWith("System.Collections", StringComparison.Ordinal) == true)))
+        {
+            type = type.BaseType;
+        }
+        return type;
+    }
+
+    public static string NameOf(JsonPropertyInfo property) => (property.AttributeProvider as MemberInfo)?.Name ?? property.Name;
+
+    /// <summary>An object that is equal for comparers that act the same; null without a comparer.</summary>
+    public object? ComparerOf(object collection) => _comparer?.GetValue(collection) switch
+    {
+        StringComparer texts when texts.Equals(StringComparer.Ordinal) && _comparer.PropertyType == typeof(IEqualityComparer<string>) =>
+            EqualityComparer<string>.Default.GetType(),
+        StringComparer texts => texts,
+        var other => other?.GetType(),
+    };
+
+    private static bool HasValueEquality(Type type) =>
+        type.GetInterfaces().Any(static one => one.IsGenericType && one.GetGenericTypeDefinition() == typeof(IEquatable<>))
+        || type.GetMethod(nameof(Equals), [typeof(object)])?.DeclaringType is { } declaring && declaring != typeof(object);
+
+    // A `with` expression shares the arrays of an immutable record, which are then only read.
+    private static bool IsShareable(Type declared, bool isOwnerImmutable) => (declared.IsArray && isOwnerImmutable)
+        || (declared is { IsInterface: true, Namespace: "System.Collections.Generic" }
+            && (declared.Name.StartsWith("IReadOnly", StringComparison.Ordinal) || declared.Name == "IEnumerable`1"));
+
+    /// <summary>A field.</summary>
+    internal sealed class Part(string name, Func<object, object?> get, bool isReadOnlyView)
+    {
+        public string Name => name;
+
+        public Func<object, object?> Get => get;
+
+        /// <summary>Whether its value cannot be changed through this field.</summary>
+        public bool IsReadOnlyView => isReadOnlyView;
+    }
+}

@@ -1,0 +1,137 @@
+using System.Text.Json;
+using RaftKv.Diagnostics;
+using RaftKv.Transactions;
+
+namespace RaftKv.Objects;
+
+/// <summary>What operators do with the replicated objects of a store. <c>raftkv objects</c> and the console use it.</summary>
+/// <remarks>Calls throw <see cref="RaftKvException"/>, also for a name or a position that does not exist.</remarks>
+public sealed class ObjectOperations
+{
+    // The facts of a member travel in one datagram.
+    private const int FactsBytesMax = 32 * 1024;
+    private const int TextLengthMax = 1000;
+
+    private readonly ObjectHub _hub;
+
+    internal ObjectOperations(ObjectHub hub) => _hub = hub;
+
+    /// <inheritdoc cref="ObjectHub.ActiveCount"/>
+    internal int ActiveCount => _hub.ActiveCount;
+
+    /// <summary>Returns the current state of an object that is open on this member, as JSON in UTF-8.</summary>
+    /// <param name="name">The object's name.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <remarks>The object's commands wait while the state is serialized.</remarks>
+    public async Task<Stream> ReadStateAsync(string name, CancellationToken cancellationToken = default)
+    {
+        IObjectRunner runner = Find(name) ?? throw Refusal($"The object '{name}' is not open on member {_hub.Host.Node.Status.NodeId}.");
+        await _hub.Host.Node.ReadBarrierAsync(cancellationToken).InPlace();
+        try
+        {
+            return (await runner.ReadJsonAsync(cancellationToken).InPlace()).Open();
+        }
+        catch (Exception failure) when (failure is not (RaftKvException or OperationCanceledException))
+        {
+            throw Refusal($"The state of the object '{name}' cannot be shown. {failure.Message}", failure);
+        }
+    }
+
+    /// <summary>Returns the entries after an object's last snapshot, as a JSON array of <c>position</c>, <c>name</c> and <c>failed</c>.</summary>
+    /// <param name="name">The object's name.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    public async Task<Stream> ReadLogAsync(string name, CancellationToken cancellationToken = default)
+    {
+        (ObjectEntry[] entries, CommandPosition[] failures) = await ReadAsync(Keys(name), cancellationToken).InPlace();
+        (HashSet<CommandPosition> failed, IObjectRunner? runner) = ([.. failures], Find(name));
+        return StateBytes.Write(output =>
+        {
+            using Utf8JsonWriter json = new(output);
+            json.WriteStartArray();
+            foreach (ObjectEntry entry in entries.Where(static entry => !entry.IsCheckpoint))
+            {
+                for (CommandPosition at = new(entry.Source!.ModRevision, 0); Has(entry, at); at = at with { Index = at.Index + 1 })
+                {
+                    json.WriteStartObject();
+                    json.WriteString("position", at.ToString());
+                    json.WriteString("name", entry.Version > 0 ? "migration" : runner?.NameOf(entry.Commands[at.Index].Span) ?? "command");
+                    json.WriteBoolean("failed", failed.Contains(at));
+                    json.WriteEndObject();
+                }
+            }
+            json.WriteEndArray();
+        }).Open();
+    }
+
+    /// <summary>Discards a stored command permanently. Every replica rebuilds its state without it, and a replica that it stopped resumes.</summary>
+    /// <param name="name">The object's name.</param>
+    /// <param name="position">The command's position, as a fault or <see cref="ReadLogAsync"/> gives it: <c>1042.0</c>.</param>
+    /// <param name="cancellationToken">Ends the wait; the command may still be skipped.</param>
+    /// <remarks>If the command succeeded on a replica, its effect is lost, and later commands may now have other results.</remarks>
+    public async Task SkipCommandAsync(string name, string position, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(position);
+        ObjectKeys keys = Keys(name);
+        CommandPosition at = CommandPosition.Parse(position) ?? throw Refusal($"'{position}' is not the position of a command, such as 1042.0.");
+        ObjectEntry[] entries = (await ReadAsync(keys, cancellationToken).InPlace()).Entries;
+        SnapshotHeader? header = new ObjectReader(_hub.Host.Reader, keys).ReadHeader();
+        string missing = $"The object '{name}' has no command at {at} after its last snapshot. `raftkv objects log {name}` lists the commands.";
+        if (header?.Revision > at.Revision || !entries.Any(entry => Has(entry, at)))
+            throw Refusal(missing);
+        Transaction skip = Transaction.When(Compare.ModRevision(keys.Header).Equal(header?.StoredAt ?? 0))
+            .Then(FailureRecord.Put(_hub.Host, keys, at.Revision, [at.Index]));
+        if (!(await _hub.Host.TransactAsync(skip).AsTask().WaitAsync(cancellationToken).InPlace()).Succeeded)
+            throw Refusal(missing);
+    }
+
+    /// <summary>The facts of as many replicas as fit, those with a problem first, and the number of all.</summary>
+    internal (ObjectFacts[] Listed, int Count) Describe()
+    {
+        IReadOnlyList<IObjectRunner> runners = _hub.Runners;
+        int bytes = 0;
+        ObjectFacts[] listed =
+        [
+            .. runners.Select(static runner => runner.Describe()).OrderBy(static one => (one.Fault is null, one.Warning is null))
+                .ThenBy(static one => one.Name, StringComparer.Ordinal)
+                .Select(static one => one with { Fault = Shorten(one.Fault), Warning = Shorten(one.Warning) })
+                .TakeWhile(one => (bytes += JsonSerializer.SerializeToUtf8Bytes(one, FactsJson.Default.ObjectFacts).Length) <= FactsBytesMax),
+        ];
+        return (listed, runners.Count);
+    }
+
+    private static string? Shorten(string? text) => text?.Length > TextLengthMax ? text[..TextLengthMax] + "..." : text;
+
+    private static bool Has(ObjectEntry entry, CommandPosition at) =>
+        entry.Source!.ModRevision == at.Revision && at.Index < (entry.Version > 0 ? 1 : entry.Commands.Count);
+
+    private static RaftKvException Refusal(string message, Exception? cause = null) => new(message, WriteOutcome.NotApplied, null, cause);
+
+    private static ObjectKeys Keys(string name)
+    {
+        try
+        {
+            return new ObjectKeys(name);
+        }
+        catch (ArgumentException invalid) when (name is not null)
+        {
+            throw Refusal($"There is no object '{name}'.", invalid);
+        }
+    }
+
+    private IObjectRunner? Find(string name) => _hub.Runners.Where(runner => runner.Name == name).MaxBy(static runner => runner.LatestVersion);
+
+    private async Task<(ObjectEntry[] Entries, CommandPosition[] Failures)> ReadAsync(ObjectKeys keys, CancellationToken cancellationToken)
+    {
+        await _hub.Host.Reader.BarrierAsync(cancellationToken).InPlace();
+        try
+        {
+            return _hub.Host.Reader.Count(keys.Followed, revision: 0) > 0
+                ? new ObjectReader(_hub.Host.Reader, keys).ReadLog()
+                : throw Refusal($"There is no object '{keys.Name}'.");
+        }
+        catch (InvalidDataException foreign)
+        {
+            throw Refusal(foreign.Message, foreign);
+        }
+    }
+}

@@ -1,0 +1,77 @@
+namespace RaftKv.Objects;
+
+/// <summary>Keeps a replica declared, and migrates the state once every replica knows the new version. For one thread at a time.</summary>
+/// <param name="host">The store.</param>
+/// <param name="name">The object's name.</param>
+/// <param name="roster">The declarations.</param>
+/// <param name="sender">Writes the migration's entry.</param>
+/// <param name="targetVersion">See <see cref="IVersionedState.TargetVersion"/>.</param>
+/// <param name="wake">Has the replica take another step.</param>
+internal sealed class ObjectUpgrades<TState>(
+    ObjectHost host, string name, ReplicaRoster roster, CommandSender<TState> sender, int targetVersion, Action wake)
+{
+    private static readonly TimeSpan Pause = TimeSpan.FromSeconds(1);
+
+    private readonly Chore _declaring = new(host, name, "declare what this replica knows", Pause);
+    private readonly Chore _migrating = new(host, name, "migrate its state", Pause);
+    private readonly Chore _verifying = new(host, name, "delete the declarations of ended replicas", Pause);
+    private volatile bool _hasTriedToDeclare;
+    private volatile bool _hasTriedToMigrate;
+    private bool? _isRehearsed;
+
+    /// <summary>Whether the first attempts to declare the replica and to migrate have ended. Commands and queries wait for them.</summary>
+    public bool HasJoined { get; private set; }
+
+    public bool HasWork { get; private set; } = true;
+
+    /// <summary>The migration has failed in the log. It is not tried again before a restart.</summary>
+    public void NoteFailedMigration() => _isRehearsed = false;
+
+    /// <param name="version">The version of the state.</param>
+    /// <param name="rehearse">Runs the migrations up to a version without keeping the result; returns whether they succeeded.</param>
+    public void Maintain(int version, Func<int, bool> rehearse)
+    {
+        // Read first: what an attempt has achieved is visible once it has ended.
+        (bool hasTriedToDeclare, bool hasTriedToMigrate) = (_hasTriedToDeclare, _hasTriedToMigrate);
+        bool isDeclared = roster.Current.Own is not null;
+        if (!isDeclared && _declaring.IsReady)
+            _declaring.Start(DeclareAsync);
+        bool isMigrationDue = version < targetVersion && _isRehearsed != false;
+        bool mayMigrate = isMigrationDue && isDeclared && hasTriedToDeclare && roster.FindRefusal(roster.Current, targetVersion) is null
+            && (_isRehearsed ??= rehearse(targetVersion));
+        if (mayMigrate && _migrating.IsReady)
+            _migrating.Start(MigrateAsync);
+        else if (roster.IsInDoubt && _verifying.IsReady)
+            _verifying.Start(roster.VerifyAsync);
+        HasJoined |= hasTriedToDeclare && (!mayMigrate || hasTriedToMigrate);
+        HasWork = !HasJoined || !isDeclared || isMigrationDue || roster.IsInDoubt;
+    }
+
+    private async Task DeclareAsync()
+    {
+        try
+        {
+            await roster.DeclareAsync().InPlace();
+        }
+        finally
+        {
+            _hasTriedToDeclare = true;
+            wake();
+        }
+    }
+
+    // A member that does not respond may be down with an older build, or run a release that declares nothing.
+    private async Task MigrateAsync()
+    {
+        try
+        {
+            if (!(await roster.VerifyAsync().InPlace()).Values.Any(answer => answer is null || answer.LatestVersion < targetVersion))
+                await sender.MigrateAsync(targetVersion).InPlace();
+        }
+        finally
+        {
+            _hasTriedToMigrate = true;
+            wake();
+        }
+    }
+}

@@ -1,0 +1,42 @@
+using Microsoft.Extensions.Logging;
+
+namespace RaftKv.Objects;
+
+/// <summary>The problems that a replica continues with, the most urgent first.</summary>
+internal enum WarningKind
+{
+    Serialization,
+    Divergence,
+    Migration,
+    Dropped,
+    Space,
+}
+
+/// <summary>A replica's warnings. Each is logged when it appears. For any thread.</summary>
+internal sealed class ObjectWarnings(ILogger logger, string name)
+{
+    private readonly string?[] _texts = new string?[(int)WarningKind.Space + 1];
+
+    /// <summary>The most urgent warning; null if there is none.</summary>
+    public string? First => Array.Find(_texts, static text => text is not null);
+
+    public bool Has(WarningKind kind) => _texts[(int)kind] is not null;
+
+    /// <summary>Sets a warning, or clears it with null.</summary>
+    public void Set(WarningKind kind, string? text, Exception? cause = null)
+    {
+        if (Interlocked.Exchange(ref _texts[(int)kind], text) == text || text is null)
+            return;
+        if (kind == WarningKind.Serialization)
+            ObjectLog.NotSerialized(logger, text, cause);
+        else if (kind == WarningKind.Divergence)
+            ObjectLog.Diverged(logger, text);
+        else
+            ObjectLog.Warned(logger, text, cause);
+    }
+
+    public void Diverge(string finding) => Set(
+        WarningKind.Divergence,
+        $"The object '{name}' is not deterministic: {finding}. An Apply must not use the clock, random numbers or anything else beside its command "
+        + "and the state, and a query must not change the state.");
+}

@@ -1,0 +1,187 @@
+using RaftKv.Calls;
+using RaftKv.Raft;
+using RaftKv.Transactions;
+
+namespace RaftKv.Objects;
+
+/// <summary>Declares what this replica knows, and checks its commands and snapshots against what the other replicas have declared.</summary>
+/// <remarks>
+/// Declarations keep a rolling upgrade available. Safety does not depend on them: a replica that meets data that it cannot read stops.
+/// </remarks>
+internal sealed class ReplicaRoster(ObjectHub hub, ObjectKeys keys, ushort build, ObjectSchema? schema, ReadOnlyMemory<byte> schemaBytes)
+{
+    private const int AttemptsMax = 16;
+
+    private readonly ObjectHost _host = hub.Host;
+    private readonly ObjectReader _reader = new(hub.Host.Reader, keys);
+    private readonly Lock _lock = new();
+    private volatile RosterView _current = new(0, null, 0, null, []);
+    private volatile bool _isInDoubt;
+
+    /// <inheritdoc cref="Declaration.Replica"/>
+    /// <remarks>Bit 47 is clear, so that counting up never reaches the build.</remarks>
+    public long Replica { get; } = ((long)build << 48) | (hub.Host.Node.DrawNumber() >>> 17);
+
+    /// <inheritdoc cref="IVersionedState.LatestVersion"/>
+    public required int LatestVersion { get; init; }
+
+    public RosterView Current => _current;
+
+    /// <summary>Whether a declaration has held something back since the last check that its replica still runs.</summary>
+    public bool IsInDoubt => _isInDoubt;
+
+    /// <summary>Reads the declarations from this member's store.</summary>
+    public RosterView Refresh()
+    {
+        lock (_lock)
+        {
+            (KeyValue? stored, KeyValue[] pairs, long revision) = _reader.ReadDeclarations();
+            RosterView old = _current;
+            ObjectSchema? union = stored is null ? null
+                : stored.ModRevision == old.SchemaRevision ? old.Stored
+                : ObjectSchema.Read(ObjectValue.Open(stored).Bytes());
+            Declaration[] all = [.. pairs.Select(Declaration.Read)];
+            Declaration? own = Array.Find(all, one => one.Replica == Replica && one.Member == _host.Node.Status.NodeId.Value);
+            OtherReplica[] others = [.. all.Where(one => one != own).Select(one => Array.Find(old.Others, known => IsSame(known, one)) ?? Meet(one))];
+            return _current = new RosterView(revision, union, stored?.ModRevision ?? 0, own, others);
+        }
+
+        static bool IsSame(OtherReplica known, Declaration read) => known.Declared.Replica == read.Replica && known.Declared.Member == read.Member;
+    }
+
+    /// <summary>Extends the stored schema, and stores this replica's declaration in place of those of its member's earlier runs.</summary>
+    /// <exception cref="InvalidDataException">This build would misread the stored data.</exception>
+    public async Task DeclareAsync()
+    {
+        await ExtendSchemaAsync().InPlace();
+        long member = _host.Node.Status.NodeId.Value;
+        Declaration own = new()
+        {
+            Member = member, Run = hub.Run, Replica = Replica, LatestVersion = LatestVersion,
+            SchemaBytes = schemaBytes.Length <= _host.PayloadBytesMax ? schemaBytes : default,
+        };
+        byte[] key = keys.Declaration(member, Replica);
+        await _host.TransactAsync(Transaction.Always(Operation.Put(key, own.Write(key)))).InPlace();
+        await new ReadThread(_host.Node, default);
+        await DeleteAsync(Refresh().Others.Select(static other => other.Declared).Where(HasEnded)).InPlace();
+    }
+
+    /// <summary>Deletes this replica's declaration, so that it holds nobody back.</summary>
+    public Task WithdrawAsync() => DeleteAsync(_current.Own is { } own ? [own] : []);
+
+    /// <summary>Asks the members what they run, and deletes the declarations of replicas that have ended.</summary>
+    /// <returns>The members' responses.</returns>
+    public async Task<Dictionary<long, MemberProbe.Answer?>> VerifyAsync()
+    {
+        _isInDoubt = false;
+        Declaration[] declared = [.. _current.Others.Select(static other => other.Declared)];
+        Dictionary<long, MemberProbe.Answer?> answers = await hub.Probe.AskAsync(keys.Name).InPlace();
+        // A member that is opening the object again replaces its old declaration itself.
+        await DeleteAsync(declared.Where(one => HasEnded(one) || answers.GetValueOrDefault(one.Member) is { LatestVersion: null })).InPlace();
+        return answers;
+    }
+
+    /// <summary>Why a command must not be sent yet; null if every running replica can read it.</summary>
+    public string? FindRefusal(RosterView view, ReadOnlyMemory<byte> command)
+    {
+        foreach (OtherReplica other in view.Others.Where(static other => other.HasOtherSchema))
+        {
+            if (CommandGate.FindUnreadable(command, schema!, other.Declared.Schema!, view.Stored) is { } part && Holds(other, mustRespond: true))
+            {
+                return $"The command was not sent, because the replica of '{keys.Name}' on member {other.Declared.Member} runs a build that cannot "
+                    + $"read {part}. Send it again when all replicas run a build that can.";
+            }
+        }
+        return null;
+    }
+
+    /// <summary>Why the state must not be migrated to a version yet; null if every replica knows that version.</summary>
+    public string? FindRefusal(RosterView view, int version) =>
+        Array.Find(view.Others, other => other.Declared.LatestVersion < version && Holds(other, mustRespond: false)) is { } older
+            ? $"The replica of '{keys.Name}' on member {older.Declared.Member} does not know version {version} of the state."
+            : null;
+
+    /// <summary>A replica whose state has a member that a snapshot of this build would drop; null if there is none.</summary>
+    /// <remarks>An unreachable member counts too, because it may only be restarting.</remarks>
+    public OtherReplica? FindBetterInformed() =>
+        Array.Find(_current.Others, other => other.ExtraMember is not null && Holds(other, mustRespond: false));
+
+    /// <summary>Whether the replica that wrote an entry is another one that is still running.</summary>
+    public bool IsSenderRunning(long id) =>
+        _current.Others.Any(other => Declaration.HasSent(other.Declared.Replica, id) && Holds(other, mustRespond: true));
+
+    public bool IsUnreachable(long member) =>
+        member != _host.Node.Status.NodeId.Value && _host.Node.Status.Health?.Absent.Contains(new NodeId(member)) == true;
+
+    private OtherReplica Meet(Declaration other)
+    {
+        bool differs = schema is not null && !other.SchemaBytes.IsEmpty && !other.SchemaBytes.Span.SequenceEqual(schemaBytes.Span);
+        return new OtherReplica(other, Declaration.BuildOf(other.Replica) != build || other.LatestVersion != LatestVersion || differs, differs)
+        {
+            ExtraMember = differs ? other.Schema!.FindMemberUnknownTo(schema!) : null,
+            LacksMember = differs && schema!.FindMemberUnknownTo(other.Schema!) is not null,
+        };
+    }
+
+    private bool Holds(OtherReplica other, bool mustRespond)
+    {
+        if (HasEnded(other.Declared) || (mustRespond && IsUnreachable(other.Declared.Member)))
+            return false;
+        _isInDoubt |= other.Declared.Member != _host.Node.Status.NodeId.Value;
+        return true;
+    }
+
+    /// <summary>Whether a replica is known to have ended, without asking its member.</summary>
+    public bool HasEnded(Declaration declared) => declared.Member == _host.Node.Status.NodeId.Value
+        ? !hub.Runners.Any(runner => runner.Id == declared.Replica && runner.LatestVersion is not null)
+        : _host.Node.Members.List() is { Count: > 0 } members && members.All(member => member.NodeId.Value != declared.Member);
+
+    private async Task ExtendSchemaAsync()
+    {
+        for (int attempt = 0; attempt < AttemptsMax && schema is not null; attempt++)
+        {
+            await new ReadThread(_host.Node, default);
+            RosterView view = Refresh();
+            if (view.Stored is not null)
+                schema.RequireSameNumbers(view.Stored);
+            if (schema.Extend(view.Stored)?.Write() is not { } union)
+                return;
+            if (union.Length > _host.PayloadBytesMax)
+            {
+                ObjectLog.Warned(_host.Logger, $"The schema of the object '{keys.Name}' has {union.Length} bytes and does not fit a request, so "
+                    + "upgrades of the object are not checked. Raise RequestBytesMax.", null);
+                return;
+            }
+            ReadOnlyMemory<byte> value = ObjectValue.Write(keys.Schema.Start.Span, isTransient: false, writer => writer.Bytes(union));
+            Transaction extend =
+                Transaction.When(Compare.ModRevision(keys.Schema).Equal(view.SchemaRevision)).Then(Operation.Put(keys.Schema.Start, value));
+            if ((await _host.TransactAsync(extend).InPlace()).Succeeded)
+                return;
+        }
+    }
+
+    private async Task DeleteAsync(IEnumerable<Declaration> ended)
+    {
+        foreach (Declaration declared in ended.ToArray())
+        {
+            KeyRange key = KeyRange.Single(keys.Declaration(declared.Member, declared.Replica));
+            await _host.TransactAsync(Transaction.When(Compare.ModRevision(key).Equal(declared.StoredAt)).Then(Operation.Delete(key))).InPlace();
+        }
+    }
+}
+
+/// <summary>The stored schema and the declarations at one revision.</summary>
+internal sealed record RosterView(long Revision, ObjectSchema? Stored, long SchemaRevision, Declaration? Own, OtherReplica[] Others)
+{
+    public bool HasOtherBuilds { get; } = Others.Any(static other => other.IsOtherBuild);
+}
+
+/// <summary>Another replica's declaration, compared with this replica's.</summary>
+internal sealed record OtherReplica(Declaration Declared, bool IsOtherBuild, bool HasOtherSchema)
+{
+    /// <summary>The path of a member of its state that this build lacks; null if there is none.</summary>
+    public string? ExtraMember { get; init; }
+
+    /// <summary>Whether it lacks a member of this build's state.</summary>
+    public bool LacksMember { get; init; }
+}

@@ -1,0 +1,106 @@
+using System.Text;
+using System.Text.Json;
+
+namespace RaftKv.Objects;
+
+/// <summary>Decides from two schemas whether another build can read a command of this build.</summary>
+internal static class CommandGate
+{
+    /// <summary>Describes the part of a command that the other build cannot read; null if it can read all of it.</summary>
+    /// <param name="command">The command's name, a space and its JSON.</param>
+    /// <param name="own">The sender's schema.</param>
+    /// <param name="other">The reader's schema.</param>
+    /// <param name="stored">The object's stored schema, which tells the reader what it may ignore.</param>
+    public static string? FindUnreadable(ReadOnlyMemory<byte> command, ObjectSchema own, ObjectSchema other, ObjectSchema? stored)
+    {
+        int space = command.Span.IndexOf((byte)' ');
+        string name = Encoding.UTF8.GetString(command.Span[..space]);
+        if (other.Commands.Members?.GetValueOrDefault(name) is not { } known)
+            return $"the command {name}";
+        using JsonDocument json = JsonDocument.Parse(command[space..], new JsonDocumentOptions { MaxDepth = int.MaxValue });
+        return Find(json.RootElement, own.Commands.Members![name], known, stored?.Commands.Members?.GetValueOrDefault(name), name);
+    }
+
+    private static string? Find(JsonElement value, Shape own, Shape other, Shape? stored, string path)
+    {
+        if (value.ValueKind == JsonValueKind.Null)
+            return other.RejectsNull ? $"null in {path}" : null;
+        (own, other, stored) = (own.Target, other.Target, stored?.Target);
+        if (own.Names is not null && other.Names is not null)
+            return KnowsEnumValue(value.GetRawText(), own.Names, other.Names) ? null : $"this enum value in {path}";
+        if (!HasSameType(value, own, other))
+            return $"the type of {path}";
+        if (value.ValueKind == JsonValueKind.Object && own.Members is not null)
+            return FindInObject(value, own, other, stored, path);
+        if (own.Items is null || other.Items is null)
+            return null;
+        if (value.ValueKind == JsonValueKind.Object && own.Keys?.Names is { } ownKeys && other.Keys?.Names is { } otherKeys
+            && value.EnumerateObject().Any(entry => ownKeys.ContainsKey(entry.Name) && !otherKeys.ContainsKey(entry.Name)))
+        {
+            return $"an enum value among the keys of {path}";
+        }
+        IEnumerable<JsonElement> items = value.ValueKind switch
+        {
+            JsonValueKind.Array => value.EnumerateArray(),
+            JsonValueKind.Object when own.Keys is not null => value.EnumerateObject().Select(static entry => entry.Value),
+            _ => [],
+        };
+        return items.Select(item => Find(item, own.Items, other.Items, stored?.Items, path + "[]")).FirstOrDefault(static part => part is not null);
+    }
+
+    private static string? FindInObject(JsonElement value, Shape own, Shape other, Shape? stored, string path)
+    {
+        if (own.Discriminator is not null && value.TryGetProperty(own.Discriminator, out JsonElement tag)
+            && own.Derived?.GetValueOrDefault(tag.ToString()) is { } derived)
+        {
+            if (other.Derived?.GetValueOrDefault(tag.ToString()) is not { } known)
+                return $"the derived type {tag} in {path}";
+            (own, other, stored) = (derived.Target, known.Target, stored?.Derived?.GetValueOrDefault(tag.ToString())?.Target);
+        }
+        foreach (JsonProperty property in value.EnumerateObject())
+        {
+            if (own.Members?.GetValueOrDefault(property.Name) is not { } member)
+                continue;
+            Shape? recorded = stored?.Members?.GetValueOrDefault(property.Name);
+            string? part = other.Members?.GetValueOrDefault(property.Name) is { } known
+                ? Find(property.Value, member, known, recorded, $"{path}.{property.Name}")
+                : other.IsOpen || JsonAdapter.IsIgnorable(property.Value, recorded) ? null : $"{path}.{property.Name}";
+            if (part is not null)
+                return part;
+        }
+        return other.Members?.Where(member => member.Value.IsRequired && own.Members?.ContainsKey(member.Key) != true)
+            .Select(member => $"{path} without its required {member.Key}").FirstOrDefault();
+    }
+
+    private static bool KnowsEnumValue(string json, Dictionary<string, string> own, Dictionary<string, string> other)
+    {
+        string? name = own.FirstOrDefault(member => member.Value == json).Key;
+        // Combined flags have no name. A converter for names reads numbers too.
+        return name is null
+            ? !long.TryParse(json, out long flags) || (flags & Bits(own) & ~Bits(other)) == 0
+            : other.ContainsValue(json) || (json[0] != '"' && other.ContainsKey(name));
+
+        static long Bits(Dictionary<string, string> names) =>
+            names.Values.Aggregate(0L, static (all, one) => long.TryParse(one, out long bits) ? all | bits : all);
+    }
+
+    private static bool HasSameType(JsonElement value, Shape own, Shape other)
+    {
+        if (own.Type == other.Type)
+            return (own.Members is null, own.Items is null, own.Keys is null) == (other.Members is null, other.Items is null, other.Keys is null);
+        if (value.ValueKind != JsonValueKind.Number)
+            return other.Type == nameof(String) && value.ValueKind == JsonValueKind.String;
+        return other.Type switch
+        {
+            nameof(Byte) => value.TryGetByte(out _),
+            nameof(Int16) => value.TryGetInt16(out _),
+            nameof(Int32) => value.TryGetInt32(out _),
+            nameof(UInt32) => value.TryGetUInt32(out _),
+            nameof(Int64) => value.TryGetInt64(out _),
+            nameof(UInt64) => value.TryGetUInt64(out _),
+            nameof(Decimal) => value.TryGetDecimal(out _),
+            nameof(Double) => value.TryGetInt32(out _) || own.Type == nameof(Single),
+            _ => false,
+        };
+    }
+}

@@ -1,0 +1,45 @@
+using System.Globalization;
+using RaftKv.Commands;
+using RaftKv.Transactions;
+
+namespace RaftKv.Objects;
+
+/// <summary>The place of a command in an object's log: the revision of its entry, and its index there.</summary>
+internal readonly record struct CommandPosition(long Revision, int Index)
+{
+    public static CommandPosition? Parse(string text) => text.Split('.') is [var first, var second]
+        && long.TryParse(first, NumberStyles.None, CultureInfo.InvariantCulture, out long revision)
+        && int.TryParse(second, NumberStyles.None, CultureInfo.InvariantCulture, out int index)
+            ? new CommandPosition(revision, index)
+            : null;
+
+    public override string ToString() => FormattableString.Invariant($"{Revision}.{Index}");
+}
+
+/// <summary>Lists commands of one entry that failed or were skipped. No build ever applies them again.</summary>
+internal static class FailureRecord
+{
+    /// <exception cref="InvalidDataException">The value is not a record.</exception>
+    public static CommandPosition[] Read(KeyValue pair)
+    {
+        WireReader reader = ObjectValue.Open(pair);
+        long revision = reader.Fixed();
+        CommandPosition[] failed = new CommandPosition[reader.Count(int.MaxValue)];
+        for (int i = 0; i < failed.Length; i++)
+            failed[i] = new CommandPosition(revision, (int)reader.Varint(int.MaxValue));
+        return reader.Complete ? failed : throw ObjectValue.Foreign(pair.Key);
+    }
+
+    /// <summary>The put of a record. Each record has a key of its own, so that none replaces another.</summary>
+    public static Operation Put(ObjectHost host, ObjectKeys keys, long revision, IReadOnlyList<int> indexes)
+    {
+        byte[] key = keys.Failure(revision, host.Node.DrawNumber());
+        return Operation.Put(key, ObjectValue.Write(key, isTransient: false, writer =>
+        {
+            writer.Fixed(revision);
+            writer.Varint(indexes.Count);
+            foreach (int index in indexes)
+                writer.Varint(index);
+        }));
+    }
+}

@@ -1,0 +1,95 @@
+using System.IO.Compression;
+using System.Security.Cryptography;
+
+namespace RaftKv.Objects;
+
+/// <summary>A serialized state. It is kept in pieces, so that a large one needs no contiguous memory and is never copied to grow.</summary>
+internal sealed class StateBytes(IReadOnlyList<ReadOnlyMemory<byte>> pieces)
+{
+    // Below the size from which arrays go to the large object heap.
+    private const int PieceBytes = 64 * 1024;
+
+    private byte[]? _hash;
+
+    public int Length { get; } = pieces.Sum(static piece => piece.Length);
+
+    /// <summary>SHA-256 of the bytes.</summary>
+    public ReadOnlyMemory<byte> Hash => _hash ??= SHA256.HashData(Open());
+
+    /// <summary>Collects what a function writes.</summary>
+    public static StateBytes Write(Action<Stream> write)
+    {
+        List<ReadOnlyMemory<byte>> written = [];
+        using PieceStream output = new([], written);
+        write(output);
+        return new StateBytes(written);
+    }
+
+    public Stream Open() => new PieceStream(pieces, null);
+
+    public ReadOnlyMemory<byte> ToMemory()
+    {
+        if (pieces is [var only])
+            return only;
+        byte[] whole = new byte[Length];
+        using Stream input = Open();
+        input.ReadExactly(whole);
+        return whole;
+    }
+
+    public StateBytes Compress() => Write(output =>
+    {
+        using DeflateStream packed = new(output, CompressionLevel.Optimal, leaveOpen: true);
+        Open().CopyTo(packed);
+    });
+
+    public StateBytes Decompress() => Write(output =>
+    {
+        using DeflateStream unpacked = new(Open(), CompressionMode.Decompress);
+        unpacked.CopyTo(output);
+    });
+
+    private sealed class PieceStream(IReadOnlyList<ReadOnlyMemory<byte>> source, List<ReadOnlyMemory<byte>>? sink) : Stream
+    {
+        private ReadOnlyMemory<byte> _rest;
+        private int _next;
+
+        public override bool CanRead => sink is null;
+
+        public override bool CanWrite => sink is not null;
+
+        public override bool CanSeek => false;
+
+        public override long Length => throw new NotSupportedException();
+
+        public override long Position { get => throw new NotSupportedException(); set => throw new NotSupportedException(); }
+
+        public override int Read(Span<byte> buffer)
+        {
+            while (_rest.IsEmpty && _next < source.Count)
+                _rest = source[_next++];
+            int count = Math.Min(buffer.Length, _rest.Length);
+            _rest.Span[..count].CopyTo(buffer);
+            _rest = _rest[count..];
+            return count;
+        }
+
+        public override void Write(ReadOnlySpan<byte> buffer)
+        {
+            for (int start = 0; start < buffer.Length; start += PieceBytes)
+                sink!.Add(buffer.Slice(start, Math.Min(PieceBytes, buffer.Length - start)).ToArray());
+        }
+
+        public override int Read(byte[] buffer, int offset, int count) => Read(buffer.AsSpan(offset, count));
+
+        public override void Write(byte[] buffer, int offset, int count) => Write(buffer.AsSpan(offset, count));
+
+        public override void Flush()
+        {
+        }
+
+        public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
+
+        public override void SetLength(long value) => throw new NotSupportedException();
+    }
+}

@@ -1,0 +1,35 @@
+using static RaftKv.Diagnostics.Wording;
+
+namespace RaftKv.Diagnostics;
+
+/// <summary>The faults and warnings of replicated objects.</summary>
+internal static class ObjectChecks
+{
+    public static IEnumerable<Finding> Run(ClusterFacts facts) =>
+        from replica in Replicas(facts)
+        where (replica.Facts.Fault ?? replica.Facts.Warning) is not null
+        group replica.Member by (replica.Facts.Name, IsFault: replica.Facts.Fault is not null, Text: replica.Facts.Fault ?? replica.Facts.Warning)
+        into same
+        let members = same.Distinct().ToArray()
+        select new Finding(
+            Checks.Object, same.Key.IsFault, members,
+            $"The object '{same.Key.Name}' has a {(same.Key.IsFault ? "fault" : "warning")} on {Members(members)}: {same.Key.Text}",
+            "Fix the application as the message says, and deploy it. `raftkv objects list` shows every replica.");
+
+    /// <summary>One line for each object.</summary>
+    public static IEnumerable<string> Summarize(ClusterFacts facts) =>
+        from replica in Replicas(facts)
+        group replica.Facts by replica.Facts.Name into same
+        let newest = same.MaxBy(static one => (one.SnapshotRevision, one.Version))!
+        select $"Object {same.Key}: {Count(same.Count(), "replica")}, version {newest.Version}, " + (newest.SnapshotRevision == 0
+            ? "no snapshot yet."
+            : $"snapshot of {Size(newest.SnapshotBytes)} at revision {newest.SnapshotRevision}.");
+
+    /// <summary>All replicas that the members have listed, by the object's name.</summary>
+    public static IEnumerable<(string Member, ObjectFacts Facts)> Replicas(ClusterFacts facts) => facts.Answers
+        .SelectMany(answer => answer.Objects.Select(replica => (facts.NameOf(answer.Id), Facts: replica)))
+        .OrderBy(static replica => replica.Facts.Name, StringComparer.Ordinal);
+
+    /// <summary>The number of replicas that did not fit the members' responses. They are those without a problem, as far as possible.</summary>
+    public static int Unlisted(ClusterFacts facts) => facts.Answers.Sum(static answer => answer.ObjectCount - answer.Objects.Count);
+}

@@ -1,0 +1,22 @@
+using System.Reflection;
+using System.Runtime.Loader;
+
+namespace RaftKv.Released;
+
+/// <summary>Runs a second copy of this program's code with the RaftKv libraries of another folder, in this process.</summary>
+/// <param name="folder">Holds RaftKv.dll and the libraries below it.</param>
+internal sealed class LibraryContext(string folder) : AssemblyLoadContext
+{
+    private Assembly? _copy;
+
+    /// <summary>Calls the copy of a static method. Its arguments and its result must be types of the platform.</summary>
+    public T Call<T>(Type type, string method, params object[] arguments)
+    {
+        _copy ??= LoadFromAssemblyPath(type.Assembly.Location);
+        return (T)_copy.GetType(type.FullName!)!.GetMethod(method)!.Invoke(null, arguments)!;
+    }
+
+    protected override Assembly? Load(AssemblyName assemblyName) => assemblyName.Name!.Split('.')[0] == "RaftKv"
+        ? LoadFromAssemblyPath(Path.GetFullPath(Path.Combine(folder, assemblyName.Name + ".dll")))
+        : null;
+}

@@ -1,0 +1,214 @@
+using System.Text.RegularExpressions;
+using RaftKv.Node;
+using RaftKv.Raft;
+using RaftKv.Storage.Disk;
+using RaftKv.Storage.Mvcc;
+using RaftKv.Testing;
+using RaftKv.Testing.Scenarios;
+using RaftKv.Testing.World;
+
+namespace RaftKv.Tests.Objects.Upgrades;
+
+/// <summary>
+/// Upgrades and rolls back the members' banks at random, and ends with the third build everywhere. No acknowledged command may be lost, no failed
+/// one may count, the sum must stay, and the migration must run exactly once.
+/// </summary>
+internal sealed partial class UpgradeWorkload : Workload
+{
+    private static readonly MvccOptions Files = new() { PageSizeBytes = 1024, CacheBytes = 1 << 20, CheckpointBytes = 2048, ReserveBytes = 0 };
+    private static readonly KeyValueStoreOptions Limits = new() { RequestTimeout = TimeSpan.FromSeconds(2) };
+
+    private readonly SortedDictionary<NodeId, Member> _members = [];
+    private readonly SortedDictionary<NodeId, int> _builds = [];
+    private readonly List<string> _acknowledged = [];
+    private readonly List<string> _failed = [];
+    private int _commands;
+    private int _newest = 1;
+    private bool _isEnding;
+
+    /// <summary>How often each notable thing has happened, so that a test can tell that the runs are not trivial.</summary>
+    public SortedDictionary<string, int> Counts { get; init; } = [];
+
+    protected override int FormatMax => Builds.KeyValueFormatMax;
+
+    public override IStateMachine Open(NodeId member, IStorageDirectory directory) =>
+        new KeyValueStateMachine(directory, Files, wakesWatchesInline: true);
+
+    public override void Close(NodeId member, IStateMachine machine)
+    {
+        if (_members.Remove(member, out Member? open))
+            _ = open.Store.DisposeAsync().AsTask();
+        else
+            ((KeyValueStateMachine)machine).Dispose();
+    }
+
+    public override string Draw(SplittableRandom random, int members, long number)
+    {
+        string action = random.Chance(0.15) ? "deploy" : random.Chance(0.08) ? "snapshot" : random.Chance(0.03) ? "compact" : "act";
+        return FormattableString.Invariant($"c{1 + random.Next(4)} {1 + random.Next(members)} {action} {number}");
+    }
+
+    public override Task ActAsync(string client, SimulatedNode node, string words, SplittableRandom random) =>
+        TryAsync(node, member => words.Split(' ')[0] switch
+        {
+            "deploy" => Deploy(node, NextBuild(member.Build, random)),
+            "snapshot" => SnapshotAsync(member.Bank),
+            "compact" => member.Store.CompactAsync(member.Store.Status.Revision).AsTask(),
+            _ => Trust(node).IsGiven ? ActAsync(member, random) : Task.CompletedTask,
+        });
+
+    public override Task WriteAsync(SimulatedNode node) => TryAsync(node, static member => member.Store.PutAsync("wake", "").AsTask());
+
+    public override async Task<bool> ProbeAsync(SimulatedNode node)
+    {
+        _isEnding = true;
+        foreach (SimulatedNode other in Nodes.Where(static other => other.IsWorking))
+            await Deploy(other, 3);
+        return await TryAsync(node, SkipOrphanAsync) && await TryAsync(node, static member => member.Store.PutAsync("probe", "").AsTask())
+            && await TryAsync(node, member => QueryAsync(member.Bank));
+    }
+
+    public override bool IsSettled() => Nodes.Where(node => node.IsWorking && !IsDamaged(node)).All(node => Look(MemberOf(node).Bank) is not null);
+
+    public override void Check(SimulatedNode node)
+    {
+        BankReplica bank = MemberOf(node).Bank;
+        if (!IsDamaged(node) && bank.Warning is { } warning && !warning.Contains("this build does not", StringComparison.Ordinal))
+            throw new SimulationException($"Member {node.Id}: {warning}");
+        Look(bank);
+    }
+
+    public override string Fingerprint(SimulatedNode node) =>
+        Look(MemberOf(node).Bank) ?? FormattableString.Invariant($"no state on {node.Id}: {MemberOf(node).Bank.Fault?.Message}");
+
+    private static void Require(bool holds, string broken)
+    {
+        if (!holds)
+            throw new SimulationException(broken);
+    }
+
+    // All is on one thread, so a replica that can respond does so at once.
+    private static string? Look(BankReplica bank)
+    {
+        Task<string> asked = bank.QueryAsync(Describe, serializable: true).AsTask();
+        return !asked.IsCompleted || asked.Exception?.InnerException is RaftKvException ? null : asked.GetAwaiter().GetResult();
+    }
+
+    private static string Describe(Bank1 bank)
+    {
+        Require(bank.Accounts.Values.Sum() == Bank1.Total * bank.Unit(), "The sum has changed, or the migration has not run exactly once.");
+        Require(bank.Notes.Distinct().Count() == bank.Notes.Count, "A command was applied twice.");
+        return $"{string.Join(' ', bank.Accounts)} {string.Join(' ', bank.Notes)} {(bank as Bank2)?.Payments} {(bank as Bank2)?.Flags.Count}";
+    }
+
+    [GeneratedRegex("objects skip bank ([0-9.]+)")]
+    private static partial Regex SkipAdvice();
+
+    private int NextBuild(int build, SplittableRandom random)
+    {
+        _newest = Math.Min(3, _newest + (random.Chance(0.3) ? 1 : 0));
+        return _isEnding ? 3 : random.Chance(0.25) ? Math.Max(1, build - 1) : _newest;
+    }
+
+    private Task Deploy(SimulatedNode node, int build)
+    {
+        Member member = MemberOf(node);
+        if (member.Build == build)
+            return Task.CompletedTask;
+        Count(build < member.Build ? "rollbacks" : "upgrades");
+        member.Bank.Dispose();
+        _members[node.Id] = member with { Build = _builds[node.Id] = build, Bank = BankReplica.Open(member.Store, build) };
+        return Task.CompletedTask;
+    }
+
+    private async Task SnapshotAsync(BankReplica bank)
+    {
+        try
+        {
+            await bank.SnapshotAsync();
+        }
+        catch (InvalidOperationException refused) when (refused.Message.Contains("this build does not", StringComparison.Ordinal))
+        {
+            Count("snapshots refused");
+        }
+    }
+
+    // The operator's part: a command threw, and its whole build was replaced before any replica of it had recorded that.
+    private async Task SkipOrphanAsync(Member member)
+    {
+        if (SkipAdvice().Match(member.Bank.Fault?.Message ?? "") is not { Success: true } advice)
+            return;
+        Count("skips");
+        await member.Store.ReplicatedObjects.SkipCommandAsync("bank", advice.Groups[1].Value);
+    }
+
+    private Task ActAsync(Member member, SplittableRandom random)
+    {
+        (string id, string account) = ($"{++_commands}", $"a{random.Next(4)}");
+        return random.Next(8) switch
+        {
+            0 => ExecuteAsync(member.Bank, id, new Pay(id, account, -1)),
+            1 or 2 when member.Build == 1 => ExecuteAsync(member.Bank, id, new Pay(id, account, 0)),
+            1 or 2 => ExecuteAsync(member.Bank, $"f{id}", new Flag($"f{id}")),
+            3 or 4 => QueryAsync(member.Bank),
+            _ => ExecuteAsync(member.Bank, id, new Pay(id, account, 1 + random.Next(9))),
+        };
+    }
+
+    private async Task ExecuteAsync(BankReplica bank, string id, object command)
+    {
+        try
+        {
+            await bank.ExecuteAsync(command);
+            _acknowledged.Add(id);
+            Count(command is Flag ? "new commands" : "commands");
+        }
+        catch (Exception failure) when (failure is ArgumentOutOfRangeException or RaftKvException { Outcome: WriteOutcome.NotApplied })
+        {
+            _failed.Add(id);
+            Count(failure is RaftKvException { Error: var error } ? $"refused: {error}" : "thrown");
+        }
+    }
+
+    private async Task QueryAsync(BankReplica bank)
+    {
+        (string[] acknowledged, string[] failed) = ([.. _acknowledged], [.. _failed]);
+        (HashSet<string> applied, bool hasFlags, bool isMigrated) = await bank.QueryAsync(static state =>
+            (state.Notes.Concat((state as Bank2)?.Flags ?? []).ToHashSet(), state is Bank2, state.Unit() > 1));
+        Require(acknowledged.All(id => applied.Contains(id) || (id[0] == 'f' && !hasFlags)), "An acknowledged command is lost.");
+        Require(!applied.Overlaps(failed), "A command that failed has been applied.");
+        if (isMigrated)
+            Count("migrated queries");
+    }
+
+    private void Count(string what) => Counts[what] = Counts.GetValueOrDefault(what) + 1;
+
+    private Member MemberOf(SimulatedNode node)
+    {
+        if (_members.TryGetValue(node.Id, out Member? known) && known.Requests == node.Requests)
+            return known;
+        KeyValueStore store = KeyValueStore.Over(node.Requests!, (KeyValueStateMachine)node.Machine!, Limits);
+        int build = _isEnding ? 3 : _builds.GetValueOrDefault(node.Id, 1);
+        return _members[node.Id] = new Member(node.Requests!, store, build, BankReplica.Open(store, build));
+    }
+
+    // Ends with the response, or when the member's process is gone. A member whose state the simulator has distorted is not blamed for it.
+    private async Task<bool> TryAsync(SimulatedNode node, Func<Member, Task> act)
+    {
+        if (!node.IsWorking)
+            return false;
+        StateTrust trust = Trust(node);
+        TaskCompletionSource over = new();
+        void End() => over.TrySetResult();
+        node.Gone += End;
+        Task asked = act(MemberOf(node));
+        _ = asked.ContinueWith(_ => End(), CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+        await over.Task;
+        node.Gone -= End;
+        if (asked.Exception?.InnerException is not (null or RaftKvException or CompactedException) && trust.IsGiven)
+            await asked;
+        return asked.IsCompletedSuccessfully;
+    }
+
+    private sealed record Member(IRaftNode Requests, KeyValueStore Store, int Build, BankReplica Bank);
+}
