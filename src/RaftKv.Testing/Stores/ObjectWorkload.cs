@@ -104,7 +104,15 @@ public abstract class ObjectWorkload<TState> : Workload
 
     /// <inheritdoc/>
     public sealed override string Fingerprint(SimulatedNode node) =>
-        Look(ReplicaOf(node).Object, Fingerprint) ?? FormattableString.Invariant($"no state on {node.Id} {ReplicaOf(node).Object.Fault}");
+        Look(ReplicaOf(node).Object, Fingerprint) ?? WithoutState(node, ReplicaOf(node).Object.Fault);
+
+    // Damage that keeps the replica from loading throws here, so that the simulator replaces the disk.
+    internal static string WithoutState(SimulatedNode node, RaftKvException? fault)
+    {
+        using MvccReadTransaction view = ((KeyValueStateMachine)node.Machine!).Store.BeginRead();
+        view.TryHash(0, out _);
+        return FormattableString.Invariant($"no state on {node.Id} {fault?.Message}");
+    }
 
     // All is on one thread, so a replica that can answer does so at once.
     private static string? Look(ReplicatedObject<TState> replica, Func<TState, string> query)

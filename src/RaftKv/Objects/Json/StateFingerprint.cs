@@ -134,7 +134,7 @@ internal sealed class StateFingerprint
             inner.Sum += Mix(0, one);
             hash = Mix(hash, one);
         }
-        return layout.IsCollection ? Mix(hash, VisitItems((IEnumerable)value, layout, place)) : hash;
+        return layout.IsCollection && !layout.IsUninitialized(value) ? Mix(hash, VisitItems((IEnumerable)value, layout, place)) : hash;
     }
 
     private ulong VisitItems(IEnumerable items, TypeLayout layout, Place place)

@@ -12,12 +12,14 @@ namespace RaftKv.Objects;
 /// <summary>What the instances of a type consist of in memory, whatever JSON shows of them.</summary>
 [UnconditionalSuppressMessage("Trimming", "IL2070", Justification = "JSON metadata replaces the fields that trimming hides.")]
 [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "JSON metadata replaces the fields that trimming hides.")]
+[UnconditionalSuppressMessage("Trimming", "IL2072", Justification = "An instance of the type exists.")]
 internal sealed class TypeLayout
 {
     private static readonly string[] UnorderedNames =
         ["Dictionary`2", "HashSet`1", "ConcurrentDictionary`2", "ImmutableDictionary`2", "ImmutableHashSet`1", "Hashtable"];
 
     private readonly PropertyInfo? _comparer;
+    private readonly bool _isImmutableArray;
 
     [DynamicDependency("Comparer", typeof(Dictionary<,>)), DynamicDependency("Comparer", typeof(ConcurrentDictionary<,>))]
     [DynamicDependency("Comparer", typeof(HashSet<>))]
@@ -47,6 +49,7 @@ internal sealed class TypeLayout
         IsPlainCollection = collection == type && (type.IsArray || type.Name.StartsWith('<') || (type.IsGenericType
             && type.GetGenericTypeDefinition() is var open
             && (open == typeof(List<>) || open == typeof(ImmutableArray<>) || open == typeof(ImmutableList<>))));
+        _isImmutableArray = type.IsGenericType && type.GetGenericTypeDefinition() == typeof(ImmutableArray<>);
         _comparer = Array.Find(type.GetProperties(), static one => one.Name is "Comparer" or "KeyComparer");
     }
 
@@ -82,6 +85,9 @@ internal sealed class TypeLayout
     }
 
     public static string NameOf(JsonPropertyInfo property) => (property.AttributeProvider as MemberInfo)?.Name ?? property.Name;
+
+    /// <summary>Whether it is a default <see cref="ImmutableArray{T}"/>, which cannot be enumerated.</summary>
+    public bool IsUninitialized(object collection) => _isImmutableArray && collection.Equals(RuntimeHelpers.GetUninitializedObject(Type));
 
     /// <summary>An object that is equal for comparers that act the same; null without a comparer.</summary>
     public object? ComparerOf(object collection) => _comparer?.GetValue(collection) switch

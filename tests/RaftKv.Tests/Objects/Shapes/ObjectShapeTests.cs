@@ -27,7 +27,7 @@ public sealed class ObjectShapeTests
 
         Assert.Contains("loses WithLedger.Ledgers[].Balance. Use a class", member.Store.OpenObject<WithLedger, PlainJson>("a").Warning);
         Assert.Contains("WithObject.Bag[] is declared as object", member.Store.OpenObject<WithObject, PlainJson>("b").Warning);
-        Assert.Contains("WithHiddenSet.Seen holds a HashSet", member.Store.OpenObject<WithHiddenSet, PlainJson>("c").Warning);
+        Assert.Contains("WithSeededList.Seeded with another value", member.Store.OpenObject<WithSeededList, PlainJson>("c").Warning);
         Assert.Equal(
             "WithDefaultArray.Tags is a default ImmutableArray, which JSON cannot write. Initialize it with [].",
             Assert.Throws<ArgumentException>(() => member.Store.OpenObject<WithDefaultArray, PlainJson>("d")).Message);
@@ -55,7 +55,7 @@ public sealed class ObjectShapeTests
         await CheckAsync<WithBrokenText, TContext>(store, "WithBrokenText.Text");
         await CheckAsync<WithRounding, TContext>(store, "WithRounding.Price");
         await CheckAsync<WithComputed, TContext>(store, "WithComputed.Highest");
-        await CheckAsync<WithDefaultArray, TContext>(store, "WithDefaultArray.Tags");
+        await CheckAsync<WithDefaultArray, TContext>(store, typeof(TContext) == typeof(SparseJson) ? null : "WithDefaultArray.Tags");
         await CheckAsync<WithInfinity, TContext>(store, typeof(TContext) == typeof(LenientJson) ? null : "WithInfinity.Rate");
     }
 

@@ -5,6 +5,7 @@ using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;
 using RaftKv.Testing;
 using RaftKv.Testing.Scenarios;
+using RaftKv.Testing.Stores;
 using RaftKv.Testing.World;
 
 namespace RaftKv.Tests.Objects.Upgrades;
@@ -79,7 +80,7 @@ internal sealed partial class UpgradeWorkload : Workload
     }
 
     public override string Fingerprint(SimulatedNode node) =>
-        Look(MemberOf(node).Bank) ?? FormattableString.Invariant($"no state on {node.Id}: {MemberOf(node).Bank.Fault?.Message}");
+        Look(MemberOf(node).Bank) ?? ObjectWorkload<Bank1>.WithoutState(node, MemberOf(node).Bank.Fault);
 
     private static void Require(bool holds, string broken)
     {
