@@ -103,15 +103,20 @@ public abstract class ObjectWorkload<TState> : Workload
     }
 
     /// <inheritdoc/>
-    public sealed override string Fingerprint(SimulatedNode node) =>
-        Look(ReplicaOf(node).Object, Fingerprint) ?? WithoutState(node, ReplicaOf(node).Object.Fault);
+    public sealed override string Fingerprint(SimulatedNode node)
+    {
+        ReplicatedObject<TState> replica = ReplicaOf(node).Object;
+        if (IsDamaged(node))
+            RevealDamage(node);
+        return Look(replica, Fingerprint) ?? FormattableString.Invariant($"no state on {node.Id} {replica.Fault?.Message}");
+    }
 
-    // Damage that keeps the replica from loading throws here, so that the simulator replaces the disk.
-    internal static string WithoutState(SimulatedNode node, RaftKvException? fault)
+    // Damage that keeps a replica from reading its store throws here, so that the simulator replaces the disk.
+    internal static void RevealDamage(SimulatedNode node)
     {
         using MvccReadTransaction view = ((KeyValueStateMachine)node.Machine!).Store.BeginRead();
         view.TryHash(0, out _);
-        return FormattableString.Invariant($"no state on {node.Id} {fault?.Message}");
+        view.Range(Machine.Queries.Range(KeyRange.All, RangeOptions.Default));
     }
 
     // All is on one thread, so a replica that can answer does so at once.

@@ -79,8 +79,13 @@ internal sealed partial class UpgradeWorkload : Workload
         Look(bank);
     }
 
-    public override string Fingerprint(SimulatedNode node) =>
-        Look(MemberOf(node).Bank) ?? ObjectWorkload<Bank1>.WithoutState(node, MemberOf(node).Bank.Fault);
+    public override string Fingerprint(SimulatedNode node)
+    {
+        BankReplica bank = MemberOf(node).Bank;
+        if (IsDamaged(node))
+            ObjectWorkload<Bank1>.RevealDamage(node);
+        return Look(bank) ?? FormattableString.Invariant($"no state on {node.Id}: {bank.Fault?.Message}");
+    }
 
     private static void Require(bool holds, string broken)
     {
