@@ -5,7 +5,7 @@ using Microsoft.CodeAnalysis.CSharp;
 
 namespace RaftKv.Hosting.Tests;
 
-/// <summary>Builds the bank of the README into a program, as <c>dotnet new web</c> would.</summary>
+/// <summary>Builds the bank of the manual into a program, as <c>dotnet new web</c> would.</summary>
 internal static partial class BankProgram
 {
     // What the SDK adds to each web application, and three routes by which the test sees who leads and stops a replica as a signal would.
@@ -58,8 +58,9 @@ internal static partial class BankProgram
             .Concat(Packages.Select(PathOf)).Select(path => MetadataReference.CreateFromFile(path)),
     ];
 
-    /// <summary>The program as the README shows it.</summary>
-    public static string Text { get; } = Shown().Match(File.ReadAllText(Path.Combine(PackageFeed.Root, "README.md"))).Groups[1].Value;
+    /// <summary>The program as the manual shows it.</summary>
+    public static string Text { get; } =
+        Shown().Match(File.ReadAllText(Path.Combine(PackageFeed.Root, "docs", "using", "own-state.md"))).Groups[1].Value;
 
     /// <summary>Writes a program into a new folder, and returns the file to run.</summary>
     public static string Build(string text, string folder)
@@ -85,6 +86,6 @@ internal static partial class BankProgram
 
     private static string PathOf(string assembly) => Path.Combine(AppContext.BaseDirectory, $"{assembly}.dll");
 
-    [GeneratedRegex("## Your own state\n.*?```cs\n(.*?)```", RegexOptions.Singleline)]
+    [GeneratedRegex("# Replicated objects\n.*?```cs\n(.*?)```", RegexOptions.Singleline)]
     private static partial Regex Shown();
 }

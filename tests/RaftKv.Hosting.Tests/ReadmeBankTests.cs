@@ -8,7 +8,7 @@ using RaftKv.Tests.Support;
 
 namespace RaftKv.Hosting.Tests;
 
-/// <summary>Source: README.md, "Your own state". Three processes of that very text, with a customer at each all the time.</summary>
+/// <summary>Source: docs/using/own-state.md. Three processes of that very text, with a customer at each all the time.</summary>
 [Long]
 public sealed class ReadmeBankTests : IDisposable
 {

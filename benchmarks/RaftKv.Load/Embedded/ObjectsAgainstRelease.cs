@@ -16,7 +16,8 @@ internal sealed class ObjectsAgainstRelease : IMeasurement
         await using StoreCluster cluster = await StoreCluster.StartAsync(directory);
         ReplicatedObject<Bank>[] replicas = [.. cluster.Stores.Select(store => store.OpenObject<Bank, BankJson>("bank"))];
         ReplicatedObject<Bank> bank = replicas[cluster.Stores.IndexOf(cluster.Leader)];
-        Transfer[] transfers = [.. Enumerable.Range(0, callers).Select(caller => new Transfer($"account{caller}", $"account{caller * 7 % 1000}", 25))];
+        Transfer[] transfers =
+            [.. Enumerable.Range(0, callers).Select(caller => new Transfer($"account{caller}", $"account{caller * 7 % 1000}", 25))];
         return (await ClosedLoop.RunAsync(callers, seconds, caller => bank.ExecuteAsync(transfers[caller]))).PerSecond;
     }
 

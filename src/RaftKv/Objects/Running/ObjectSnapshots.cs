@@ -147,7 +147,8 @@ internal sealed class ObjectSnapshots<TState>(
         bool isDue = (_hasSent && _schedule.IsLogLong(host.RoomBytes)) || _schedule.UntilSnapshot(leads) <= TimeSpan.Zero;
         string? loss = isDue || state.Dropped.Count > 0 || warnings.Has(WarningKind.Dropped) ? FindLoss() : null;
         // While the better informed replica runs, it takes the snapshots.
-        bool isCovered = loss is null || (roster.FindBetterInformed() is { LacksMember: false } other && !roster.IsUnreachable(other.Declared.Member));
+        bool isCovered = loss is null
+            || (roster.FindBetterInformed() is { LacksMember: false } other && !roster.IsUnreachable(other.Declared.Member));
         warnings.Set(WarningKind.Dropped, isCovered ? null : loss);
         if (isDue && loss is null && _storing.IsReady)
             _storing.Start(() => SnapshotAsync(_lastCheckpoint, default));
