@@ -1,6 +1,8 @@
+using RaftKv.Node.Tests.Discovery;
 using RaftKv.Raft.Tests.Schedules;
 using RaftKv.Testing.Scenarios;
 using RaftKv.Testing.Stores;
+using RaftKv.Testing.World;
 using RaftKv.Tests.Objects.Upgrades;
 
 namespace RaftKv.Mutants.Tests;
@@ -38,9 +40,24 @@ public sealed class MutantTests
     private static Find? Try(Mutant mutant, ulong seed) =>
         ActiveMutant.With(mutant.Name, () => Run(mutant, seed)) is { } failure && Run(mutant, seed) is null ? new Find(seed, failure) : null;
 
-    private static string? Run(Mutant mutant, ulong seed) => mutant.Project == "RaftKv.Raft"
-        ? RunSchedule(seed)
-        : (mutant.Name.StartsWith("Upgrade", StringComparison.Ordinal) ? Upgrades : Store).Run(seed).Failure;
+    private static string? Run(Mutant mutant, ulong seed) => mutant.Project == "RaftKv.Raft" ? RunSchedule(seed)
+        : mutant.Name.StartsWith("Peers", StringComparison.Ordinal) ? RunPeers(seed)
+        : mutant.Name.StartsWith("Upgrade", StringComparison.Ordinal) ? Upgrades.Run(seed).Failure
+        : Store.Run(seed).Failure;
+
+    private static string? RunPeers(ulong seed)
+    {
+        using PeersStory story = new(seed);
+        try
+        {
+            story.Run(PeersStory.Steps);
+            return null;
+        }
+        catch (SimulationException broken)
+        {
+            return broken.Message.Split('\n')[0];
+        }
+    }
 
     private static string? RunSchedule(ulong seed)
     {

@@ -48,7 +48,7 @@ internal static class AvailabilityChecks
         }
         string[] missing = [.. voters.Where(voter => running.All(answer => answer.Id != voter.Id)).Select(static voter => voter.Name)];
         int answering = voters.Length - missing.Length;
-        if (answering > voters.Length / 2)
+        if (!QuorumLoss.IsLost(voters.Length, answering))
         {
             return new Finding(
                 Checks.Quorum, IsCritical: true, [], "There is no leader although a quorum of voters is reachable, so writes fail.",
