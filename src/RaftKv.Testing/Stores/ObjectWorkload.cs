@@ -1,6 +1,7 @@
 using RaftKv.Node;
 using RaftKv.Objects;
 using RaftKv.Raft;
+using RaftKv.Storage;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;
 using RaftKv.Testing.Scenarios;
@@ -105,18 +106,11 @@ public abstract class ObjectWorkload<TState> : Workload
     /// <inheritdoc/>
     public sealed override string Fingerprint(SimulatedNode node)
     {
-        ReplicatedObject<TState> replica = ReplicaOf(node).Object;
-        if (IsDamaged(node))
-            RevealDamage(node);
-        return Look(replica, Fingerprint) ?? FormattableString.Invariant($"no state on {node.Id} {replica.Fault?.Message}");
-    }
-
-    // Damage that keeps a replica from reading its store throws here, so that the simulator replaces the disk.
-    internal static void RevealDamage(SimulatedNode node)
-    {
-        using MvccReadTransaction view = ((KeyValueStateMachine)node.Machine!).Store.BeginRead();
-        view.TryHash(0, out _);
-        view.Range(Machine.Queries.Range(KeyRange.All, RangeOptions.Default));
+        Replica replica = ReplicaOf(node);
+        // The simulator replaces the disk of a damaged member when this throws.
+        return replica.Damage is { } damage
+            ? throw damage
+            : Look(replica.Object, Fingerprint) ?? FormattableString.Invariant($"no state on {node.Id} {replica.Object.Fault?.Message}");
     }
 
     // All is on one thread, so a replica that can answer does so at once.
@@ -150,14 +144,20 @@ public abstract class ObjectWorkload<TState> : Workload
         TaskCompletionSource over = new();
         void End() => over.TrySetResult();
         node.Gone += End;
-        Task asked = act(ReplicaOf(node));
+        Replica replica = ReplicaOf(node);
+        Task asked = act(replica);
         _ = asked.ContinueWith(_ => End(), CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
         await over.Task.ConfigureAwait(false);
         node.Gone -= End;
+        replica.Damage ??= asked.Exception?.InnerException?.InnerException as StorageException;
         if (asked.Exception?.InnerException is not (null or RaftKvException or CompactedException) && trust.IsGiven)
             await asked.ConfigureAwait(false);
         return asked.IsCompletedSuccessfully;
     }
 
-    private sealed record Replica(IRaftNode Requests, KeyValueStore Store, ReplicatedObject<TState> Object);
+    private sealed record Replica(IRaftNode Requests, KeyValueStore Store, ReplicatedObject<TState> Object)
+    {
+        /// <summary>The damage that a call has met in the member's store.</summary>
+        public StorageException? Damage { get; set; }
+    }
 }

@@ -1,11 +1,11 @@
 using System.Text.RegularExpressions;
 using RaftKv.Node;
 using RaftKv.Raft;
+using RaftKv.Storage;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;
 using RaftKv.Testing;
 using RaftKv.Testing.Scenarios;
-using RaftKv.Testing.Stores;
 using RaftKv.Testing.World;
 
 namespace RaftKv.Tests.Objects.Upgrades;
@@ -79,13 +79,10 @@ internal sealed partial class UpgradeWorkload : Workload
         Look(bank);
     }
 
-    public override string Fingerprint(SimulatedNode node)
-    {
-        BankReplica bank = MemberOf(node).Bank;
-        if (IsDamaged(node))
-            ObjectWorkload<Bank1>.RevealDamage(node);
-        return Look(bank) ?? FormattableString.Invariant($"no state on {node.Id}: {bank.Fault?.Message}");
-    }
+    // The simulator replaces the disk of a damaged member when this throws.
+    public override string Fingerprint(SimulatedNode node) => MemberOf(node).Damage is { } damage
+        ? throw damage
+        : Look(MemberOf(node).Bank) ?? FormattableString.Invariant($"no state on {node.Id}: {MemberOf(node).Bank.Fault?.Message}");
 
     private static void Require(bool holds, string broken)
     {
@@ -207,14 +204,19 @@ internal sealed partial class UpgradeWorkload : Workload
         TaskCompletionSource over = new();
         void End() => over.TrySetResult();
         node.Gone += End;
-        Task asked = act(MemberOf(node));
+        Member member = MemberOf(node);
+        Task asked = act(member);
         _ = asked.ContinueWith(_ => End(), CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
         await over.Task;
         node.Gone -= End;
+        member.Damage ??= asked.Exception?.InnerException?.InnerException as StorageException;
         if (asked.Exception?.InnerException is not (null or RaftKvException or CompactedException) && trust.IsGiven)
             await asked;
         return asked.IsCompletedSuccessfully;
     }
 
-    private sealed record Member(IRaftNode Requests, KeyValueStore Store, int Build, BankReplica Bank);
+    private sealed record Member(IRaftNode Requests, KeyValueStore Store, int Build, BankReplica Bank)
+    {
+        public StorageException? Damage { get; set; }
+    }
 }
