@@ -3,6 +3,7 @@ using RaftKv.Raft.Tests.Schedules;
 using RaftKv.Testing.Scenarios;
 using RaftKv.Testing.Stores;
 using RaftKv.Testing.World;
+using RaftKv.Tests.Objects.Upgrades;
 
 namespace RaftKv.Mutants.Tests;
 
@@ -14,6 +15,7 @@ public sealed class MutantTests
 
     private static readonly Dictionary<string, Mutant> All = Catalog.Read().ToDictionary(mutant => mutant.Name);
     private static readonly Simulation Store = new(() => new KeyValueWorkload());
+    private static readonly Simulation Upgrades = new(() => new UpgradeWorkload());
 
     public static TheoryData<string> Names => [.. Environment.GetEnvironmentVariable("RAFTKV_MUTANTS")?.Split(',') ?? [.. All.Keys]];
 
@@ -40,6 +42,7 @@ public sealed class MutantTests
 
     private static string? Run(Mutant mutant, ulong seed) => mutant.Project == "RaftKv.Raft" ? RunSchedule(seed)
         : mutant.Name.StartsWith("Peers", StringComparison.Ordinal) ? RunPeers(seed)
+        : mutant.Name.StartsWith("Upgrade", StringComparison.Ordinal) ? Upgrades.Run(seed).Failure
         : Store.Run(seed).Failure;
 
     private static string? RunPeers(ulong seed)
