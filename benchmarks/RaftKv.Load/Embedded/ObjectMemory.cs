@@ -24,7 +24,7 @@ internal sealed partial class ObjectMemory : IMeasurement
         await using KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions { DataDirectory = directory });
         int accounts = int.Parse(megabytes, CultureInfo.InvariantCulture) * 1_000_000 / AccountBytes;
         double snapshot, thrown, rejected;
-        using (ReplicatedObject<Bank> bank = store.OpenObject<Bank, BankJson>("bank"))
+        using (ReplicatedObject<Bank> bank = store.OpenObject<Bank, AccountsJson>("bank"))
         {
             for (int first = 0; first < accounts; first += 1000)
                 await bank.ExecuteAsync(new Open([.. Enumerable.Range(first, 1000).Select(AccountOf)]));
@@ -35,7 +35,7 @@ internal sealed partial class ObjectMemory : IMeasurement
             if (bank.Warning is { } warning)
                 throw new InvalidOperationException(warning);
         }
-        using ReplicatedObject<Bank> loaded = store.OpenObject<Bank, BankJson>("bank");
+        using ReplicatedObject<Bank> loaded = store.OpenObject<Bank, AccountsJson>("bank");
         if (await loaded.QueryAsync(static state => state.Accounts.Count) != accounts)
             throw new InvalidOperationException("Accounts were lost.");
         using Process self = Process.GetCurrentProcess();
@@ -114,5 +114,5 @@ internal sealed partial class ObjectMemory : IMeasurement
     }
 
     [JsonSerializable(typeof(Bank)), JsonSerializable(typeof(Open)), JsonSerializable(typeof(Debit)), JsonSerializable(typeof(CheckedDebit))]
-    internal sealed partial class BankJson : JsonSerializerContext;
+    internal sealed partial class AccountsJson : JsonSerializerContext;
 }
