@@ -42,10 +42,12 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     private readonly TimeSpan _stopTimeout;
     private long _closingSince;
     private readonly StoreProposer _proposer;
+    private readonly CacheDeclarations _caches = new(TimeProvider.System);
     private readonly StoreLeases _leases;
     private readonly StoreKeeper _keeper;
     private readonly BackupKeeper? _backups;
     private readonly LeaderEvents _leaderEvents;
+    private readonly ObjectHub _objects;
 
     private KeyValueStore(IRaftNode node, KeyValueStateMachine machine, KeyValueStoreOptions options)
     {
@@ -73,11 +75,13 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         _leases = new StoreLeases(node, machine, _reader, _proposer, options.RequestTimeout, GivenLeaseTime);
         Watches = new WatchHub(_reader, machine.Signal, Memory, node.Time, machine.Waiting);
         (machine.Signal.Restarted, machine.Signal.Closed) = (Watches.Restart, Watches.End);
+        (machine.Compacting, _keeper.FoundWitness) = (Watches.ReadBeforeCompaction, Watches.Interrupt);
         MemberInspector inspector = new(node, machine, _reader, options, AddFacts, () => BackupStatus);
         Diagnostics = new StoreDiagnostics(node, options.ClusterId, inspector);
+        _objects = new ObjectHub(HostObjects(options));
+        ReplicatedObjects = new ObjectOperations(_objects);
         node.ReceiveDatagrams(Hear);
         _leaderEvents = new LeaderEvents(this);
-        Objects = HostObjects(options);
         Operations = new StoreOperations(options.ClusterId, () => Status, () => Members, Alarms);
         if (options.ServesOperators)
             node.ServeOperators(new OperatorService(this, () => StoreCopy.Begin(machine, _reader), StoreLog.Of(options)).Serve);
@@ -101,7 +105,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
 
     internal BackupKeeper? Backups => _backups;
 
-    internal ObjectHost Objects { get; }
+    internal ObjectHost Objects => _objects.Host;
 
     /// <summary>The clock that the member goes by.</summary>
     internal TimeProvider Time => _node.Time;
@@ -139,6 +143,9 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
 
     /// <summary>What operators ask of this member, by whichever tool.</summary>
     public StoreOperations Operations { get; }
+
+    /// <summary>Shows the state and the log of replicated objects to operators, and skips a command that stops one.</summary>
+    public ObjectOperations ReplicatedObjects { get; }
 
     /// <summary>Facts about all members, for <c>raftkv doctor</c> and the console.</summary>
     public StoreDiagnostics Diagnostics { get; }
@@ -255,8 +262,24 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         KeepsOldValues = options.Backup is not null,
         UntilOpenAsync = () => (_node as OpeningNode)?.DemandAsync() ?? Task.CompletedTask,
         StoreBytesUsed = () => _machine.Store.UsedBytes,
+        QuotaBytes = StoreGuard.QuotaOf(options.StoreBytesMax),
         LimitHistoryAsync = LimitHistoryOfObjectsAsync,
     };
+
+    private async ValueTask<PutResult> DeclareCacheAndPutAsync(
+        ReadOnlyMemory<byte> prefix, ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options, CancellationToken token)
+    {
+        try
+        {
+            await DropOldValuesAsync(prefix, CacheDeclarations.Mark, token).InPlace();
+            _caches.Declared(prefix);
+        }
+        catch (RaftKvException upgrading) when (upgrading.Error == RaftKvError.FormatNotActive)
+        {
+            // The next entry tries again.
+        }
+        return await _proposer.RunAsync(PutCommand.Of(key, value, options), token).InPlace();
+    }
 
     private async Task LimitHistoryOfObjectsAsync(long usedBytes)
     {
@@ -309,7 +332,9 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <summary>Stores a value under a key.</summary>
     public ValueTask<PutResult> PutAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options = null, CancellationToken cancellationToken = default) =>
-        _proposer.RunAsync(PutCommand.Of(key, value, options), cancellationToken);
+        _caches.Due(key, value, options) is { } prefix
+            ? DeclareCacheAndPutAsync(prefix, key, value, options, cancellationToken)
+            : _proposer.RunAsync(PutCommand.Of(key, value, options), cancellationToken);
 
     /// <summary>Stores a value under a key, both in UTF-8.</summary>
     public ValueTask<PutResult> PutAsync(
@@ -470,6 +495,14 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     public ValueTask<OperationResult?> WriteOnceAsync(Operation operation, WriteId id, CancellationToken cancellationToken = default) =>
         _proposer.RunOnceAsync(operation, id, cancellationToken);
 
+    /// <summary>For servers in front of the store: revokes a lease as <see cref="ILeases.RevokeAsync"/> does.</summary>
+    /// <param name="id">The lease.</param>
+    /// <param name="cancellationToken">Ends the wait; the lease may still be revoked.</param>
+    /// <returns>The revision that deleted the lease's keys, or the store's revision at that moment if it had none.</returns>
+    [EditorBrowsable(EditorBrowsableState.Advanced)]
+    public async ValueTask<long> RevokeLeaseAsync(long id, CancellationToken cancellationToken = default) =>
+        (await _proposer.RunAsync(new RevokeLeaseCommand(id), cancellationToken).InPlace()).Revision;
+
     /// <summary>Runs a transaction that only reads, all of it at one revision.</summary>
     /// <param name="transaction">The transaction.</param>
     /// <param name="serializable">Whether this member answers from what it has, possibly stale, and also without a leader.</param>
@@ -554,7 +587,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     public ReplicatedObject<TState> OpenObject<TState, [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] TContext>(
         string name)
         where TState : class, new()
-        where TContext : JsonSerializerContext => OpenObject(name, new JsonObjectSerializer<TState>(typeof(TContext)));
+        where TContext : JsonSerializerContext => new(_objects, name, new JsonCodec<TState>(JsonContract<TState>.Of(typeof(TContext))));
 
     /// <summary>Starts this member's replica of an object with a serializer of its own. Calls wait until it has loaded the state.</summary>
     /// <typeparam name="TState">The state.</typeparam>
@@ -565,7 +598,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         where TState : class, new()
     {
         ArgumentNullException.ThrowIfNull(serializer);
-        return new ReplicatedObject<TState>(Objects, name, serializer);
+        return new ReplicatedObject<TState>(_objects, name, new CustomCodec<TState>(serializer));
     }
 
     /// <summary>Gives up the history before a revision, on all members. The revision itself stays readable.</summary>
@@ -728,6 +761,8 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     {
         if (FactsMessage.Is(datagram.Span))
             Diagnostics.Exchange.Hear(from, datagram);
+        else if (MemberProbe.Is(datagram.Span))
+            _objects.Probe.Hear(from, datagram);
         else
             _leases.Hear(from, datagram);
     }
@@ -738,6 +773,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         (facts.Revision, facts.CompactedRevision) = (status.Revision, status.CompactedRevision);
         (facts.StoreBytes, facts.StoreBytesUsed) = (status.StoreBytes, status.StoreBytesUsed);
         (facts.HistoryWarning, facts.Conflict) = (status.HistoryWarning, status.Conflict);
+        (facts.Objects, facts.ObjectCount) = ReplicatedObjects.Describe();
         facts.Leases = HeldLeases?.Invoke(MemberInspector.ItemsMax) ?? [];
         if (((_node as OpeningNode)?.Member ?? _node as RaftNode)?.GetDiskStatus() is { } disk)
         {

@@ -102,6 +102,12 @@ public abstract class Workload
     /// <summary>Adds steps to a scenario that was drawn.</summary>
     internal virtual Scenario Extend(Scenario scenario) => scenario;
 
+    /// <inheritdoc cref="Scenario.Layers"/>
+    internal Layers Layers => Run.Layers;
+
+    /// <summary>Whether any member's state has been distorted in this run.</summary>
+    internal bool WasDistorted => Run.WasDistorted;
+
     /// <summary>A tick by a clock that is right.</summary>
     internal long TickMicros => Run.Cluster.Options.TickMicros;
 

@@ -53,7 +53,7 @@ internal sealed class SecretHandshake(TcpTransportOptions options)
         Send(connection, own);
         byte[] covered = [.. theirs, .. own, .. connection.ChannelBinding];
         bool isStretched = theirs.AsSpan().EndsWith(Stretches);
-        IEnumerable<byte[]> keys = _keys.Select(key => isStretched ? key.Stretched : key.Plain);
+        IEnumerable<byte[]> keys = _keys.SelectMany(key => isStretched ? [key.Stretched] : SecretForms.Of(key.Plain));
         if (!TryTake(connection, out byte[] proof))
             return new Refusal(NotShown);
         if (keys.FirstOrDefault(key => Proves(proof, key, Connecting, covered)) is not { } known)
