@@ -10,20 +10,19 @@ namespace RaftKv.Hosting.Running;
 /// Instances compete under the name without versions. Release 4ad1ca47 competes under the name with its own versions, so the winner also wins
 /// every such election that exists before it leads, and steps down when another one appears.
 /// </remarks>
-internal sealed partial class VersionedElection(IKeyValueStore store, string name, ReadOnlyMemory<byte> value, HoldOptions options)
+internal sealed class VersionedElection(IKeyValueStore store, string name, ReadOnlyMemory<byte> value, HoldOptions options)
 {
+    private const string AssemblyVersion = @", Version=[\d.]+, Culture=[\w-]+, PublicKeyToken=\w+";
+
     private readonly string _stable = WithoutVersions(name);
 
-    private KeyRange Related => KeyRange.Prefix(name[..AssemblyVersion().Match(name).Index]);
+    private KeyRange Related => KeyRange.Prefix(name[..Regex.Match(name, AssemblyVersion).Index]);
 
     /// <inheritdoc cref="Elections.LeadAsync(string, ReadOnlyMemory{byte}, HoldOptions, CancellationToken)"/>
     public IAsyncEnumerable<Leadership> LeadAsync(CancellationToken stopping) =>
         _stable == name ? store.Elections.LeadAsync(name, value, options, stopping) : LeadAcrossVersionsAsync(stopping);
 
-    private static string WithoutVersions(string name) => AssemblyVersion().Replace(name, "");
-
-    [GeneratedRegex(@", Version=[\d.]+, Culture=[\w-]+, PublicKeyToken=\w+")]
-    private static partial Regex AssemblyVersion();
+    private static string WithoutVersions(string name) => Regex.Replace(name, AssemblyVersion, "");
 
     private async IAsyncEnumerable<Leadership> LeadAcrossVersionsAsync([EnumeratorCancellation] CancellationToken stopping)
     {
