@@ -59,7 +59,7 @@ public sealed class GenericLeaderServiceTests
         await current.StopAsync(CancellationToken.None);
     }
 
-    private static Task UntilContendersAsync(IKeyValueStore store, int count) =>
+    private static Task UntilContendersAsync(KeyValueStore store, int count) =>
         Until.True(async () => await store.CountAsync(KeyRange.Prefix("services/")) == count, $"{count} keys contend");
 
     private sealed class Job<T>(IKeyValueStore store, string version, ConcurrentQueue<Leadership> terms) : LeaderBackgroundService(store)

@@ -63,8 +63,14 @@ public sealed class ArrowTests
         foreach (string project in Repository.Files("src/", ".csproj"))
         {
             string name = Path.GetFileNameWithoutExtension(project);
-            // The program has no test project. Its flags and commands are enumerated beside the settings of applications.
-            string tests = name == "RaftKv.Cli" ? "RaftKv.Hosting.Tests" : $"{name}.Tests";
+            string tests = name switch
+            {
+                // The program has no test project. Its flags and commands are enumerated beside the settings of applications.
+                "RaftKv.Cli" => "RaftKv.Hosting.Tests",
+                // The simulation of object upgrades needs the internals of both the store and the simulator.
+                "RaftKv.Testing" => "RaftKv.Tests",
+                _ => $"{name}.Tests",
+            };
             wrong.AddRange(Items(project, "InternalsVisibleTo").Where(friend => friend != tests && !Reaches(friend, name))
                 .Select(friend => $"{project} -> {friend}"));
         }

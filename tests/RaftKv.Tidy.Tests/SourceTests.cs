@@ -109,7 +109,7 @@ public sealed partial class SourceTests
     private static IEnumerable<(string File, int Number, string Text)> Lines(params string[] endings) =>
         Repository.Files("", endings).SelectMany(file => Repository.Read(file).Split('\n').Select((text, at) => (file, at + 1, text)));
 
-    [GeneratedRegex(@"\b(TODO|FIXME|HACK|XXX)\b|NotImplementedException|Skip\s*=\s*""")]
+    [GeneratedRegex(@"\b(TODO|FIXME|HACK|XXX)\b|NotImplementedException|\bSkip\s*=\s*""")]
     private static partial Regex LeftBehind();
 
     [GeneratedRegex(@"Thread\.Sleep\(|Task\.Delay\(\s*\d")]

@@ -21,7 +21,9 @@ internal sealed class CommandOutcomes(ObjectHost host, ObjectKeys keys, ReplicaR
         }
         catch (OutOfMemoryException impossible)
         {
+#pragma warning disable CA2201 // It is not thrown; only its default message is read.
             return impossible.Message == new OutOfMemoryException().Message ? null : impossible.Message;
+#pragma warning restore CA2201
         }
     });
 
