@@ -45,7 +45,7 @@ public static class CommandLine
             case { } name when ToolCommands.Has(name):
                 return ToolCommands.RunAsync(args, around);
             case { } other:
-                around.Errors.WriteLine($"There is no command {other}.");
+                around.Errors.WriteLine($"There is no command {other}.{(other.StartsWith('-') ? " Put options after the command." : "")}");
                 around.Errors.Write(Usage);
                 return Task.FromResult(2);
         }

@@ -87,6 +87,8 @@ public sealed class BackupTests : IAsyncDisposable
         await using (KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions { DataDirectory = data }))
             Assert.NotNull(await store.GetAsync("key"));
         string full = Directory.GetFiles(Backups, "*.full")[0];
+        Assert.Contains("name its folder", await RefusalAsync("snapshot", "status", full), StringComparison.Ordinal);
+        Assert.Contains("name its folder", await RefusalAsync("snapshot", "restore", full, $"--data-dir={data}-2"), StringComparison.Ordinal);
         await File.WriteAllBytesAsync(full, (await File.ReadAllBytesAsync(full))[..100]);
         Assert.Contains($"{Path.GetFileName(full)}: it is cut off", await RefusalAsync("snapshot", "status", Backups), StringComparison.Ordinal);
     }

@@ -143,7 +143,10 @@ public sealed class SettingsTests : IDisposable
     [InlineData("client-cert-atuh: true", "write client-cert-auth, or remove it")]
     [InlineData("---\nclient-transport-security:\n  client-cert-auth: true", "looks like a security setting")]
     [InlineData("client-transport-security:\n  allowed-cn: [a]\nclient-transport-security:\n  auto-tls: true", "appears twice")]
-    public async Task A_security_setting_is_never_skipped(string lines, string said)
+    [InlineData("backup-foldr: backups", "write backup-folder, or remove it")]
+    [InlineData("restore-folder: backups\nrestore-revison: 3", "write restore-revision, or remove it")]
+    [InlineData("backup-folder: backups\nbackup-interval: 30", "a number in a configuration file means nanoseconds")]
+    public async Task A_security_or_backup_setting_is_never_skipped_or_misread(string lines, string said)
     {
         await using ServerRun run = ServerRun.Here([$"--config-file={await FileAsync(new Seat(_folder.Path, "a"), lines)}"]);
         Assert.Equal(1, await run.SettleAsync());

@@ -18,8 +18,9 @@ internal sealed class SmokeCluster
     private static readonly Dictionary<NodeId, EndPoint> Addresses =
         Enumerable.Range(1, 3).ToDictionary(id => new NodeId(id), EndPoint (id) => new IPEndPoint(IPAddress.Loopback, 23830 + id));
 
+    private static readonly TransferCounter Transfers = new();
+
     private readonly string _directory;
-    private readonly TransferCounter _transfers = new();
     private readonly string _run = Guid.NewGuid().ToString("N");
     private KeyValueStore[] _members = [];
     private int _written;
@@ -62,7 +63,7 @@ internal sealed class SmokeCluster
         }
 
         _members[2] = await OpenMemberAsync(member);
-        await UntilAsync(() => _transfers.Count > 0, "the emptied member has received a state transfer");
+        await UntilAsync(() => Transfers.Count > 0, "the emptied member has received a state transfer");
         await CheckAcknowledgedAsync(_members[2]);
         await UntilAllVoteAsync();
     }
@@ -143,6 +144,6 @@ internal sealed class SmokeCluster
         LogSegmentBytes = 128 * 1024,
         LogBytesKeptMax = 128 * 1024,
         Backup = new BackupOptions { Folder = Backups, Interval = TimeSpan.FromMilliseconds(500) },
-        LoggerFactory = _transfers,
+        LoggerFactory = Transfers,
     });
 }

@@ -8,8 +8,8 @@ internal static class BackupFlags
         ? new BackupOptions
         {
             Folder = folder,
-            Interval = values.Duration("backup-interval"),
-            FullInterval = values.Duration("backup-full-interval"),
+            Interval = Interval(values, "backup-interval"),
+            FullInterval = Interval(values, "backup-full-interval"),
             Keep = (int)Math.Clamp(values.Number("backup-keep"), 0, int.MaxValue),
         }
         : null;
@@ -28,6 +28,11 @@ internal static class BackupFlags
     /// <exception cref="SettingsException">The text is no time.</exception>
     public static DateTimeOffset? Time(string flag, string? text) =>
         text is null ? null : Moments.Parse(text) ?? throw new SettingsException($"{flag} is \"{text}\", but must be {Moments.Wanted}");
+
+    private static TimeSpan Interval(FlagValues values, string name) => values.File is not null && values.Duration(name).TotalMilliseconds < 10
+        ? throw new SettingsException($"{values.File}: {name} is {values.Text(name)}, which is less than 10 ms. As in etcd, a number in a "
+            + "configuration file means nanoseconds; add a unit, as in 30s or 24h")
+        : values.Duration(name);
 
     // Whoever sets a detail believes that there are backups, or that one is restored.
     private static string? Folder(FlagValues values, string group, params string[] details) => values.Path($"{group}-folder")

@@ -45,6 +45,13 @@ internal sealed class BackupFolder
             throw new IOException($"{folder} has files that are damaged or missing. The revisions that are listed do not need them.");
     }
 
+    /// <exception cref="SettingsException">The file is one of a backup chain, which cannot be used alone.</exception>
+    public static void RequireNoPartOfChain(string file)
+    {
+        if (Path.GetExtension(file) is ".full" or ".changes" && Path.GetFileName(file).Split('-') is [{ Length: 16 }, [.., 'Z'], _, _, ..])
+            throw new SettingsException($"{file} is one file of a backup chain; name its folder, {Path.GetDirectoryName(Path.GetFullPath(file))}");
+    }
+
     public static string? Describe(RestorePoint? point) =>
         point is null ? null : $"The content is that of revision {point.Revision}, saved at {Text(point.Time)}.";
 
@@ -99,6 +106,7 @@ internal sealed class BackupFolder
     {
         if (!Directory.Exists(source))
         {
+            RequireNoPartOfChain(source);
             return Array.Find<Option>([_revision, _time, _history], option => parsed.GetResult(option) is not null) is { } given
                 ? throw new SettingsException($"{given.Name} is for a folder with backups, and {source} is none")
                 : null;

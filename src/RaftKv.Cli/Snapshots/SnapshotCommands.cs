@@ -53,6 +53,7 @@ internal static class SnapshotCommands
                 BackupFolder.Examine(parsed.GetValue(file)!, parsed.GetValue(format)!, output);
                 return;
             }
+            BackupFolder.RequireNoPartOfChain(parsed.GetValue(file)!);
             if (StoreBackupFile.IsOne(parsed.GetValue(file)!))
             {
                 output.Write(parsed.GetValue(format)!, Examine(parsed.GetValue(file)!, output));

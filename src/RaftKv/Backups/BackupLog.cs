@@ -24,4 +24,8 @@ internal static partial class BackupLog
 
     [LoggerMessage(235, LogLevel.Warning, "Node {Node} stops without a last backup, which did not complete within {Timeout}")]
     public static partial void LastUnsaved(ILogger logger, NodeId node, TimeSpan timeout);
+
+    [LoggerMessage(236, LogLevel.Warning, "Node {Node} ignores the setting Restore, because its store has been written to (revision {Revision}). "
+        + "To restore the backup, stop all members and start them with empty data directories")]
+    public static partial void RestoreIgnored(ILogger logger, NodeId node, long revision);
 }

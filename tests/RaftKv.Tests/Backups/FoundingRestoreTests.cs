@@ -45,6 +45,23 @@ public sealed class FoundingRestoreTests
     }
 
     [Fact]
+    public async Task A_store_that_was_written_to_before_the_setting_was_given_warns_that_it_ignores_it()
+    {
+        await using Site site = new();
+        await FillAsync(site, 1);
+        (string restored, string used) = (site.NewDirectory(), site.NewDirectory());
+        for (int start = 0; start < 2; start++)
+            await (await site.OpenAsync(null, site.Newest, restored)).DisposeAsync();
+        await using (KeyValueStore first = await site.OpenAsync(null, directory: used))
+            await first.PutAsync("written", "before");
+        Assert.DoesNotContain(site.Log.Lines, line => line.Contains("ignores the setting Restore", StringComparison.Ordinal));
+
+        await site.OpenAsync(null, site.Newest, used);
+
+        Assert.Single(site.Log.Lines, line => line.Contains("ignores the setting Restore", StringComparison.Ordinal));
+    }
+
+    [Fact]
     public async Task A_restore_that_was_interrupted_serves_nothing_and_goes_on_with_the_state_that_it_began()
     {
         await using Site site = new();

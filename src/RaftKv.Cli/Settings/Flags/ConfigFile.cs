@@ -18,8 +18,8 @@ internal sealed class ConfigFile
     // Groups of settings, and what their keys lack of the flags' names.
     private static readonly Dictionary<string, string> Prefixes = new()
     {
-        [SecurityNames.ClientSection] = "",
-        [SecurityNames.PeerSection] = "peer-",
+        [GuardedNames.ClientSection] = "",
+        [GuardedNames.PeerSection] = "peer-",
         ["socket-options"] = "socket-",
         ["discovery-config"] = "discovery-",
         ["discovery-client"] = "discovery-",
@@ -142,7 +142,7 @@ internal sealed class ConfigFile
         return settings;
     }
 
-    private static bool IsSecurity(string? section) => section is SecurityNames.ClientSection or SecurityNames.PeerSection;
+    private static bool IsSecurity(string? section) => section is GuardedNames.ClientSection or GuardedNames.PeerSection;
 
     private void Set(string? section, Dictionary<string, object> settings)
     {
@@ -150,7 +150,7 @@ internal sealed class ConfigFile
         foreach ((string key, object value) in settings)
         {
             // Old sample files of etcd have peer-client-cert-auth within the section for peers.
-            string full = section == SecurityNames.PeerSection && key.StartsWith(prefix, StringComparison.Ordinal) ? key : prefix + key;
+            string full = section == GuardedNames.PeerSection && key.StartsWith(prefix, StringComparison.Ordinal) ? key : prefix + key;
             string name = Renamed.GetValueOrDefault(full, full);
             if (value is Scalar nothing && IsNull(nothing))
             {
@@ -164,7 +164,7 @@ internal sealed class ConfigFile
             else if (FlagTable.All.TryGetValue(name, out Flag? flag))
             {
                 // Such a key had no effect in etcd, so it must not undo the one that has.
-                if (section != SecurityNames.PeerSection || full != key || !settings.ContainsKey(key[prefix.Length..]))
+                if (section != GuardedNames.PeerSection || full != key || !settings.ContainsKey(key[prefix.Length..]))
                     Set(flag, name, value);
             }
             else if (IsSecurity(section) && value is not Scalar { Value: "" })

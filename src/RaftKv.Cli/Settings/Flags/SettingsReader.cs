@@ -16,11 +16,11 @@ internal static class SettingsReader
         if ((values.Path("config-file") ?? Variable(environment, "ETCD_CONFIG_FILE")) is not { Length: > 0 } file)
         {
             ReadEnvironment(environment, values);
-            SecurityNames.RequireNoneSkipped(values);
+            GuardedNames.RequireNoneSkipped(values);
             return values;
         }
         FlagValues filed = ConfigFile.Read(file);
-        SecurityNames.RequireNoneSkipped(filed);
+        GuardedNames.RequireNoneSkipped(filed);
         foreach (string name in FlagTable.All.Keys.Where(name => name != "config-file"))
         {
             if (name == FlagTable.All[name].Name && values.IsSet(name))

@@ -87,7 +87,7 @@ internal sealed class BackupCatalog(BackupPlace place)
         IEnumerable<string> all = Histories.Select(static history =>
             $"{BackupName.Describe(history.Id)} (revision {history.Head.Revision} of {BackupName.Describe(history.Head.Time)})");
         throw Refusal($"{place} holds the backups of {(string.IsNullOrEmpty(named) ? "several clusters" : $"no cluster {named}")}. "
-            + $"Name one of these as the history to restore: {string.Join(", ", all)}.");
+            + $"Name one of these as the history to restore (--history, or Restore:History): {string.Join(", ", all)}.");
     }
 
     // A cluster that was put back from a copy starts a new history, but earlier builds wrote a side branch with lower revisions and later times.

@@ -29,7 +29,15 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
 
     /// <summary>Completes once the member holds a store that may be used: at once, unless it is empty and to be restored, or half restored.</summary>
     /// <exception cref="RaftKvException">This member leads and cannot restore, or has stopped.</exception>
-    public Task CompleteAsync() => IsPending(out _) ? _threads.Run(RunAsync) : Task.CompletedTask;
+    public Task CompleteAsync()
+    {
+        if (IsPending(out _))
+            return _threads.Run(RunAsync);
+        // A cluster that was restored has a higher revision, and may keep the setting.
+        if (options.Restore is not null && machine.Signal.Revision is < StoreRecovery.RevisionBump and var revision)
+            BackupLog.RestoreIgnored(StoreLog.Of(options), node.Status.NodeId, revision);
+        return Task.CompletedTask;
+    }
 
     private bool IsPending(out LoadProgress? progress)
     {

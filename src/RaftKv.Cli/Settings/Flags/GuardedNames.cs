@@ -1,7 +1,10 @@
 namespace RaftKv.Cli.Settings;
 
-/// <summary>Recognizes misspelled security settings. Skipping one would leave the server more open than its operator believes.</summary>
-internal static class SecurityNames
+/// <summary>
+/// Recognizes misspelled settings that must not be skipped. Without one, the server would be more open than its operator believes, save no
+/// backups, or restore another state.
+/// </summary>
+internal static class GuardedNames
 {
     public const string ClientSection = "client-transport-security";
     public const string PeerSection = "peer-transport-security";
@@ -9,21 +12,25 @@ internal static class SecurityNames
     // Shorter names, such as cors, are one letter away from unrelated words.
     private const int LettersMin = 7;
 
-    /// <exception cref="SettingsException">A key or variable that was skipped is a near miss of a security setting that is not set.</exception>
+    /// <exception cref="SettingsException">A key or variable that was skipped is a near miss of such a setting that is not set.</exception>
     public static void RequireNoneSkipped(FlagValues values)
     {
-        string[] names = [.. FlagTable.Security().Select(flag => flag.Name).Where(name => !values.IsSet(name)), ClientSection, PeerSection];
+        IEnumerable<string> flags = FlagTable.Security().Select(flag => flag.Name).Concat(FlagTable.All.Keys.Where(IsOfBackups));
+        string[] names = [.. flags.Where(name => !values.IsSet(name)), ClientSection, PeerSection];
         foreach ((string skipped, string reason) in values.PassedOver)
         {
             bool isVariable = skipped.StartsWith("ETCD_", StringComparison.Ordinal);
             string letters = Letters(isVariable ? skipped["ETCD_".Length..] : skipped);
             if (Array.Find(names, name => IsNear(letters, Letters(name))) is { } meant)
             {
-                throw new SettingsException($"{skipped} would be ignored ({reason}), but looks like a security setting; "
+                throw new SettingsException($"{skipped} would be ignored ({reason}), but looks like a "
+                    + $"{(IsOfBackups(meant) ? "backup" : "security")} setting; "
                     + $"write {(isVariable ? Flag.Variable(meant) : meant)}, or remove it");
             }
         }
     }
+
+    private static bool IsOfBackups(string name) => name.Split('-')[0] is "backup" or "restore";
 
     private static string Letters(string name) => string.Concat(name.Where(char.IsLetterOrDigit)).ToUpperInvariant();
 
