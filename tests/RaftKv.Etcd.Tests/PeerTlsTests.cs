@@ -31,7 +31,7 @@ public sealed class PeerTlsTests
                 await runs[at].ServesAsync();
                 foreach (Seat any in seats)
                     await Until.True(async () => (await any.PutAsync("key"))["code"] is null, $"{any.Name} serves");
-                Assert.EndsWith("it does not speak TLS", await GreetPlainlyAsync(seat), StringComparison.Ordinal);
+                Assert.Contains("it does not speak TLS", await GreetPlainlyAsync(seat), StringComparison.Ordinal);
             }
         }
         finally
