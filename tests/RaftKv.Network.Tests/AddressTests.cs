@@ -116,7 +116,9 @@ public sealed class AddressTests
             ["raftkv-1", "raftkv-2", "raftkv-3"],
             Directory.GetDirectories(Path.Combine(network.Folder, "data"), "raftkv-*").Select(Path.GetFileName).Order());
         Assert.All(second, static instance => Assert.DoesNotContain("It founds cluster", instance.Log, StringComparison.Ordinal));
-        Assert.All(first.Concat(second), static instance => Assert.DoesNotMatch(@"127\.0\.0\.1|force-new-cluster|waits for \.", instance.Log));
+        // The kernel picks 127.0.0.1 as the source of these connections, so only that address with the listening port is wrong.
+        Assert.All(
+            first.Concat(second), static instance => Assert.DoesNotMatch(@"127\.0\.0\.1:5000\b|force-new-cluster|waits for \.", instance.Log));
         Assert.Contains("SharedSecret looks like a placeholder", first[0].Log, StringComparison.Ordinal);
     }
 

@@ -13,5 +13,5 @@ internal static class QuorumLoss
     public static string Recovery(string survivor) =>
         $"stop {survivor}, recover the cluster from it (run raftkv force-new-cluster on its directory, or start it once by raftkv serve "
         + "--force-new-cluster; in a program, StoreRecovery.ForceNewCluster), empty the directories of the others again, also of those that only "
-        + "waited, and add the others anew.";
+        + "waited, and add the others again.";
 }
