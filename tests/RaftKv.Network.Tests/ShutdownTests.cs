@@ -1,4 +1,5 @@
 using System.Globalization;
+using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Tests.Network;
 
@@ -45,11 +46,23 @@ public sealed class ShutdownTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public Task All_voters_stop_at_once_when_seven_replicas_become_three(bool usesHttpPort) => RunAsync(usesHttpPort, async (deployment, voters) =>
+    public Task Seven_replicas_become_three_just_after_a_leader_change(bool usesHttpPort) => RunAsync(usesHttpPort, async (deployment, voters) =>
     {
         Pod[] learners = await deployment.StartAsync(deployment.AddHosts(4));
+        int asked = 0;
+        await Until.True(() => voters[asked++ % voters.Length].TryTransferLeadershipAsync(), "the leader has changed");
         await deployment.StopAsync([.. voters, learners[3]]);
         return learners[..3];
+    });
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public Task All_voters_stop_at_once_beside_three_ready_learners(bool usesHttpPort) => RunAsync(usesHttpPort, async (deployment, voters) =>
+    {
+        Pod[] learners = await deployment.StartAsync(deployment.AddHosts(3));
+        await deployment.StopAsync(voters);
+        return learners;
     });
 
     [Fact]

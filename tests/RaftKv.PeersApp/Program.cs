@@ -23,6 +23,7 @@ app.MapGet("/status", static (KeyValueStore store) => new
 });
 app.MapGet("/keys/{key}", static async (string key, IKeyValueStore store) => (await store.GetAsync(key))?.ValueText ?? "");
 app.MapPut("/keys/{key}/{value}", static async (string key, string value, IKeyValueStore store) => $"{(await store.PutAsync(key, value)).Revision}");
+app.MapPost("/transfer", static async (KeyValueStore store) => $"{await store.TransferLeadershipAsync()}");
 
 // An event stream, which keeps the server draining until its client leaves.
 app.MapGet("/events", static async (HttpContext context, IKeyValueStore store) =>

@@ -30,6 +30,13 @@ internal sealed record Pod(TestNetwork Network, TestHost Host, HostProcess Proce
     /// <summary>A linearizable read; empty for a key that does not exist.</summary>
     public Task<string> GetAsync(string key) => RepeatAsync(HttpMethod.Get, $"/keys/{key}");
 
+    /// <summary>Makes another voter the leader. False if this pod is not the leader.</summary>
+    public async Task<bool> TryTransferLeadershipAsync()
+    {
+        using HttpResponseMessage? response = await SendAsync(HttpMethod.Post, "/transfer");
+        return response is not null;
+    }
+
     /// <summary>Opens a request that does not end. It has a line for each write to the key <c>event</c>.</summary>
     public async Task<StreamReader> OpenEventsAsync() => new(await Network.Http.GetStreamAsync(Url("/events")));
 
