@@ -1,5 +1,5 @@
-# samples/Orders as three replicas that keep their state themselves.
-# Build an image of it on one of .NET's, push that, and name it below. Then:
+# samples/Orders as a StatefulSet of three replicas with an embedded store.
+# Build its image from a .NET base image, push it, and set the image name below. Then:
 #   kubectl create secret generic orders --from-literal=raftkv=$(openssl rand -hex 32)
 #   kubectl apply -f samples/Deployment/orders.yaml
 # The console is on loopback only: kubectl port-forward orders-0 5000, then http://localhost:5000/raftkv/.
@@ -59,13 +59,15 @@ spec:
             # .NET's images set this. The port would be opened a second time.
             - { name: ASPNETCORE_HTTP_PORTS, value: "" }
             - { name: RaftKv__Peers, value: "orders-peers:7001" }
+            # Set this to "false" once the cluster exists, so that replicas which cannot see it never bootstrap an empty one.
+            - { name: RaftKv__MayFound, value: "true" }
             - { name: RaftKv__DataDirectory, value: /data/raftkv }
             - { name: RaftKv__SharedSecret, valueFrom: { secretKeyRef: { name: orders, key: raftkv } } }
           ports:
             - { name: http, containerPort: 8080 }
             - { name: peers, containerPort: 7001 }
           startupProbe: { httpGet: { path: /live, port: http }, periodSeconds: 2, failureThreshold: 60 }
-          # Passes without a majority too: a restart would not bring one.
+          # Passes without a quorum too, because a restart would not restore it.
           livenessProbe: { httpGet: { path: /live, port: http }, periodSeconds: 10, timeoutSeconds: 5 }
           readinessProbe: { httpGet: { path: /ready, port: http }, periodSeconds: 2, timeoutSeconds: 2 }
           # The store sizes itself by the limit.

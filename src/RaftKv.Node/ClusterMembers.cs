@@ -7,18 +7,16 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Node;
 
 /// <summary>
-/// Who belongs to the cluster, and changing that while it runs. All members may be called from any thread. The leader alone takes
-/// changes; every other member asks it.
+/// Lists and changes the members of a running cluster. Thread-safe. A member that is not the leader forwards changes to the leader.
 /// </summary>
 /// <remarks>
-/// A change is done when it is committed. Asking for one that is done already succeeds at once, so a call whose end is unknown can be
-/// repeated. A member that asked the leader may itself learn of the change a moment later.
+/// A change completes when it is committed. A follower that forwarded it may see it a moment later. Changes run one at a time. A change that is
+/// already in effect succeeds immediately, so a call with an unknown outcome is safe to repeat.
 /// <para>
-/// What the changes throw, after <see cref="RaftNodeOptions.RequestTimeout"/> at the latest: <see cref="RaftKvException"/> with
-/// <see cref="RaftKvError.NotLeader"/> when nobody who leads could be asked, with
-/// <see cref="RaftKvError.MembershipRefused"/> when it cannot be done, with <see cref="RaftKvError.UnhealthyCluster"/> when it would
-/// cost the majority (<see cref="MembershipChange.Force"/> insists), with <see cref="RaftKvError.Timeout"/> when it was not done
-/// before the deadline; its outcome says whether it may still be. A change waits for the one before it.
+/// A change fails with a <see cref="RaftKvException"/> after <see cref="RaftNodeOptions.RequestTimeout"/> at the latest.
+/// <see cref="RaftKvError.NotLeader"/>: no leader was reachable. <see cref="RaftKvError.MembershipRefused"/>: the change is invalid.
+/// <see cref="RaftKvError.UnhealthyCluster"/>: it would lose the quorum (<see cref="MembershipChange.Force"/> overrides this).
+/// <see cref="RaftKvError.Timeout"/>: the deadline passed, and the outcome reports whether the change may still take effect.
 /// </para>
 /// </remarks>
 public sealed class ClusterMembers
@@ -27,11 +25,11 @@ public sealed class ClusterMembers
     private readonly Func<MembershipChange, CancellationToken, Task> _change;
 
     /// <summary>
-    /// For nodes that run elsewhere than in a <see cref="RaftNode"/>, as in simulations. There a member that does not lead refuses
-    /// changes and names the leader.
+    /// For nodes that do not run in a <see cref="RaftNode"/>, as in simulations. Changes are not forwarded: a follower rejects them with a leader
+    /// hint.
     /// </summary>
-    /// <param name="status">Tells the protocol's state.</param>
-    /// <param name="post">Takes requests to the driver.</param>
+    /// <param name="status">Returns the Raft status.</param>
+    /// <param name="post">Passes requests to the driver.</param>
     public ClusterMembers(Func<RaftStatus> status, Action<RequestInput> post)
         : this(status, (change, cancellationToken) => MembershipTask.RunAsync(change, status(), post).WaitAsync(cancellationToken))
     {
@@ -42,7 +40,7 @@ public sealed class ClusterMembers
     internal ClusterMembers(Func<RaftStatus> status, Func<MembershipChange, CancellationToken, Task> change) =>
         (_status, _change) = (status, change);
 
-    /// <summary>The members, ascending by number, as this node knows them, at most a tick old. Progress is known to the leader.</summary>
+    /// <summary>Returns the members in ascending order of ID, at most one tick out of date. Only the leader knows their progress.</summary>
     public IReadOnlyList<ClusterMember> List()
     {
         RaftStatus status = _status();
@@ -50,43 +48,45 @@ public sealed class ClusterMembers
     }
 
     /// <summary>
-    /// Adds a member; see <see cref="MembershipChange.Add"/>. Its node is started with <see cref="RaftNodeOptions.JoinsExisting"/>;
-    /// one that is started with <see cref="RaftNodeOptions.JoinThrough"/> asks for it by itself.
+    /// Adds a member; see <see cref="MembershipChange.Add"/>. Start the new node with <see cref="RaftNodeOptions.JoinsExisting"/>. A node that starts
+    /// with <see cref="RaftNodeOptions.JoinThrough"/> needs no such call.
     /// </summary>
     public Task AddAsync(NodeId node, EndPoint address, CancellationToken cancellationToken = default) =>
         ChangeAsync(MembershipChange.Add(node, address), cancellationToken);
 
-    /// <summary>Removes a member, which stops by itself when it learns of it.</summary>
+    /// <summary>Removes a member. The member stops automatically when it learns of its removal.</summary>
     public Task RemoveAsync(NodeId node, CancellationToken cancellationToken = default) =>
         ChangeAsync(MembershipChange.Remove(node), cancellationToken);
 
-    /// <summary>Tells all members that one is reached at another address; see <see cref="MembershipChange.Move"/>.</summary>
+    /// <summary>Changes a member's address; see <see cref="MembershipChange.Move"/>.</summary>
     public Task MoveAsync(NodeId node, EndPoint address, CancellationToken cancellationToken = default) =>
         ChangeAsync(MembershipChange.Move(node, address), cancellationToken);
 
-    /// <summary>Puts a member in the place of another; see <see cref="MembershipChange.Replace"/>.</summary>
+    /// <summary>Replaces a member; see <see cref="MembershipChange.Replace"/>.</summary>
     public Task ReplaceAsync(NodeId replaced, NodeId node, EndPoint address, CancellationToken cancellationToken = default) =>
         ChangeAsync(MembershipChange.Replace(replaced, node, address), cancellationToken);
 
     /// <summary>
-    /// Activates the newest log format that the leader's build speaks; for clusters whose members do not do so by themselves
-    /// (<see cref="RaftNodeOptions.ActivatesFormats"/>). It is refused while a member is away, or its build does not speak that format, and
-    /// names that member.
+    /// Activates the newest log format that the leader's build supports. Call this if <see cref="RaftNodeOptions.ActivatesFormats"/> is off. It fails
+    /// while a member is unreachable or does not support that format, and the error includes that member.
     /// </summary>
     public Task ActivateFormatAsync(CancellationToken cancellationToken = default) =>
         ChangeAsync(MembershipChange.ActivateFormat(), cancellationToken);
 
-    /// <summary>Makes a voter the leader. Unlike <see cref="RaftNode.TransferLeadershipAsync"/> it may be asked of any member.</summary>
-    /// <param name="node">The voter; nothing happens if it leads already.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
-    /// <exception cref="RaftKvException"><see cref="RaftKvError.InvalidTarget"/>: it is no voter. Otherwise as for changes.</exception>
+    /// <summary>Makes a voter the leader. Unlike <see cref="RaftNode.TransferLeadershipAsync"/>, this works on any member.</summary>
+    /// <param name="node">The voter. Nothing happens if it is already the leader.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <exception cref="RaftKvException">
+    /// <see cref="RaftKvError.InvalidTarget"/>: the member is not a voter. Other errors are those of any change.
+    /// </exception>
     public Task MoveLeaderAsync(NodeId node, CancellationToken cancellationToken = default) =>
         List().Any(member => member.NodeId == node && member.Kind == MemberKind.Voter)
             ? ChangeAsync(MembershipChange.HandOver(node), cancellationToken)
             : Task.FromException(
-                new RaftKvException($"Member {node} is no voter that may lead.", WriteOutcome.NotApplied) { Error = RaftKvError.InvalidTarget });
+                new RaftKvException($"Member {node} is not a voter that can be the leader.", WriteOutcome.NotApplied)
+                { Error = RaftKvError.InvalidTarget });
 
-    /// <summary>Makes what a <see cref="MembershipChange"/> says so; completes when it is committed.</summary>
+    /// <summary>Applies a <see cref="MembershipChange"/>. Completes when the change is committed.</summary>
     public Task ChangeAsync(MembershipChange change, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(change);

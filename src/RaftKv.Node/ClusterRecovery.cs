@@ -6,38 +6,37 @@ using RaftKv.Storage.Wal;
 namespace RaftKv.Node;
 
 /// <summary>
-/// What is done to directories of members that do not run, when a cluster has lost more than it survives. Each call holds the
-/// directory's lock, and leaves it as it was or as it is to be, whenever the process ends.
+/// Disaster recovery on the data directories of stopped members. Each call locks the directory and is atomic, even if the process crashes.
 /// </summary>
 public static class ClusterRecovery
 {
     /// <summary>
-    /// Makes one survivor a cluster of its own, under a new name: for when the majority of the members is gone for good. The data stays,
-    /// the member keeps its number, its address and its disk identity, and it is the only voter in a later term.
+    /// Turns one surviving member into a new cluster with a new name. Use this when the quorum is lost permanently. The member keeps its data, ID,
+    /// address and disk identity, and becomes the only voter in a later term.
     /// </summary>
     /// <param name="dataDirectory">The member's directory.</param>
     /// <param name="newClusterId">
-    /// The new cluster's name, another one than before. It is what keeps the old members out: neither side takes connections of
-    /// another cluster. Start the member with it, and never give it to a member of the old cluster.
+    /// The new cluster's name, which must differ from the old one. Members reject connections from other clusters, so the name keeps the old members
+    /// out. Start the survivor with it, and never give it to a member of the old cluster.
     /// </param>
     /// <param name="machineApplied">
-    /// Tells how far a group's machine has applied, given the machine's directory, so that it is known to fit the log. Null asks nobody,
-    /// which is refused only when the member stopped while it was taking over another member's state.
+    /// Returns the last applied entry of a group's state machine, given its directory, to verify that it fits the log. Null skips the check, which is
+    /// an error only if the member stopped while it was installing a snapshot.
     /// </param>
     /// <remarks>
-    /// All of the log counts: the entries that this member did not know to be committed too. A write that was acknowledged may be among
-    /// them, for a follower learns late what is committed; so may a write that was not. Writes that this member never received are
-    /// lost, acknowledged or not. etcd's <c>--force-new-cluster</c> drops those entries instead.
+    /// The whole log takes effect, including entries that this member did not know to be committed. They may contain acknowledged writes, because a
+    /// follower learns of commits late, and also writes that were never acknowledged. etcd's <c>--force-new-cluster</c> drops those entries instead.
+    /// Writes that this member never received are lost, even if they were acknowledged.
     /// <para>
-    /// Force one member and let the others join it anew with empty directories: two members that are both forced are two clusters. A
-    /// call that was interrupted may be repeated with the same name.
+    /// Force only one member, and let the others join it with empty directories: two forced members are two clusters. An interrupted call can be
+    /// repeated with the same name.
     /// </para>
     /// </remarks>
-    /// <returns>What was found and what it has become.</returns>
+    /// <returns>The old and the new state of the directory.</returns>
     /// <exception cref="RaftKvException">
-    /// Nothing was changed. <see cref="RaftKvError.DirectoryLocked"/>: the member runs. <see cref="RaftKvError.InvalidOptions"/>: the name is
-    /// none, or the old one. <see cref="RaftKvError.WrongDirectory"/>: it is no member's directory, or the member keeps no data.
-    /// <see cref="RaftKvError.Storage"/>: it is damaged; the message says where.
+    /// Nothing was changed. <see cref="RaftKvError.DirectoryLocked"/>: the member is running. <see cref="RaftKvError.InvalidOptions"/>: the name is
+    /// invalid or unchanged. <see cref="RaftKvError.WrongDirectory"/>: this is not a member's directory, or the member stores no data.
+    /// <see cref="RaftKvError.Storage"/>: a file is damaged, and the message includes where.
     /// </exception>
     public static ForcedCluster ForceNewCluster(
         string dataDirectory, string newClusterId, Func<GroupId, IStorageDirectory, LogPosition>? machineApplied = null)
@@ -47,7 +46,7 @@ public static class ClusterRecovery
             OsDirectory.OpenExisting(dataDirectory) ?? throw NoMember(dataDirectory), owns: true, null, newClusterId, machineApplied));
     }
 
-    /// <summary>The same for a directory given as an object, which the caller keeps.</summary>
+    /// <summary>Forces a new cluster in a directory object. The caller still owns the object.</summary>
     /// <inheritdoc cref="ForceNewCluster(string, string, Func{GroupId, IStorageDirectory, LogPosition}?)"/>
     public static ForcedCluster ForceNewCluster(
         IStorageDirectory storage, string newClusterId, Func<GroupId, IStorageDirectory, LogPosition>? machineApplied = null)
@@ -56,10 +55,10 @@ public static class ClusterRecovery
         return Opening.Guard(() => ForceNewCluster(storage, owns: false, null, newClusterId, machineApplied));
     }
 
-    /// <summary>The same for the member that some options open, wherever they say that its log is.</summary>
-    /// <param name="options">Only the places of data and log are looked at.</param>
-    /// <param name="newClusterId">The new cluster's name, another one than before.</param>
-    /// <param name="machineApplied">Tells how far a group's machine has applied; null asks nobody.</param>
+    /// <summary>Forces a new cluster in the data directory and log that the options specify.</summary>
+    /// <param name="options">The member's options. Only the locations of the data and the log are used.</param>
+    /// <param name="newClusterId">The new cluster's name, which must differ from the old one.</param>
+    /// <param name="machineApplied">Returns the last applied entry of a group's state machine. Null skips that check.</param>
     /// <inheritdoc cref="ForceNewCluster(string, string, Func{GroupId, IStorageDirectory, LogPosition}?)"/>
     public static ForcedCluster ForceNewCluster(
         RaftNodeOptions options, string newClusterId, Func<GroupId, IStorageDirectory, LogPosition>? machineApplied)
@@ -72,14 +71,13 @@ public static class ClusterRecovery
             owns: options.Storage is null, options, newClusterId, machineApplied));
     }
 
-    /// <summary>Finds the files of a member's log, for tools that read them. It takes no lock of the data directory and changes no log.</summary>
+    /// <summary>Finds the files of a member's log, for tools that read them. It does not lock the data directory or change the log.</summary>
     /// <param name="dataDirectory">The member's directory.</param>
-    /// <param name="logDirectory">
-    /// Where the log is if it has a directory of its own (<see cref="RaftNodeOptions.LogDirectory"/>). Null: where the member last used it.
-    /// </param>
-    /// <returns>The full path of the directory with the segments; null when the log is in a store of the application's.</returns>
+    /// <param name="logDirectory">The member's <see cref="RaftNodeOptions.LogDirectory"/>, or null for the one that it last used.</param>
+    /// <returns>The full path of the directory with the segments, or null if the member uses a custom log store.</returns>
     /// <exception cref="RaftKvException">
-    /// <see cref="RaftKvError.WrongDirectory"/>: the log is missing or another's, or the data directory is a copy and no log directory was named.
+    /// <see cref="RaftKvError.WrongDirectory"/>: the log is missing or belongs to another member, or the data directory is a copy and no log
+    /// directory was specified.
     /// </exception>
     public static string? FindLogDirectory(string dataDirectory, string? logDirectory)
     {
@@ -97,22 +95,21 @@ public static class ClusterRecovery
     }
 
     /// <summary>
-    /// Makes the directory of one member of a new cluster that begins with a state, as with a backup's. Every member of the new cluster is
-    /// made so, from the same state and with the same <see cref="RaftNodeOptions.Members"/>; then they are started with the same options.
-    /// For a cluster of one group, number 0, such as <see cref="RaftNode"/> has.
+    /// Prepares one member's directory to bootstrap a cluster from existing state, such as a backup. Prepare every member from the same state and
+    /// with the same <see cref="RaftNodeOptions.Members"/>, then start them with those options. This overload is for a <see cref="RaftNode"/>, which
+    /// runs group 0.
     /// </summary>
     /// <param name="options">
-    /// Whose directory it is: number, cluster, members and place count. The cluster's name must be a new one where members of the old cluster
-    /// may still run.
+    /// The member's ID, cluster name, members and directory. Use a new cluster name if members of the old cluster may still run.
     /// </param>
     /// <param name="placeState">
-    /// Puts the files of the machine into the directory given, durably, and tells the last command that they include. It must tell the
-    /// same for all members.
+    /// Writes the state machine's files durably into the given directory, and returns the position of the last command that they include. The
+    /// position must be the same on all members.
     /// </param>
-    /// <remarks>A call that was interrupted may be repeated; a member can be started only after one that returned.</remarks>
+    /// <remarks>An interrupted call can be repeated. The member can start only after a call has returned.</remarks>
     /// <exception cref="RaftKvException">
-    /// <see cref="RaftKvError.WrongDirectory"/>: the directory is not empty; it was left alone. <see cref="RaftKvError.DirectoryLocked"/>: a
-    /// member runs in it. <see cref="RaftKvError.InvalidOptions"/>, <see cref="RaftKvError.Storage"/>: as the message says.
+    /// <see cref="RaftKvError.WrongDirectory"/>: the directory is not empty, and was not changed. <see cref="RaftKvError.DirectoryLocked"/>: a member
+    /// is running in it. <see cref="RaftKvError.InvalidOptions"/> or <see cref="RaftKvError.Storage"/>: see the message.
     /// </exception>
     public static void Found(RaftNodeOptions options, Func<IStorageDirectory, LogPosition> placeState)
     {
@@ -121,32 +118,31 @@ public static class ClusterRecovery
     }
 
     /// <summary>
-    /// The same for a host of many groups: each begins with a state of its own, on every host that is to carry it. Groups that are not named
-    /// begin empty when they are started.
+    /// Prepares the directory of a <see cref="NodeHost"/> to bootstrap several groups, each from its own state. Groups that are not listed start
+    /// empty.
     /// </summary>
     /// <param name="options">
-    /// Whose directory it is: number, cluster, members and place count. The cluster's name must be a new one where members of the old cluster
-    /// may still run.
+    /// The host's ID, cluster name, members and directory. Use a new cluster name if members of the old cluster may still run.
     /// </param>
-    /// <param name="groups">The groups that this host carries from the beginning, each once; at least one.</param>
-    /// <remarks>A call that was interrupted may be repeated; the host can be opened only after one that returned.</remarks>
+    /// <param name="groups">The groups that this host runs from the start: at least one, and each only once.</param>
+    /// <remarks>An interrupted call can be repeated. The host can open only after a call has returned.</remarks>
     /// <exception cref="RaftKvException">
-    /// <see cref="RaftKvError.WrongDirectory"/>: the directory is not empty; it was left alone. <see cref="RaftKvError.DirectoryLocked"/>: a
-    /// member runs in it. <see cref="RaftKvError.InvalidOptions"/>, <see cref="RaftKvError.Storage"/>: as the message says.
+    /// <see cref="RaftKvError.WrongDirectory"/>: the directory is not empty, and was not changed. <see cref="RaftKvError.DirectoryLocked"/>: a member
+    /// is running in it. <see cref="RaftKvError.InvalidOptions"/> or <see cref="RaftKvError.Storage"/>: see the message.
     /// </exception>
     public static void Found(RaftNodeOptions options, IReadOnlyCollection<FoundedGroup> groups)
     {
         OptionsCheck.Require(options);
         ArgumentNullException.ThrowIfNull(groups);
         if (groups.Count == 0)
-            throw Wrong("A cluster that begins with a state has at least one group.");
+            throw Wrong("At least one group is required to bootstrap a cluster from existing state.");
         if (groups.CountBy(group => group.Group).FirstOrDefault(count => count.Value > 1) is { Value: > 1 } twice)
-            throw Wrong($"Group {twice.Key} is named {twice.Value} times.");
+            throw Wrong($"Group {twice.Key} is listed {twice.Value} times.");
 
         // With Peers the state is given to one replica, which the others join.
         options = options.WithoutPeers();
         if (options.FoundsNothing)
-            throw Wrong("A member that joins a cluster gets its state from there; it founds none.");
+            throw Wrong("A member that joins a cluster gets its state from that cluster, and cannot bootstrap one.");
         Opening.Guard(() =>
         {
             IStorageDirectory root = options.Storage ?? OsDirectory.Open(options.DataDirectory!);
@@ -177,14 +173,14 @@ public static class ClusterRecovery
         ForcedStart.Finish(directory);
         NodeIdentity present = IdentityFile.Read(root)!;
         if (present.ClusterId == newClusterId)
-            throw Wrong($"The directory {root.Path} belongs to cluster {newClusterId} already; the new cluster needs another name.");
+            throw Wrong($"The directory {root.Path} already belongs to cluster {newClusterId}. The new cluster needs another name.");
         using WriteAheadLog log = directory.OpenPresentLog();
         List<ForcedStart.Finding> groups = [.. ForcedStart.Look(log, present.NodeId, Asking(directory, machineApplied))];
         if (groups.TrueForAll(found => found.Obstacle is not null))
         {
             string reason = groups.Count == 0 ? "has never run" : groups[0].Obstacle!;
             throw new RaftKvException(
-                $"Member {present.NodeId} in {root.Path} cannot go on alone: it {reason}.", WriteOutcome.NotApplied)
+                $"Member {present.NodeId} in {root.Path} cannot continue alone: it {reason}.", WriteOutcome.NotApplied)
             { Error = RaftKvError.WrongDirectory };
         }
         NodeIdentity next = present with { ClusterId = newClusterId };
@@ -212,7 +208,7 @@ public static class ClusterRecovery
     };
 
     private static RaftKvException NoMember(string path) =>
-        new($"The directory {path} is no member's.", WriteOutcome.NotApplied) { Error = RaftKvError.WrongDirectory };
+        new($"The directory {path} is not a member's data directory.", WriteOutcome.NotApplied) { Error = RaftKvError.WrongDirectory };
 
     private static RaftKvException Wrong(string message) =>
         new(message, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };

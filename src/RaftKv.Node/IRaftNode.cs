@@ -7,27 +7,27 @@ using RaftKv.Raft;
 namespace RaftKv.Node;
 
 /// <summary>
-/// What a layer above asks of a running member: <see cref="RaftNode"/> in production, a simulated member in tests, so that the
-/// same layer runs on threads and in virtual time.
+/// A running member, as the layers above it use it: <see cref="RaftNode"/> in production, and a simulated member in tests. The same code therefore
+/// runs on threads and in virtual time.
 /// </summary>
 public interface IRaftNode
 {
-    /// <summary>The longest datagram, in bytes.</summary>
+    /// <summary>The maximum size of a datagram, in bytes.</summary>
     const int DatagramBytesMax = DatagramFrame.DatagramBytesMax;
 
-    /// <summary>The clock that the node goes by; virtual in a simulation.</summary>
+    /// <summary>The node's clock, which is virtual in a simulation.</summary>
     TimeProvider Time => TimeProvider.System;
 
-    /// <summary>Draws any number, as one that nobody else has drawn or will; the same each time in a simulation that is run again.</summary>
+    /// <summary>Returns a random number for use as a unique ID. In a simulation, the seed determines it.</summary>
     long DrawNumber() => BinaryPrimitives.ReadInt64LittleEndian(RandomNumberGenerator.GetBytes(sizeof(long)));
 
-    /// <summary>The node's state, at most a tick old; a change of role or leader shows at once.</summary>
+    /// <summary>The node's status, at most one tick out of date. A change of role or leader shows immediately.</summary>
     RaftNodeStatus Status { get; }
 
-    /// <summary>The leader known here, or null.</summary>
+    /// <summary>The leader that this member knows, or null.</summary>
     NodeId? Leader { get; }
 
-    /// <summary>Completes when the node has stopped: with null when it was disposed of, else with what it could not go on after.</summary>
+    /// <summary>Completes when the node has stopped. The result is null if it was disposed, and otherwise the error that stopped it.</summary>
     Task<RaftKvException?> Stopped { get; }
 
     /// <inheritdoc cref="RaftNode.Members"/>
@@ -44,10 +44,10 @@ public interface IRaftNode
     ValueTask ReadBarrierAsync(CancellationToken cancellationToken = default);
 
     /// <summary>
-    /// Goes on with a read on a thread that may be held up. For layers that continue where <see cref="ReadBarrierAsync"/> completes, which is the
-    /// thread that also sends heartbeats and commits writes. A plain <c>await</c> continues elsewhere and needs none of this.
+    /// Continues a read on a thread that may block. Use this if your code continues inline after <see cref="ReadBarrierAsync"/>, on the thread that
+    /// sends heartbeats and commits writes. A plain <c>await</c> does not need it.
     /// </summary>
-    /// <param name="continuation">The rest of an <c>async</c> method; it must not throw. A simulated member runs it at once.</param>
+    /// <param name="continuation">The rest of an <c>async</c> method. It must not throw. A simulated member runs it immediately.</param>
     void ContinueRead(Action continuation) => continuation();
 
     /// <inheritdoc cref="RaftNode.TransferLeadershipAsync"/>
@@ -56,12 +56,12 @@ public interface IRaftNode
     /// <inheritdoc cref="RaftNode.WaitForLeaderAsync"/>
     Task<NodeId> WaitForLeaderAsync(CancellationToken cancellationToken = default);
 
-    /// <summary>Completes with the newest change of leadership once it is another one than the caller knows.</summary>
-    /// <param name="known">The last one that the caller was told; null for none, which is answered at once.</param>
-    /// <param name="cancellationToken">Ends the wait with <see cref="OperationCanceledException"/>.</param>
-    /// <remarks>After <see cref="LeaderChangeReason.MemberStopped"/> nothing comes. Simulated members tell nothing.</remarks>
+    /// <summary>Waits for a leader change that is newer than the one that the caller knows, and returns the newest.</summary>
+    /// <param name="known">The last change that the caller received. With null, the call returns the current one immediately.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <remarks>No change follows <see cref="LeaderChangeReason.MemberStopped"/>. Simulated members do not support this method.</remarks>
     Task<LeaderChange> WaitForLeaderChangeAsync(LeaderChange? known, CancellationToken cancellationToken = default) =>
-        Task.FromException<LeaderChange>(new NotSupportedException("This member does not tell of changes of leadership."));
+        Task.FromException<LeaderChange>(new NotSupportedException("This member does not report leader changes."));
 
     /// <inheritdoc cref="RaftNode.StopAsync"/>
     Task StopAsync(Func<ValueTask> closeMachine);

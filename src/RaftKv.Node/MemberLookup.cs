@@ -6,21 +6,19 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node;
 
-/// <summary>Asks a cluster's members about it, for nodes that do not run yet.</summary>
+/// <summary>Queries a running cluster on behalf of a node that has not started yet.</summary>
 public static class MemberLookup
 {
-    /// <summary>
-    /// Finds the number of the member that is reached at an address, so that a node can be started which others have added by its address.
-    /// </summary>
+    /// <summary>Finds the ID of the member at an address. Use this to start a node that was added by its address.</summary>
     /// <param name="clusterId">The cluster's name.</param>
-    /// <param name="through">Where any member is reached.</param>
-    /// <param name="address">The address looked for, as it was given when the member was added.</param>
-    /// <param name="certificates">The certificates for connections between members; null when the cluster has none.</param>
-    /// <param name="cancellationToken">Gives up.</param>
-    /// <returns>The member's number; null when no member is reached there.</returns>
+    /// <param name="through">The address of any running member.</param>
+    /// <param name="address">The address to look up, as it was given when the member was added.</param>
+    /// <param name="certificates">The certificates for connections between members, or null if the cluster has none.</param>
+    /// <param name="cancellationToken">Cancels the lookup.</param>
+    /// <returns>The member's ID, or null if no member has that address.</returns>
     /// <exception cref="RaftKvException">
-    /// <see cref="RaftKvError.InvalidOptions"/>: the member belongs to a cluster of another name. <see cref="RaftKvError.Timeout"/>: it could not be
-    /// asked; the message says why.
+    /// <see cref="RaftKvError.InvalidOptions"/>: the member belongs to a cluster with another name. <see cref="RaftKvError.Timeout"/>: the request
+    /// failed; see the message.
     /// </exception>
     public static async Task<NodeId?> FindAsync(
         string clusterId, EndPoint through, EndPoint address, ICertificateSource? certificates = null,
@@ -43,10 +41,9 @@ public static class MemberLookup
             .RunAsync("RaftKv lookup", () => asker.Ask(NodeId.None, through, question, cancellationToken)).InPlace();
         if (reply.Answer is { } answer)
             return answer.Verdict == MembershipVerdict.Done ? answer.Leader : null;
-        bool isElsewhere = reply.Reason == FrameReader.Describe(FrameStatus.WrongCluster);
-        throw new RaftKvException($"The member at {through} did not answer: {reply.Reason}.", WriteOutcome.NotApplied)
+        throw new RaftKvException($"The lookup at {through} failed: {reply.Reason}.", WriteOutcome.NotApplied)
         {
-            Error = isElsewhere ? RaftKvError.InvalidOptions : RaftKvError.Timeout,
+            Error = reply.Code == RefusalCode.WrongCluster ? RaftKvError.InvalidOptions : RaftKvError.Timeout,
         };
     }
 }

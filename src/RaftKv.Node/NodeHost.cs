@@ -10,12 +10,10 @@ using RaftKv.Storage.Disk;
 namespace RaftKv.Node;
 
 /// <summary>
-/// Carries many groups in one process: one directory, one log with one flush for all groups that write, one connection for each peer,
-/// one clock. Each group has a leader, members and a machine of its own. All members may be called from any thread.
+/// Runs many Raft groups in one process. They share a directory, a log with group commit, one connection for each peer, and a clock. Each group has
+/// its own leader, members and state machine. Thread-safe.
 /// </summary>
-/// <remarks>
-/// A group that stops or faults leaves the others alone. A log that cannot be written faults the host, and with it every group.
-/// </remarks>
+/// <remarks>A group that stops or faults does not affect the others. If the log cannot be written, the host and all its groups fault.</remarks>
 public sealed class NodeHost : IAsyncDisposable
 {
     private readonly RaftNodeOptions _options;
@@ -36,13 +34,13 @@ public sealed class NodeHost : IAsyncDisposable
         _parts = parts;
     }
 
-    /// <summary>This host's number; it is the member's number in each of its groups.</summary>
+    /// <summary>The host's ID, which is also its member ID in each group.</summary>
     public NodeId NodeId => _options.NodeId;
 
-    /// <summary>Where the other hosts reach this one; null when it opened no socket.</summary>
+    /// <summary>The address that the host listens on, or null if it opened no socket.</summary>
     public IPEndPoint? ListenEndPoint => _parts.ListenEndPoint;
 
-    /// <summary>The groups that run here at this moment, in no particular order.</summary>
+    /// <summary>The groups that are running on this host, in no particular order.</summary>
     public IReadOnlyList<RaftNode> Groups
     {
         get
@@ -53,8 +51,8 @@ public sealed class NodeHost : IAsyncDisposable
     }
 
     /// <summary>
-    /// The groups of which the log holds something, whether they run or not, ascending. What it holds of a group that does not run, and all that
-    /// was written later, stays until the group runs again and has no more need of it, or is forgotten (<see cref="ForgetGroupAsync"/>).
+    /// The groups that have data in the log, whether they run or not, in ascending order. A group that does not run keeps the log from shrinking
+    /// until it runs again or you call <see cref="ForgetGroupAsync"/>.
     /// </summary>
     public IReadOnlyList<GroupId> StoredGroups
     {
@@ -68,21 +66,20 @@ public sealed class NodeHost : IAsyncDisposable
         }
     }
 
-    /// <summary>Completes when the host has stopped: with null when it was disposed of, else with what it could not go on after.</summary>
+    /// <summary>Completes when the host has stopped. The result is null if it was disposed, and otherwise the error that stopped it.</summary>
     public Task<RaftKvException?> Stopped => _stopped.Task;
 
-    /// <summary>Opens a host; it carries no group yet, whatever its log holds.</summary>
+    /// <summary>Opens a host. No group runs until you start it.</summary>
     /// <param name="options">
-    /// How it is set up. <see cref="RaftNodeOptions.Members"/> are the hosts with their addresses; what is said of a node's requests
-    /// and of its protocol's times holds for each group.
+    /// The host's options. <see cref="RaftNodeOptions.Members"/> lists the hosts. Request limits and timeouts apply to each group.
     /// </param>
-    /// <param name="cancellationToken">Gives up opening.</param>
-    /// <exception cref="RaftKvException">The host cannot start; the message says why in one sentence.</exception>
+    /// <param name="cancellationToken">Cancels opening.</param>
+    /// <exception cref="RaftKvException">The host cannot start; see the message.</exception>
     public static async Task<NodeHost> OpenAsync(RaftNodeOptions options, CancellationToken cancellationToken = default)
     {
         OptionsCheck.Require(options);
         if (options.FindsPeers)
-            throw Wrong("Peers and PeerSource are for a node with one group; a host of many needs Members.");
+            throw Wrong("Peers and PeerSource work only for a node with one group. A NodeHost needs Members.");
         cancellationToken.ThrowIfCancellationRequested();
         HostParts parts = await OwnThread.RunAsync("RaftKv opening", () => Opening.Guard(() => HostParts.Open(options))).InPlace();
         parts.Start();
@@ -91,20 +88,20 @@ public sealed class NodeHost : IAsyncDisposable
         return host;
     }
 
-    /// <summary>The handle of a group that runs here, or null.</summary>
+    /// <summary>Returns a group that is running on this host, or null.</summary>
     public RaftNode? Find(GroupId group)
     {
         lock (_lock)
             return _groups.GetValueOrDefault(group) is { Stopped.IsCompleted: false } node ? node : null;
     }
 
-    /// <summary>Starts a group around a machine that exists already, in memory or in a place of its own.</summary>
-    /// <param name="group">Which one: new, or one that ran here before and continues from the log.</param>
-    /// <param name="members">Its founding members, this host among them; they count only when the group is new. Empty: all hosts.</param>
-    /// <param name="machine">The machine; the caller keeps it and disposes of it after the group.</param>
-    /// <param name="cancellationToken">Gives up starting.</param>
-    /// <returns>The group's handle; disposing of it stops the group and nothing else.</returns>
-    /// <exception cref="RaftKvException">The group cannot start; the message says why in one sentence. The others go on.</exception>
+    /// <summary>Starts a group with an existing state machine, which is in memory or has its own storage.</summary>
+    /// <param name="group">The group's ID. A group that ran here before continues from the log.</param>
+    /// <param name="members">The initial members, including this host, or empty for all hosts. Used only if the group is new.</param>
+    /// <param name="machine">The state machine. The caller disposes of it after the group.</param>
+    /// <param name="cancellationToken">Cancels starting.</param>
+    /// <returns>The group's node. Disposing of it stops only this group.</returns>
+    /// <exception cref="RaftKvException">The group cannot start; see the message. Other groups are not affected.</exception>
     public Task<RaftNode> StartGroupAsync(
         GroupId group, IReadOnlyCollection<NodeId> members, IStateMachine machine, CancellationToken cancellationToken = default)
     {
@@ -112,17 +109,17 @@ public sealed class NodeHost : IAsyncDisposable
         return OpenGroupAsync(group, members, _ => machine, cancellationToken);
     }
 
-    /// <summary>Starts a group around a machine that keeps its files in the host's directory.</summary>
-    /// <param name="group">Which one: new, or one that ran here before and continues from the log.</param>
-    /// <param name="members">Its founding members, this host among them; they count only when the group is new. Empty: all hosts.</param>
+    /// <summary>Starts a group with a state machine that keeps its files in the host's directory.</summary>
+    /// <param name="group">The group's ID. A group that ran here before continues from the log.</param>
+    /// <param name="members">The initial members, including this host, or empty for all hosts. Used only if the group is new.</param>
     /// <param name="openMachine">
-    /// Opens the machine in a directory of its own: <c>store</c> for group 0, <c>groups/N</c> for group N. The caller keeps the machine
-    /// and disposes of it after the group, also when starting fails. When it throws <see cref="StorageCorruptException"/> and the state can
-    /// be got from elsewhere, the files are set aside and it is called again: see <see cref="MachineFiles"/>.
+    /// Opens the state machine in its directory: <c>store</c> for group 0, and <c>groups/N</c> for group N. The caller disposes of it after the
+    /// group, even if starting fails. If it throws <see cref="StorageCorruptException"/> and the state can be rebuilt, the files are set aside and it
+    /// is called again; see <see cref="MachineFiles"/>.
     /// </param>
-    /// <param name="cancellationToken">Gives up starting.</param>
-    /// <returns>The group's handle; disposing of it stops the group and nothing else.</returns>
-    /// <exception cref="RaftKvException">The group cannot start; the message says why in one sentence. The others go on.</exception>
+    /// <param name="cancellationToken">Cancels starting.</param>
+    /// <returns>The group's node. Disposing of it stops only this group.</returns>
+    /// <exception cref="RaftKvException">The group cannot start; see the message. Other groups are not affected.</exception>
     public Task<RaftNode> StartGroupAsync(
         GroupId group,
         IReadOnlyCollection<NodeId> members,
@@ -134,18 +131,16 @@ public sealed class NodeHost : IAsyncDisposable
     }
 
     /// <summary>
-    /// Gives up all that this host holds of a group: its part of the log, and the files in its machine's directory. For groups from which this
-    /// host was removed. One that still belongs to the group counts as a member that lost its disk, should the group run here again.
+    /// Deletes this host's data of a group: its log entries and its state machine's files. Call this after the host was removed from the group. If
+    /// the host is still a member and starts the group again, it is treated as having lost its disk.
     /// </summary>
-    /// <param name="group">One that does not run here; nothing happens when nothing is held of it.</param>
-    /// <param name="cancellationToken">Gives up before it begins.</param>
-    /// <exception cref="RaftKvException">
-    /// The group runs here, or it could not be done. What was not done yet is done when it is asked again.
-    /// </exception>
+    /// <param name="group">A group that is not running here. Nothing happens if the host has no data of it.</param>
+    /// <param name="cancellationToken">Cancels the call before it begins.</param>
+    /// <exception cref="RaftKvException">The group is running, or the deletion failed. Repeating the call completes it.</exception>
     public async Task ForgetGroupAsync(GroupId group, CancellationToken cancellationToken = default)
     {
         FoundingConfiguration.RequireNumber(group);
-        Reserve(group, "runs on this host; stop it before it is forgotten");
+        Reserve(group, "is running on this host; stop it before you call ForgetGroupAsync");
         bool Forget() => Opening.Guard(() =>
         {
             _parts.Forget(group);
@@ -162,7 +157,7 @@ public sealed class NodeHost : IAsyncDisposable
         }
     }
 
-    /// <summary>Stops every group as <see cref="RaftNode.DisposeAsync"/> does, all at once, and closes connections and files.</summary>
+    /// <summary>Stops all groups in parallel, as <see cref="RaftNode.DisposeAsync"/> does, and closes connections and files.</summary>
     public ValueTask DisposeAsync()
     {
         lock (_lock)
@@ -174,7 +169,7 @@ public sealed class NodeHost : IAsyncDisposable
         GroupId group, IReadOnlyCollection<NodeId> members, Func<EntryStore, IStateMachine> openMachine, CancellationToken cancellationToken)
     {
         NodeId[] founding = FoundingConfiguration.Members(group, members, _options);
-        Reserve(group, "runs on this host already");
+        Reserve(group, "is already running on this host");
         GroupParts Open() => Opening.Guard(() => new GroupParts(group, founding, _options, _parts, openMachine, ownsHost: false));
         try
         {
@@ -265,7 +260,8 @@ public sealed class NodeHost : IAsyncDisposable
 
     // Its next run would not know of a vote or an acknowledgement that leaves as soon as there is room, and could promise the contrary.
     private static RaftKvException Unwritten(GroupId group) => new(
-        $"The disk has no room yet for what group {group} was writing when it stopped. Free space and try again.", WriteOutcome.NotApplied)
+        $"The disk still has no space for the writes that group {group} had pending when it stopped. Free some space and try again.",
+        WriteOutcome.NotApplied)
     { Error = RaftKvError.NoSpace };
 
     private static RaftKvException Wrong(string message) =>

@@ -38,10 +38,10 @@ internal static partial class NodeLog
     [LoggerMessage(9, LogLevel.Information, "Node {Node}, group {Group}: as of entry {Index} {Configuration}")]
     public static partial void MembersChanged(ILogger logger, NodeId node, GroupId group, LogIndex index, string configuration);
 
-    [LoggerMessage(10, LogLevel.Information, "Node {Node}, group {Group} took the state of another member up to entry {Position}")]
+    [LoggerMessage(10, LogLevel.Information, "Node {Node}, group {Group} installed a snapshot from another member up to entry {Position}")]
     public static partial void Installed(ILogger logger, NodeId node, GroupId group, LogPosition position);
 
-    [LoggerMessage(11, LogLevel.Warning, "Node {Node}, group {Group} could not take the state of another member: {Reason}")]
+    [LoggerMessage(11, LogLevel.Warning, "Node {Node}, group {Group} could not install a snapshot from another member: {Reason}")]
     public static partial void InstallFailed(ILogger logger, NodeId node, GroupId group, string reason);
 
     [LoggerMessage(30, LogLevel.Information, "Node {Node}, group {Group} joined the cluster through {Address}")]
@@ -56,10 +56,10 @@ internal static partial class NodeLog
     [LoggerMessage(33, LogLevel.Error, "Node {Node}, group {Group} cannot elect a leader. {Reason}")]
     public static partial void Stalled(ILogger logger, NodeId node, GroupId group, string reason);
 
-    [LoggerMessage(34, LogLevel.Error, "Node {Node} has met a second cluster, and the two stay separate: {Report}")]
+    [LoggerMessage(34, LogLevel.Error, "Node {Node} has detected a second cluster, and the two stay separate: {Report}")]
     public static partial void ClustersMet(ILogger logger, NodeId node, string report);
 
-    [LoggerMessage(35, LogLevel.Information, "Node {Node}, group {Group} decides: {Decision}")]
+    [LoggerMessage(35, LogLevel.Information, "Node {Node}, group {Group} changes the membership: {Decision}")]
     public static partial void MembershipDecided(ILogger logger, NodeId node, GroupId group, string decision);
 
     [LoggerMessage(36, LogLevel.Warning, "Node {Node}, group {Group} is degraded. {Health}")]
@@ -72,7 +72,7 @@ internal static partial class NodeLog
     public static partial void FormatActivated(ILogger logger, NodeId node, GroupId group, LogFormat format, LogIndex index);
 
     [LoggerMessage(13, LogLevel.Warning,
-        "Node {Node}, group {Group}: Members names {Unknown}, not among the members on record; add them with ClusterMembers.AddAsync")]
+        "Node {Node}, group {Group}: Members lists {Unknown}, which the cluster does not have; add them with ClusterMembers.AddAsync")]
     public static partial void MembersUnknown(ILogger logger, NodeId node, GroupId group, string unknown);
 
     [LoggerMessage(14, LogLevel.Warning,
@@ -152,12 +152,13 @@ internal static partial class NodeLog
     [LoggerMessage(23, LogLevel.Warning, "Node {Node} closed the connection from {Remote}: {Reason}")]
     public static partial void ConnectionRefused(ILogger logger, NodeId node, string remote, string reason);
 
-    [LoggerMessage(26, LogLevel.Error,
-        "Node {Node}: another process says that it is member {Node} as well, {Where}; stop one of them, or give it a NodeId of its own "
-        + "(with Peers: an empty directory)")]
-    public static partial void SameNodeId(ILogger logger, NodeId node, string where);
+    [LoggerMessage(26, LogLevel.Error, "Node {Node}: {Conflict}")]
+    public static partial void SameNodeId(ILogger logger, NodeId node, string conflict);
 
-    [LoggerMessage(27, LogLevel.Warning, "Node {Node} left out {Count} more lines within {Seconds} s that say: {Line}")]
+    [LoggerMessage(132, LogLevel.Error, "Node {Node}: {Conflict}")]
+    public static partial void Conflict(ILogger logger, NodeId node, string conflict);
+
+    [LoggerMessage(27, LogLevel.Warning, "Node {Node} suppressed {Count} more messages within {Seconds} s: {Line}")]
     public static partial void ConnectionRepeated(ILogger logger, NodeId node, string line, int count, int seconds);
 
     [LoggerMessage(24, LogLevel.Warning, "Node {Node} could not accept a connection: {Reason}")]

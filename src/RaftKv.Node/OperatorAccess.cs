@@ -34,24 +34,23 @@ public sealed class OperatorAccess
     {
         string place = MemberEndPoint.Format(address);
         if (!OptionsCheck.IsClusterId(ClusterId))
-            throw Failure(RaftKvError.InvalidOptions, $"'{ClusterId}' is no name of a cluster.");
-        (OperatorConnection? connection, string reason) = Attempt(address, patience, isSecured: true, cancellationToken);
+            throw Failure(RaftKvError.InvalidOptions, $"'{ClusterId}' is not a valid cluster name.");
+        (OperatorConnection? connection, Refusal? refusal) = Attempt(address, patience, isSecured: true, cancellationToken);
         if (connection is not null)
             return connection;
-        // Whoever does not answer TLS says why to a plain introduction, which has no credentials and is never let in.
-        bool lacksTls = reason.StartsWith(TlsHandshake.Failed, StringComparison.Ordinal);
+
+        // A member that does not speak TLS gives its reason to a plain handshake, which has no credentials and is never accepted.
+        bool lacksTls = refusal!.Code == RefusalCode.TlsFailed;
         if (lacksTls)
         {
-            (connection, string plain) = Attempt(address, patience, isSecured: false, cancellationToken);
+            (connection, Refusal? plain) = Attempt(address, patience, isSecured: false, cancellationToken);
             connection?.Dispose();
-            reason = plain.StartsWith(Refusal.Beginning, StringComparison.Ordinal) && !plain.EndsWith(TlsHandshake.Missing, StringComparison.Ordinal)
-                ? plain
-                : reason;
+            refusal = plain is { IsRemote: true, Code: not RefusalCode.TlsRequired } ? plain : refusal;
         }
-        throw Explain(place, reason, lacksTls);
+        throw Explain(place, refusal, lacksTls);
     }
 
-    private (OperatorConnection? Connection, string Reason) Attempt(EndPoint address, TimeSpan patience, bool isSecured, CancellationToken token)
+    private (OperatorConnection? Connection, Refusal? Refusal) Attempt(EndPoint address, TimeSpan patience, bool isSecured, CancellationToken token)
     {
         // Nobody connects to it: the operator has an end that listens only because members have one.
         using Socket unused = new(SocketType.Stream, ProtocolType.Tcp);
@@ -70,47 +69,45 @@ public sealed class OperatorAccess
             EncryptsBySecret = isSecured && SharedSecret is not null,
             Seed = 0,
         };
-        (Connection? connection, string reason) = new Connector(options, static () => "")
-            .Connect(NodeId.None, address, ConnectionPurpose.Operator, token);
+        (Connection? connection, Refusal? refusal) = new Connector(options, static () => "")
+            .TryConnect(NodeId.None, address, ConnectionPurpose.Operator, token);
         if (connection is null)
-            return (null, reason);
+            return (null, refusal);
         OperatorConnection opened = new(connection, MemberEndPoint.Format(address), options.Clock, patience, token);
         try
         {
             opened.Receive();
-            return (opened, "");
+            return (opened, null);
         }
         catch (IOException e)
         {
             opened.Dispose();
             token.ThrowIfCancellationRequested();
-            return (null, e.Message);
+            return (null, opened.Refusal ?? new Refusal(e.Message));
         }
     }
 
-    private RaftKvException Explain(string place, string reason, bool lacksTls)
+    private RaftKvException Explain(string place, Refusal refusal, bool lacksTls)
     {
-        bool isRefusal = reason.StartsWith(Refusal.Beginning, StringComparison.Ordinal);
-        string said = isRefusal ? reason[Refusal.Beginning.Length..] : reason;
-        // Older releases cannot read the introduction of an operator, and those with a secret speak no TLS.
-        bool isOlder = isRefusal && (said == FrameReader.Describe(FrameStatus.Malformed) || (lacksTls && said == SecretHandshake.NotShown));
-        if (isOlder)
+        // Older releases cannot read the handshake of an operator, and those with a secret speak no TLS.
+        if (refusal.IsRemote && (refusal.Code == RefusalCode.Malformed || (lacksTls && refusal.Code == RefusalCode.SecretMissing)))
             return Failure(RaftKvError.FormatNotSpoken, $"The member at {place} runs an older release, which serves no operators. Upgrade it.");
-        string? advice = said switch
+        string reason = refusal.Reason.TrimEnd('.');
+        string? advice = refusal.Code switch
         {
-            OperatorServer.NotServed => "serves no operators on this port. A server takes them on its port for clients, an application once its "
-                + "store is open, unless ServesOperators is off",
-            OperatorServer.Unsecured => "serves no operators, because its cluster has neither a shared secret nor certificates. Give the members one",
-            SecretHandshake.Another => "has another shared secret",
-            _ when said == FrameReader.Describe(FrameStatus.WrongCluster) => $"is not of cluster {ClusterId}. Name the ClusterId that it has",
+            RefusalCode.OperatorsNotServed => "serves no operators on this port. A server accepts them on its client port. An application accepts "
+                + "them once its store is open, unless ServesOperators is off",
+            RefusalCode.Unsecured => "serves no operators, because its cluster has neither a shared secret nor certificates. Set one of them",
+            RefusalCode.WrongSecret => "has another shared secret",
+            RefusalCode.WrongCluster => $"does not belong to cluster {ClusterId}. Specify its ClusterId",
             // A refusal that comes in another cluster's frame cannot be read.
-            SecretHandshake.NotShown or SecretHandshake.NotAsked => $"is not of cluster {ClusterId}, or is secured by another secret or certificate",
-            _ when isRefusal => $"refused the connection: {said}",
-            _ when lacksTls && Connections is null => $"does not answer as members do: {reason.TrimEnd('.')}. An HTTP port is named http://{place}",
+            RefusalCode.SecretMissing => $"does not belong to cluster {ClusterId}, or is secured by another secret or certificate",
+            _ when refusal.IsRemote => $"refused the connection: {reason}",
+            _ when lacksTls && Connections is null => $"does not speak the members' protocol: {reason}. For an HTTP port, use http://{place}",
             _ => null,
         };
         return advice is null
-            ? Failure(RaftKvError.Timeout, $"The member at {place} cannot be reached: {reason.TrimEnd('.')}.")
+            ? Failure(RaftKvError.Timeout, $"The member at {place} cannot be reached: {reason}.")
             : Failure(RaftKvError.AccessDenied, $"The member at {place} {advice}.");
     }
 

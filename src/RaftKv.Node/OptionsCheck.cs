@@ -43,7 +43,7 @@ internal static class OptionsCheck
         if (string.IsNullOrWhiteSpace(options.DataDirectory) == (options.Storage is null))
             yield return "Set exactly one of DataDirectory and Storage.";
         else if (options.LogDirectory is { } log && !IsPlaceForLog(log, options.DataDirectory))
-            yield return "LogDirectory must be a directory of its own, apart from DataDirectory, or be left out.";
+            yield return "LogDirectory must be a directory that is separate from DataDirectory, or be left out.";
         if (PathText.MistakeUnlessPresent(nameof(options.DataDirectory), options.DataDirectory) is { } data)
             yield return data;
         if (PathText.MistakeUnlessPresent(nameof(options.LogDirectory), options.LogDirectory) is { } logs)
@@ -61,27 +61,27 @@ internal static class OptionsCheck
     private static IEnumerable<string> Identity(RaftNodeOptions options)
     {
         if (options.NodeId.Value < 1)
-            yield return $"NodeId is {options.NodeId}, but a member's number is 1 or more.";
+            yield return $"NodeId is {options.NodeId}, but a member ID must be 1 or more.";
         if (!IsClusterId(options.ClusterId))
             yield return $"ClusterId must be 1 to {ClusterIdLengthMax} printable ASCII characters without spaces.";
         if (options.Members.Count > 0 && !options.Members.ContainsKey(options.NodeId))
-            yield return $"Members does not contain this node's own number, {options.NodeId}.";
+            yield return $"Members does not contain this node's own ID, {options.NodeId}.";
         if (options.Members.Count > 0 && options.FoundsNothing && !options.FindsPeers)
         {
             string joins = options.JoinThrough is null ? nameof(options.JoinsExisting) : nameof(options.JoinThrough);
-            yield return $"Members founds a cluster and {joins} joins one; set one of them.";
+            yield return $"Members bootstraps a cluster and {joins} joins one; set one of them.";
         }
         foreach ((NodeId id, EndPoint address) in options.Members.OrderBy(pair => pair.Key.Value))
         {
             if (id.Value < 1)
-                yield return $"Members contains {id}, but a member's number is 1 or more.";
+                yield return $"Members contains {id}, but a member ID must be 1 or more.";
             if (address is not (IPEndPoint or DnsEndPoint) || !MemberEndPoint.IsValid(address))
                 yield return $"The address of member {id} must be an IPEndPoint or a DnsEndPoint.";
         }
         foreach (IGrouping<EndPoint, NodeId> shared in options.Members.Where(pair => pair.Value is not null)
             .GroupBy(pair => pair.Value, pair => pair.Key).Where(members => members.Count() > 1))
         {
-            yield return $"Members {string.Join(" and ", shared.Order())} have one address, {shared.Key}, but each needs its own.";
+            yield return $"Members {string.Join(" and ", shared.Order())} have the same address, {shared.Key}, but each needs its own.";
         }
     }
 
@@ -94,15 +94,15 @@ internal static class OptionsCheck
         bool hasOtherWay = options.Listen is not null || options.ListenSocket is not null || options.OpenTransport is not null;
         bool isReached = hasOtherWay || options.Connections is not null;
         if (options.Connections is not null && (hasOtherWay || options.AlternativeAddresses is not null))
-            yield return "Connections are given, in place of TCP: leave Listen, ListenSocket, AlternativeAddresses and OpenTransport out.";
+            yield return "Connections replaces TCP: leave Listen, ListenSocket, AlternativeAddresses and OpenTransport out.";
         if (options.Connections is not null && options.JoinThrough is not null && options.Address is null)
-            yield return "A node that joins a cluster over given connections needs Address, or nobody knows where it is reached.";
+            yield return "A node that joins a cluster over Connections needs Address, so that the members can reach it.";
         if (options.OpenTransport is not null && (options.Listen is not null || options.ListenSocket is not null))
-            yield return "Set OpenTransport, or Listen or ListenSocket: a transport of one's own opens its own sockets.";
+            yield return "Set OpenTransport, or Listen or ListenSocket: a custom transport opens its own sockets.";
         if (options.OpenTransport is not null && options.JoinThrough is not null)
-            yield return "JoinThrough asks over TCP: with OpenTransport set JoinsExisting, and add the member at the leader.";
+            yield return "JoinThrough needs TCP: with OpenTransport set JoinsExisting, and add the member at the leader.";
         if (options.FoundsNothing && !isReached && !options.FindsPeers)
-            yield return "A node that is to be added to a cluster needs Listen or ListenSocket, or nobody can reach it.";
+            yield return "A node that joins a cluster needs Listen or ListenSocket, so that the members can reach it.";
         if (options.JoinThrough is { } through && !MemberEndPoint.IsValid(through))
             yield return "JoinThrough must be an IPEndPoint or a DnsEndPoint.";
         if (options.Address is { } own && !MemberEndPoint.IsValid(own))
@@ -110,16 +110,16 @@ internal static class OptionsCheck
         if (options.JoinThrough is not null && options.Address is null && (options.Listen ?? ListensAt(options)) is { } listens
             && (listens.Address.Equals(IPAddress.Any) || listens.Address.Equals(IPAddress.IPv6Any)))
         {
-            yield return $"A node that listens on {listens} and joins a cluster needs Address, or nobody knows where it is reached.";
+            yield return $"A node that listens on {listens} and joins a cluster needs Address, so that the members can reach it.";
         }
         if (options.Members.Count > 1 && !isReached)
-            yield return "A node with other members needs Listen or ListenSocket, or they cannot reach it.";
+            yield return "A node with other members needs Listen or ListenSocket, so that they can reach it.";
         if (options.SharedSecret is { Length: < SecretLengthMin })
             yield return $"SharedSecret must have {SecretLengthMin} characters or more, or be left out.";
         if (options.PreviousSharedSecret is { } previous && (options.SharedSecret is null || previous.Length < SecretLengthMin))
-            yield return $"PreviousSharedSecret needs SharedSecret beside it, and {SecretLengthMin} characters or more.";
+            yield return $"PreviousSharedSecret needs SharedSecret, and must have {SecretLengthMin} characters or more.";
         if (options.AlsoListen is not [] && (options.AlsoListen is null || (options.Listen is null && options.ListenSocket is null)))
-            yield return "AlsoListen needs Listen or ListenSocket beside it, and must not be null.";
+            yield return "AlsoListen needs Listen or ListenSocket, and must not be null.";
         if (options.TimeProvider is null)
             yield return "TimeProvider must not be null.";
     }
@@ -167,7 +167,7 @@ internal static class OptionsCheck
             (options.QuiesceTicks != 0, nameof(options.QuiesceTicks)),
         ];
         foreach ((_, string other) in others.Where(static other => other.IsSet))
-            yield return $"{name} finds the members and their numbers by itself, over TCP: leave {other} out.";
+            yield return $"{name} finds the members and their IDs automatically, over TCP: leave {other} out.";
 
         IPEndPoint? listens = options.Listen ?? ListensAt(options);
         bool isLocal = options.Connections is null && (listens is null || IPAddress.IsLoopback(listens.Address))
@@ -175,9 +175,9 @@ internal static class OptionsCheck
         if (options.Peers is not null && options.PeerList is null)
             yield return $"Peers is '{options.Peers}', but must be names or addresses with ports, such as orders.shop.svc:7001 or [fd00::1]:7001.";
         else if (options.Peers is null && listens is null && options.Connections is null)
-            yield return "PeerSource needs Listen or ListenSocket, or nobody can reach this replica.";
+            yield return "PeerSource needs Listen or ListenSocket, so that the other replicas can reach this one.";
         else if (!isLocal && options.SharedSecret is null && options.Certificates is null)
-            yield return $"{name} reaches beyond loopback, and whoever joins is given all data: set SharedSecret or certificates.";
+            yield return $"{name} reaches beyond loopback, and any client that joins receives all data: set SharedSecret or certificates.";
     }
 
     private static IPEndPoint? ListensAt(RaftNodeOptions options) => options.ListenSocket?.LocalEndPoint as IPEndPoint;

@@ -12,10 +12,7 @@ using RaftKv.Storage.Disk;
 
 namespace RaftKv.Node;
 
-/// <summary>
-/// One running member of one group: it replicates commands to the others and applies them to a state machine. All members may be
-/// called from any thread.
-/// </summary>
+/// <summary>A running member of one Raft group. It replicates commands and applies them to a state machine. Thread-safe.</summary>
 public sealed class RaftNode : IRaftNode, IAsyncDisposable
 {
     private readonly RaftNodeOptions _options;
@@ -28,61 +25,64 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
         Members = new ClusterMembers(() => Status.Raft, new MembershipRoute(parts, parts.Host.Transport, parts.Host.Time, options).ChangeAsync);
     }
 
-    /// <summary>This member's number.</summary>
+    /// <summary>This member's ID.</summary>
     public NodeId NodeId => _options.NodeId;
 
-    /// <summary>Who belongs to the cluster, and changing that.</summary>
+    /// <summary>Lists and changes the cluster's members.</summary>
     public ClusterMembers Members { get; }
 
-    /// <summary>The clock that the node goes by: <see cref="RaftNodeOptions.TimeProvider"/>.</summary>
+    /// <summary>The node's clock; see <see cref="RaftNodeOptions.TimeProvider"/>.</summary>
     public TimeProvider Time => _parts.Host.Time;
 
-    /// <summary>The group; 0 unless a <see cref="NodeHost"/> carries it under another number.</summary>
+    /// <summary>The group's ID. It is 0 unless the node runs in a <see cref="NodeHost"/>.</summary>
     public GroupId Group => _parts.Id;
 
-    /// <summary>Where the other members reach this one; null when it opened no socket.</summary>
+    /// <summary>The address that the node listens on, or null if it opened no socket.</summary>
     public IPEndPoint? ListenEndPoint => _parts.Host.ListenEndPoint;
 
-    /// <summary>The node's state, at most a tick old; a change of role or leader shows at once.</summary>
+    /// <summary>The node's status, at most one tick out of date. A change of role or leader shows immediately.</summary>
     public RaftNodeStatus Status => _parts.Publisher.Status;
 
-    /// <summary>The report about a second cluster of this name, while its members are met; null otherwise. A person has to decide.</summary>
+    /// <summary>
+    /// Describes a conflict that an operator must resolve: a second cluster with this name, or a second process with this member's ID. Null when
+    /// none was seen in the last 10 seconds.
+    /// </summary>
     public string? Conflict => _parts.Host.Conflict;
 
-    /// <summary>The leader known here, or null.</summary>
+    /// <summary>The leader that this member knows, or null.</summary>
     public NodeId? Leader => Status.Raft.Leader is var leader && leader != NodeId.None ? leader : null;
 
-    /// <summary>Completes when the node has stopped: with null when it was disposed of, else with what it could not go on after.</summary>
+    /// <summary>Completes when the node has stopped. The result is null if it was disposed, and otherwise the error that stopped it.</summary>
     public Task<RaftKvException?> Stopped => _parts.Publisher.Stopped;
 
     /// <summary>
-    /// Completes when the machine holds what this member's log knew to be committed when the node was started. That needs no other member:
-    /// only a member that stands alone must first lead, and then has its whole log. What was committed right before a crash may be missing
-    /// until a leader is heard of. Completes as well when the node stops, and when damage is to be mended with the help of others first.
+    /// Completes when the state machine has applied everything that this member knew to be committed at its start. This needs no other member. A sole
+    /// member first elects itself, and applies its whole log. Entries that were committed just before a crash may be missing until a leader is known.
+    /// The task also completes if the node stops, or needs a repair from other members first.
     /// </summary>
     public Task Recovered => _parts.Recovered;
 
     /// <inheritdoc cref="GroupParts.IsWritten"/>
     internal bool IsWritten => _parts.IsWritten;
 
-    /// <summary>Starts a node around a machine that exists already, in memory or in a place of its own.</summary>
-    /// <param name="options">How the node is set up.</param>
-    /// <param name="machine">The machine; the caller keeps it and disposes of it after the node.</param>
-    /// <param name="cancellationToken">Gives up starting.</param>
-    /// <exception cref="RaftKvException">The node cannot start; the message says why in one sentence.</exception>
+    /// <summary>Starts a node with an existing state machine, which is in memory or has its own storage.</summary>
+    /// <param name="options">The node's options.</param>
+    /// <param name="machine">The state machine. The caller disposes of it after the node.</param>
+    /// <param name="cancellationToken">Cancels starting.</param>
+    /// <exception cref="RaftKvException">The node cannot start; see the message.</exception>
     public static Task<RaftNode> StartAsync(
         RaftNodeOptions options, IStateMachine machine, CancellationToken cancellationToken = default) =>
         StartAsync(options, _ => machine, cancellationToken);
 
-    /// <summary>Starts a node around a machine that keeps its files in the node's directory.</summary>
-    /// <param name="options">How the node is set up.</param>
+    /// <summary>Starts a node with a state machine that keeps its files in the node's directory.</summary>
+    /// <param name="options">The node's options.</param>
     /// <param name="openMachine">
-    /// Opens the machine in the directory <c>store</c>, after the node's directory is locked and known to be this node's. The caller
-    /// keeps the machine and disposes of it after the node, also when starting fails. When it throws <see cref="StorageCorruptException"/>
-    /// and the state can be got from elsewhere, the files are set aside and it is called again: see <see cref="MachineFiles"/>.
+    /// Opens the state machine in the directory <c>store</c>, after the node's directory is locked and verified. The caller disposes of it after the
+    /// node, even if starting fails. If it throws <see cref="StorageCorruptException"/> and the state can be rebuilt, the files are set aside and it
+    /// is called again; see <see cref="MachineFiles"/>.
     /// </param>
-    /// <param name="cancellationToken">Gives up starting.</param>
-    /// <exception cref="RaftKvException">The node cannot start; the message says why in one sentence.</exception>
+    /// <param name="cancellationToken">Cancels starting.</param>
+    /// <exception cref="RaftKvException">The node cannot start; see the message.</exception>
     public static async Task<RaftNode> StartAsync(
         RaftNodeOptions options, Func<IStorageDirectory, IStateMachine> openMachine, CancellationToken cancellationToken = default)
     {
@@ -96,12 +96,12 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
         return new RaftNode(parts.Host.Options, parts);
     }
 
-    /// <summary>Replicates a command and returns the machine's answer. Works on every member.</summary>
-    /// <param name="payload">The command; copied before the call returns.</param>
-    /// <param name="cancellationToken">Ends the wait with <see cref="OperationCanceledException"/>; the write may still happen.</param>
-    /// <returns>The machine's answer.</returns>
+    /// <summary>Replicates and applies a command. Works on every member.</summary>
+    /// <param name="payload">The command. It is copied before the call returns.</param>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <returns>The state machine's result.</returns>
     /// <exception cref="RaftKvException">
-    /// The command was not applied, or its fate is unknown: <see cref="RaftKvException.Outcome"/> says which.
+    /// The write failed. <see cref="RaftKvException.Outcome"/> reports whether it may have been applied.
     /// </exception>
     public ValueTask<CommandResult> ProposeAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken = default)
     {
@@ -111,12 +111,12 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     }
 
     /// <summary>
-    /// Replicates a command whose answer nobody needs. Completes as soon as this member knows that it is committed, which on the leader is before
-    /// the machine here has applied it: every linearizable read that begins later finds it applied.
+    /// Replicates a command without waiting for its result. Completes when this member knows that the command is committed, which may be before it is
+    /// applied here. Every later linearizable read sees it.
     /// </summary>
-    /// <param name="payload">The command; copied before the call returns.</param>
-    /// <param name="cancellationToken">Ends the wait with <see cref="OperationCanceledException"/>; the write may still happen.</param>
-    /// <exception cref="RaftKvException">As <see cref="ProposeAsync"/>.</exception>
+    /// <param name="payload">The command. It is copied before the call returns.</param>
+    /// <param name="cancellationToken">Cancels the wait. The write may still be applied.</param>
+    /// <exception cref="RaftKvException">As for <see cref="ProposeAsync"/>.</exception>
     public async ValueTask CommitAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken = default)
     {
         cancellationToken.ThrowIfCancellationRequested();
@@ -126,11 +126,11 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     }
 
     /// <summary>
-    /// Completes when the local machine holds everything that was acknowledged anywhere before the call, so that reading it is
-    /// linearizable (Raft thesis 6.4). Works on every member.
+    /// Completes when the local state machine has applied every write that was acknowledged before the call. Reading it is then linearizable (Raft
+    /// thesis 6.4). Works on every member.
     /// </summary>
-    /// <param name="cancellationToken">Ends the wait with <see cref="OperationCanceledException"/>.</param>
-    /// <exception cref="RaftKvException">No leader confirmed it before the deadline, or the node stopped.</exception>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <exception cref="RaftKvException">No leader confirmed the read before the deadline, or the node stopped.</exception>
     public ValueTask ReadBarrierAsync(CancellationToken cancellationToken = default)
     {
         if (cancellationToken.IsCancellationRequested)
@@ -139,20 +139,20 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     }
 
     /// <summary>
-    /// Hands leadership to another member (Raft thesis 3.10); completes with the member that leads in a later term, as soon as that
-    /// is known here. Only the leader can do it. Writes wait meanwhile and go on with whoever leads then.
+    /// Transfers leadership to another member (Raft thesis 3.10). Call this on the leader. Writes wait during the transfer, and then continue with
+    /// the new leader.
     /// </summary>
-    /// <param name="target">The member that is to lead; null, the default, for the one that holds most of the log.</param>
-    /// <param name="cancellationToken">Ends the wait with <see cref="OperationCanceledException"/>; it may still happen.</param>
-    /// <returns>The new leader: the target, unless its election was disturbed and another member won the next one.</returns>
+    /// <param name="target">The new leader, or null for the member with the newest log.</param>
+    /// <param name="cancellationToken">Cancels the wait. The transfer may still happen.</param>
+    /// <returns>The new leader. It differs from the target if another member won the election.</returns>
     /// <remarks>
-    /// An attempt takes an election timeout at most, then this member leads on and makes another one. The last may still succeed
-    /// when <see cref="RaftNodeOptions.RequestTimeout"/> has ended the call.
+    /// An attempt that does not succeed within an election timeout is repeated. The last attempt may still succeed after the call has failed with
+    /// <see cref="RaftNodeOptions.RequestTimeout"/>.
     /// </remarks>
     /// <exception cref="RaftKvException">
-    /// <see cref="RaftKvError.NotLeader"/>: this member does not lead. <see cref="RaftKvError.InvalidTarget"/>: the target is this
-    /// member or no voter, or nobody else may lead. <see cref="RaftKvError.Busy"/>: another target was named before.
-    /// <see cref="RaftKvError.Timeout"/>: it did not happen before the deadline. The outcome is <see cref="WriteOutcome.NotApplied"/> in all cases.
+    /// <see cref="RaftKvError.NotLeader"/>: this member is not the leader. <see cref="RaftKvError.InvalidTarget"/>: the target is this member or not
+    /// a voter, or no other member can be the leader. <see cref="RaftKvError.Busy"/>: a transfer to another target is in progress.
+    /// <see cref="RaftKvError.Timeout"/>: the deadline passed. The outcome is always <see cref="WriteOutcome.NotApplied"/>.
     /// </exception>
     public Task<NodeId> TransferLeadershipAsync(NodeId? target = null, CancellationToken cancellationToken = default)
     {
@@ -163,10 +163,11 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
         return transfer.Task.WaitAsync(cancellationToken);
     }
 
-    /// <summary>Completes with the leader once one is known here.</summary>
-    /// <param name="cancellationToken">Ends the wait with <see cref="OperationCanceledException"/>.</param>
+    /// <summary>Waits until this member knows a leader, and returns it.</summary>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     /// <exception cref="RaftKvException">
-    /// <see cref="RaftKvError.NoLeader"/>: none was known within <see cref="RaftNodeOptions.RequestTimeout"/>; or the node stopped before.
+    /// <see cref="RaftKvError.NoLeader"/>: no leader was known within <see cref="RaftNodeOptions.RequestTimeout"/>. It is also thrown if the node
+    /// stops first.
     /// </exception>
     public Task<NodeId> WaitForLeaderAsync(CancellationToken cancellationToken = default) =>
         _parts.Publisher.WaitForLeaderAsync(_options.RequestTimeout, _parts.Host.Time, _parts.Host.Outages, cancellationToken);
@@ -194,20 +195,20 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     }
 
     /// <summary>
-    /// Stops the node: new requests are refused as <see cref="RaftKvError.Stopped"/>, those under way end, a leader hands over to
-    /// another member; then what is queued for the disk is written, and connections and files are closed.
+    /// Stops the node. It rejects new requests with <see cref="RaftKvError.Stopped"/>, finishes those in flight and transfers leadership. It then
+    /// writes what is queued for the disk, and closes connections and files.
     /// </summary>
     /// <remarks>
-    /// <see cref="RaftNodeOptions.StopTimeout"/> bounds the first part; requests that have not ended then are told whether they may
-    /// have happened. The lock on the data directory is given back when nothing of the node uses the machine any more; a machine that
-    /// keeps files open there is closed under the lock by <see cref="StopAsync"/>.
+    /// <see cref="RaftNodeOptions.StopTimeout"/> bounds the wait for requests and the transfer. Requests that are still in flight then fail with
+    /// their outcome. The data directory is unlocked once the node no longer uses the state machine. To close the state machine's files under that
+    /// lock, use <see cref="StopAsync"/>.
     /// </remarks>
     public ValueTask DisposeAsync() => _parts.DisposeAsync();
 
-    /// <summary>Stops the node as <see cref="DisposeAsync"/> does, and closes the machine before the lock is given back.</summary>
+    /// <summary>Stops the node as <see cref="DisposeAsync"/> does, and closes the state machine before it unlocks the data directory.</summary>
     /// <param name="closeMachine">
-    /// Closes the machine; called when the node no longer uses it. A node that has stopped before, by a fault or another call, has
-    /// given the lock back already. Called once for each call of this method, so it must bear being called again.
+    /// Closes the state machine when the node no longer uses it. It runs once for each call of this method, so it must be idempotent. If the node has
+    /// already stopped, the directory is already unlocked.
     /// </param>
     public Task StopAsync(Func<ValueTask> closeMachine)
     {
@@ -216,33 +217,33 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     }
 
     /// <summary>
-    /// Sends the layer above another member's node a few bytes, beside the log. They may be lost, repeated or late, and nobody says so; to whoever
-    /// is no other member they are not sent.
+    /// Sends a small message to another member, outside the log. It may be lost, duplicated or delayed without notice. A datagram to a node that is
+    /// not another member is dropped.
     /// </summary>
     /// <param name="to">The member.</param>
-    /// <param name="datagram">At most <see cref="IRaftNode.DatagramBytesMax"/> bytes; kept until they are sent.</param>
-    /// <exception cref="ArgumentException">It is longer; nothing was sent.</exception>
+    /// <param name="datagram">At most <see cref="IRaftNode.DatagramBytesMax"/> bytes. They are not copied, so do not change them.</param>
+    /// <exception cref="ArgumentException">The datagram is too large, and was not sent.</exception>
     public void SendDatagram(NodeId to, ReadOnlyMemory<byte> datagram)
     {
         if (datagram.Length > IRaftNode.DatagramBytesMax)
-            throw new ArgumentException($"A datagram has at most {IRaftNode.DatagramBytesMax} bytes.", nameof(datagram));
+            throw new ArgumentException($"A datagram may have at most {IRaftNode.DatagramBytesMax} bytes.", nameof(datagram));
         _parts.Host.Transport.SendDatagram(to, Group, datagram);
         _parts.Host.Transport.Flush();
     }
 
-    /// <summary>Names who takes what other members send by <see cref="SendDatagram"/>; what comes before that is dropped.</summary>
-    /// <param name="receiver">Called on the connections' tasks, several at a time, with the sender; must not wait.</param>
+    /// <summary>Sets the receiver of what other members send with <see cref="SendDatagram"/>. Datagrams that arrive earlier are dropped.</summary>
+    /// <param name="receiver">Called concurrently, with the sender's ID. It must not block.</param>
     public void ReceiveDatagrams(Action<NodeId, ReadOnlyMemory<byte>> receiver) => _parts.DatagramHeard = receiver;
 
     /// <summary>
-    /// Names who serves operators on the port for members. They are let in only over TLS, with <see cref="RaftNodeOptions.SharedSecret"/> or a
-    /// certificate of the cluster. Groups that share a host have one handler, the last that was named.
+    /// Sets the handler for operator connections on the members' port. They are accepted only over TLS, with
+    /// <see cref="RaftNodeOptions.SharedSecret"/> or a certificate of the cluster. Groups on one host share the handler that was set last.
     /// </summary>
     /// <param name="handler">Serves one connection.</param>
     [EditorBrowsable(EditorBrowsableState.Never)]
     public void ServeOperators(OperatorHandler handler) => _parts.Host.Operators = handler;
 
-    /// <summary>How the disk has done lately.</summary>
+    /// <summary>Returns the recent performance of the disk.</summary>
     public DiskStatus GetDiskStatus()
     {
         (int flushes, TimeSpan median) = _parts.Host.Metrics.Flushes.Summarize();
@@ -289,17 +290,17 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
         if (_parts.Host.Disk.IsFull && (Leader is null || Leader == NodeId))
         {
             return ValueTask.FromException<CommandResult>(Refusal(RaftKvError.NoSpace,
-                "The disk has no room for the log, and no other member leads."));
+                "The disk has no space for the log, and no other member is the leader."));
         }
         if (_parts.LacksRoomFor(payload))
         {
             return ValueTask.FromException<CommandResult>(Refusal(RaftKvError.NoSpace,
-                "The disk is nearly full, so only commands are taken that make room: delete keys and compact, or free space on the disk."));
+                "The disk is nearly full, so only commands that free space are accepted. Delete keys and compact, or free disk space."));
         }
         if (_parts.Host.Memory.Entries.IsFull && (Leader is null || Leader == NodeId))
-            return ValueTask.FromException<CommandResult>(Refusal(RaftKvError.Busy, "The disk does not keep up with the writes."));
+            return ValueTask.FromException<CommandResult>(Refusal(RaftKvError.Busy, "The disk cannot keep up with the writes."));
         if (!_parts.ProposalLimit.TryEnter(payload.Length))
-            return ValueTask.FromException<CommandResult>(Refusal(RaftKvError.Busy, "Too many writes are waiting already."));
+            return ValueTask.FromException<CommandResult>(Refusal(RaftKvError.Busy, "Too many writes are pending."));
         ProposalTask proposal =
             ProposalTask.Begin(payload.Span, _parts.ProposalLimit, _parts.Host.Metrics, _parts.Envelopes, endsCommitted);
         proposal.CancelWith(cancellationToken);
@@ -311,7 +312,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     private ValueTask ReadBarrier(CancellationToken cancellationToken)
     {
         if (_parts.Host.ReadThreads.Waiting >= _options.PendingReadsMax || !_parts.ReadLimit.TryEnter(0))
-            return ValueTask.FromException(Refusal(RaftKvError.Busy, "Too many reads are waiting already."));
+            return ValueTask.FromException(Refusal(RaftKvError.Busy, "Too many reads are pending."));
         ReadTask read = ReadTask.Begin(_parts.ReadLimit, _parts.Host.Metrics);
         read.CancelWith(cancellationToken);
         ValueTask ended = read.Task;

@@ -3,69 +3,69 @@ using RaftKv.Raft;
 namespace RaftKv.Node;
 
 /// <summary>
-/// A node's state at one moment, at most a tick ago; a change of role or leader shows at once. While nothing else changes, what a
-/// leader knows of its peers may be seven ticks old.
+/// A node's status, at most one tick out of date. A change of role or leader shows immediately. While nothing else changes, the leader's information
+/// about its peers may be up to seven ticks old.
 /// </summary>
 public sealed class RaftNodeStatus
 {
-    /// <summary>This member.</summary>
+    /// <summary>This member's ID.</summary>
     public required NodeId NodeId { get; init; }
 
-    /// <summary>The protocol's state: role, term, leader, indexes, and on a leader the progress of each peer.</summary>
+    /// <summary>The Raft status: role, term, leader, indexes and, on the leader, the progress of each peer.</summary>
     public required RaftStatus Raft { get; init; }
 
-    /// <summary>The last entry the machine has applied.</summary>
+    /// <summary>The last entry that the state machine has applied.</summary>
     public required LogIndex Applied { get; init; }
 
     /// <summary>
-    /// The log format that is active: the members of the group write in it, and it never goes down. <see cref="LogFormat.Machine"/> is the
-    /// newest form in which a command may be proposed now (<see cref="RaftNodeOptions.FormatMax"/>).
+    /// The log format that the group writes. It never decreases. <see cref="LogFormat.Machine"/> is the newest format in which a command may be
+    /// proposed now (<see cref="RaftNodeOptions.FormatMax"/>).
     /// </summary>
     /// <value>Default 1.1.</value>
     public LogFormat ActiveFormat { get; init; } = LogFormat.First;
 
-    /// <summary>Proposals of this node that have not ended.</summary>
+    /// <summary>The number of proposals in flight on this node.</summary>
     public required int PendingProposals { get; init; }
 
-    /// <summary>Reads of this node that have not ended.</summary>
+    /// <summary>The number of reads in flight on this node.</summary>
     public required int PendingReads { get; init; }
 
     /// <summary>
-    /// Whether damage in the log is being mended with the help of the other members. Meanwhile the member is silent, and
-    /// <see cref="Raft"/> shows no more than where its machine is.
+    /// Whether the member is repairing a damaged log from the other members. Meanwhile it takes no part in the quorum, and <see cref="Raft"/> shows
+    /// only the position of its state machine.
     /// </summary>
     public bool IsRepairing { get; init; }
 
     /// <summary>
-    /// Whether the machine's state was found to differ from that of the majority: the member takes no requests, hands leadership over if it
-    /// leads, and is rebuilt from another member's state, silent meanwhile.
+    /// Whether the state differs from the majority's and is being rebuilt from another member's. The member transfers leadership, rejects requests
+    /// and takes no part in the quorum meanwhile.
     /// </summary>
     public bool IsRebuilding { get; init; }
 
     /// <summary>
-    /// On a leader, whether members' states were found to differ while none of them is a majority's: nobody knows who is right, so nothing is
-    /// rebuilt. The log says who holds what (event 52).
+    /// On the leader, whether the members' states differ and no majority agrees. Nothing is rebuilt then. The log has each member's digest (event
+    /// 52).
     /// </summary>
     public bool IsStateDisputed { get; init; }
 
     /// <summary>
-    /// Whether the member serves, has caught up with a leader, and is counted: one that is to vote, or has lost its disk, votes by a committed
-    /// list of members. A rollout may stop the next member once this one is ready.
+    /// Whether the member serves requests, has caught up with the leader and, if it is meant to vote, is a committed voter. A rollout may stop the
+    /// next member once this one is ready.
     /// </summary>
     public bool IsReady => NotReadyReason is null;
 
-    /// <summary>Why the member is not ready, in sentences; null when it is.</summary>
+    /// <summary>Why the member is not ready, or null if it is.</summary>
     public string? NotReadyReason { get => StopReason?.Message ?? field; init; }
 
-    /// <summary>How many more failures the cluster bears and what is being done about it; null while no leader has said it.</summary>
+    /// <summary>The cluster's health and fault tolerance, or null until a leader has reported them.</summary>
     public ClusterHealth? Health { get; init; }
 
     /// <summary>Why no leader is to be expected, and what can be done; null when nothing is known of that.</summary>
     internal string? Impasse { get; init; }
 
-    /// <summary>Why the node stopped; null while it works.</summary>
+    /// <summary>Why the node stopped, or null while it runs.</summary>
     public required RaftKvException? StopReason { get; init; }
 
-    /// <summary>Whether the member is a witness, which votes but has no data and refuses proposals and reads.</summary>
+    /// <summary>Whether the member is a witness, which votes but stores no data and rejects proposals and reads.</summary>
     public bool IsWitness => Raft.Configuration.IsWitness(NodeId);
 }

@@ -134,10 +134,10 @@ public sealed class OperatorTests
         (HttpStatusCode status, JsonNode answer) = await first.PostAsync("api/remove", new { member = 2 });
 
         Assert.Equal((HttpStatusCode.Conflict, true), (status, (bool)answer["mayBeForced"]!));
-        Assert.Contains("unhealthy cluster: with member 3 away", (string?)answer["error"], StringComparison.Ordinal);
+        Assert.Contains("unhealthy cluster: with member 3 unreachable", (string?)answer["error"], StringComparison.Ordinal);
         await Until.True(
             async () => await first.GetAsync("api/status") is var shown && (int?)shown["failuresTolerated"] == 0
-                && ((string?)shown["activity"])?.Contains("no answer from member 3", StringComparison.Ordinal) == true,
+                && ((string?)shown["activity"])?.Contains("Unreachable voters (member 3)", StringComparison.Ordinal) == true,
             "the status says what is amiss");
         await first.Store.PutAsync("k", "w");
         Task forcing = first.PostAsync("api/remove", new { member = 2, force = true });

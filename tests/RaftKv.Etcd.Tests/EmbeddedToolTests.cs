@@ -33,7 +33,7 @@ public sealed class EmbeddedToolTests
         await cluster.FailAsync("needs --id", "member", "add", $"{fourth}");
         await cluster.FailAsync("is no address of a member", "member", "add", $"http://{fourth}", "--id=4");
         await cluster.SucceedAsync("member", "add", $"{fourth}", "--id=4", "--learner");
-        await cluster.FailAsync("is no voter", "move-leader", "4");
+        await cluster.FailAsync("is not a voter", "move-leader", "4");
         await cluster.OpenAsync(4, fourth);
         await cluster.SucceedAsync("member", "promote", "4");
         await cluster.SucceedAsync("status", "--voters=4");
@@ -104,7 +104,7 @@ public sealed class EmbeddedToolTests
         await File.WriteAllTextAsync(file, EmbeddedMembers.Secret + "\n", Cancel);
 
         await cluster.FailAsync("has another shared secret", "put", "a", "1", "--secret=a typing error");
-        await cluster.FailAsync("is not of cluster orders", "status", "--cluster-id=orders");
+        await cluster.FailAsync("does not belong to cluster orders", "status", "--cluster-id=orders");
         await cluster.FailAsync("cannot be reached", "status", $"--peers=127.0.0.1:{TestServer.FreePort()}");
         await cluster.FailAsync("is no address of a member", "status", $"--peers=tcp://{cluster.AddressOf(1)}");
         cluster.Variables.Remove("RAFTKV_SECRET");

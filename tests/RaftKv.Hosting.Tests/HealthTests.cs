@@ -84,7 +84,7 @@ public sealed class HealthTests
         HealthReport report = await CheckAsync(host);
 
         Assert.Equal(HealthStatus.Healthy, report.Entries["raftkv-live"].Status);
-        Assert.Equal((HealthStatus.Unhealthy, "The member knows no leader."),
+        Assert.Equal((HealthStatus.Unhealthy, "The member has no leader."),
             (report.Entries["raftkv-ready"].Status, report.Entries["raftkv-ready"].Description));
         Assert.Equal(HealthStatus.Degraded, report.Entries["raftkv-quorum"].Status);
     }
@@ -132,10 +132,10 @@ public sealed class HealthTests
         await using TestHost first = await StartMemberAsync(one, 1, members);
         await using TestHost second = await StartMemberAsync(two, 2, members);
         await using (TestHost third = await StartMemberAsync(three, 3, members))
-            await UntilSaysAsync(third, HealthStatus.Healthy, "has 3 voters and bears 1 failure more.");
+            await UntilSaysAsync(third, HealthStatus.Healthy, "has 3 voters and tolerates 1 more failure.");
 
         foreach (TestHost host in (TestHost[])[first, second])
-            await UntilSaysAsync(host, HealthStatus.Degraded, "bears no failure more. Among the voters there is no answer from member 3");
+            await UntilSaysAsync(host, HealthStatus.Degraded, "tolerates no more failures. Unreachable voters (member 3)");
 
         static Task UntilSaysAsync(TestHost host, HealthStatus status, string words) => Until.True(
             async () => await CheckAsync(host) is var report && report.Status == status

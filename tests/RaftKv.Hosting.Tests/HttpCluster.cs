@@ -47,7 +47,7 @@ internal sealed class HttpCluster(HttpProtocols protocols = HttpProtocols.Http1A
             },
             "the members release their logs");
         await StartAsync(3, options => (options.NodeId, options.JoinThrough, options.Address) = (3, $"{Addresses[0]}", $"{Addresses[2]}"));
-        await UntilSaidAsync("Node 3, group 0 took the state");
+        await UntilSaidAsync("Node 3, group 0 installed a snapshot");
         await UntilThreeVoteAsync();
     }
 

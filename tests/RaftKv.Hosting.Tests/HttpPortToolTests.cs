@@ -33,6 +33,6 @@ public sealed class HttpPortToolTests
         Assert.EndsWith("has another shared secret.", await RunAsync(1, "get", "k", "--secret=another"), StringComparison.Ordinal);
         string bare = $"{cluster.Addresses[0]}";
         if (scheme == "http")
-            Assert.Contains($"named http://{bare}", await RunAsync(1, "status", $"--peers={bare}"), StringComparison.Ordinal);
+            Assert.Contains($"use http://{bare}", await RunAsync(1, "status", $"--peers={bare}"), StringComparison.Ordinal);
     }
 }

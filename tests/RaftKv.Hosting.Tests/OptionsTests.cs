@@ -120,8 +120,8 @@ public sealed class OptionsTests
     [InlineData("RequestTimeout=09:00:00", "RaftKv:RequestTimeout is 09:00:00, but must be at least RaftKv:TickInterval and at most one hour.")]
     [InlineData("Members=" + Trio, "RaftKv:NodeId is missing, and not exactly one of the members is on a host called elsewhere: "
         + "write this instance's number, one of 1, 2, 3.")]
-    [InlineData("Members=" + Trio + " NodeId=4", "RaftKv:Members does not contain this node's own number, 4.")]
-    [InlineData("Members=orders-0:7001", "RaftKv:Members cannot be read: 'orders-0:7001' is no member, which is its number and its address, "
+    [InlineData("Members=" + Trio + " NodeId=4", "RaftKv:Members does not contain this node's own ID, 4.")]
+    [InlineData("Members=orders-0:7001", "RaftKv:Members cannot be read: 'orders-0:7001' is not a valid member. Give its ID and its address, "
         + "such as 1=127.0.0.1:7001.")]
     [InlineData("Listen=db1.example:7001", "RaftKv:Listen is 'db1.example:7001', but must be an IP address of this machine with a port, "
         + "such as 0.0.0.0:7001.")]

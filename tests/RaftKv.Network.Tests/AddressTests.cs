@@ -106,7 +106,7 @@ public sealed class AddressTests
             $"--RaftKv:Peers={string.Join(',', addresses)}", "--RaftKv:SharedSecret=${THE_SECRET_OF_THE_SHOP}"))];
 
         HostProcess[] first = Start();
-        await Task.WhenAll(first.Select(static instance => instance.SaysAsync("It founds cluster")));
+        await Task.WhenAll(first.Select(static instance => instance.SaysAsync("Bootstrapping cluster")));
         await FollowOneLeaderAsync(first);
         await Task.WhenAll(first.Select(static instance => instance.StopAsync()));
         HostProcess[] second = Start();
@@ -115,7 +115,7 @@ public sealed class AddressTests
         Assert.Equal(
             ["raftkv-1", "raftkv-2", "raftkv-3"],
             Directory.GetDirectories(Path.Combine(network.Folder, "data"), "raftkv-*").Select(Path.GetFileName).Order());
-        Assert.All(second, static instance => Assert.DoesNotContain("It founds cluster", instance.Log, StringComparison.Ordinal));
+        Assert.All(second, static instance => Assert.DoesNotContain("Bootstrapping cluster", instance.Log, StringComparison.Ordinal));
         // The kernel picks 127.0.0.1 as the source of these connections, so only that address with the listening port is wrong.
         Assert.All(
             first.Concat(second), static instance => Assert.DoesNotMatch(@"127\.0\.0\.1:5000\b|force-new-cluster|waits for \.", instance.Log));
@@ -137,6 +137,6 @@ public sealed class AddressTests
         Pod[] restarted = await deployment.StartAsync(hosts);
         Assert.Equal("value", await restarted[2].GetAsync("key"));
         await deployment.UntilRecordedAsync(restarted);
-        Assert.All(pods.Concat(restarted), static pod => Assert.DoesNotMatch(@"is at (127|172)\.|force-new-cluster", pod.Process.Log));
+        Assert.All(pods.Concat(restarted), static pod => Assert.DoesNotMatch(@"of member \d+ to (127|172)\.|force-new-cluster", pod.Process.Log));
     }
 }

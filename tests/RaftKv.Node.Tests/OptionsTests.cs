@@ -10,7 +10,7 @@ public sealed class OptionsTests
     public void A_directory_alone_is_enough() => OptionsCheck.Require(new RaftNodeOptions { DataDirectory = "data" });
 
     [Theory]
-    [InlineData("NodeId is 0, but a member's number is 1 or more.")]
+    [InlineData("NodeId is 0, but a member ID must be 1 or more.")]
     [InlineData("ClusterId must be 1 to 64 printable ASCII characters without spaces.")]
     [InlineData("Set exactly one of DataDirectory and Storage.")]
     [InlineData("TickInterval is 00:00:00, but must be between 1 ms and 10 s.")]
@@ -73,7 +73,7 @@ public sealed class OptionsTests
             Members = new Dictionary<NodeId, EndPoint> { [new NodeId(1)] = new IPEndPoint(IPAddress.Loopback, 1) },
         };
         RaftKvException thrown = Assert.Throws<RaftKvException>(() => OptionsCheck.Require(options));
-        Assert.Equal("Members does not contain this node's own number, 3.", thrown.Message);
+        Assert.Equal("Members does not contain this node's own ID, 3.", thrown.Message);
     }
 
     [Fact]
@@ -86,7 +86,7 @@ public sealed class OptionsTests
             Members = new Dictionary<NodeId, EndPoint> { [new NodeId(1)] = new IPEndPoint(IPAddress.Loopback, 1) },
         };
         RaftKvException thrown = Assert.Throws<RaftKvException>(() => OptionsCheck.Require(options));
-        Assert.Contains("Members founds a cluster and JoinsExisting joins one", thrown.Message, StringComparison.Ordinal);
+        Assert.Contains("Members bootstraps a cluster and JoinsExisting joins one", thrown.Message, StringComparison.Ordinal);
         Assert.Contains("needs Listen or ListenSocket", thrown.Message, StringComparison.Ordinal);
     }
 
@@ -99,7 +99,7 @@ public sealed class OptionsTests
             Members = Enumerable.Range(1, 2).ToDictionary(id => new NodeId(id), EndPoint (id) => new IPEndPoint(IPAddress.Loopback, id)),
         };
         RaftKvException thrown = Assert.Throws<RaftKvException>(() => OptionsCheck.Require(options));
-        Assert.Equal("A node with other members needs Listen or ListenSocket, or they cannot reach it.", thrown.Message);
+        Assert.Equal("A node with other members needs Listen or ListenSocket, so that they can reach it.", thrown.Message);
     }
 
     [Fact]
@@ -112,6 +112,6 @@ public sealed class OptionsTests
             Members = Enumerable.Range(1, 3).ToDictionary(id => new NodeId(id), EndPoint (id) => new DnsEndPoint("db.example", 7000 + id / 2)),
         };
         RaftKvException thrown = Assert.Throws<RaftKvException>(() => OptionsCheck.Require(options));
-        Assert.Equal($"Members 2 and 3 have one address, {options.Members[new NodeId(2)]}, but each needs its own.", thrown.Message);
+        Assert.Equal($"Members 2 and 3 have the same address, {options.Members[new NodeId(2)]}, but each needs its own.", thrown.Message);
     }
 }

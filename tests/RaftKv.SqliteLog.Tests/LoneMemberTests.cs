@@ -126,7 +126,7 @@ public sealed class LoneMemberTests : IDisposable
         await WriteAsync("used", Sqlite);
         await WriteAsync("built-in", null);
 
-        Assert.Contains("holds another log", await RefusedAsync(data, _ => Sqlite(At("data/log"))), StringComparison.Ordinal);
+        Assert.Contains("holds a log that does not belong", await RefusedAsync(data, _ => Sqlite(At("data/log"))), StringComparison.Ordinal);
 
         await HasKeyAsync("data", Sqlite);
     }
@@ -153,7 +153,7 @@ public sealed class LoneMemberTests : IDisposable
         await Assert.ThrowsAsync<RaftKvException>(() => OpenAsync("data", folder => new WatchedStore(Sqlite(folder)).Fail("Read")));
         await WriteAsync("data", null);
 
-        Assert.Contains("holds another log", await RefusedAsync("data", Sqlite), StringComparison.Ordinal);
+        Assert.Contains("holds a log that does not belong", await RefusedAsync("data", Sqlite), StringComparison.Ordinal);
     }
 
     [Fact]

@@ -26,8 +26,8 @@ public sealed class ConnectionProviderTests
 
     [Theory]
     [InlineData(Fault.StreamThrows, "its stream failed: the cable is cut")]
-    [InlineData(Fault.StreamHangs, "nothing has come from it")]
-    [InlineData(Fault.StreamBlocks, "nothing has come from it")]
+    [InlineData(Fault.StreamHangs, "nothing was received from it")]
+    [InlineData(Fault.StreamBlocks, "nothing was received from it")]
     [Long]
     public async Task A_leader_whose_streams_fail_says_why_and_nothing_acknowledged_is_lost(Fault fault, string words)
     {

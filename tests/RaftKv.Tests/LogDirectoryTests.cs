@@ -84,7 +84,7 @@ public sealed class LogDirectoryTests : IDisposable
     {
         await WriteAsync("data", null);
 
-        Assert.Contains("does not know of", await RefusedAsync("empty", "data/wal"), StringComparison.Ordinal);
+        Assert.Contains("does not own", await RefusedAsync("empty", "data/wal"), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -94,7 +94,7 @@ public sealed class LogDirectoryTests : IDisposable
         Copy("data", "copy");
         await HasKeyAsync("data", "log");
 
-        Assert.Contains("does not know of", await RefusedAsync("copy", "log"), StringComparison.Ordinal);
+        Assert.Contains("does not own", await RefusedAsync("copy", "log"), StringComparison.Ordinal);
     }
 
     [Fact]

@@ -67,7 +67,7 @@ public sealed class ThreeMembersTests
 
         Assert.Equal(value, read!.ValueText);
         Assert.Equal(Enumerable.Range(2, Puts + 1).Select(revision => (long)revision), await watching);
-        Assert.Contains(trio.Log.Lines, line => line.Contains("took the state of another member", StringComparison.Ordinal));
+        Assert.Contains(trio.Log.Lines, line => line.Contains("installed a snapshot from another member", StringComparison.Ordinal));
     }
 
     [Fact(Timeout = 900_000)]

@@ -3,33 +3,33 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node;
 
-/// <summary>One member, as a node knows it.</summary>
+/// <summary>A member of the cluster, as one node knows it.</summary>
 public sealed class ClusterMember
 {
-    /// <summary>Its number.</summary>
+    /// <summary>The member's ID.</summary>
     public required NodeId NodeId { get; init; }
 
-    /// <summary>What part it plays.</summary>
+    /// <summary>The member's role.</summary>
     public required MemberKind Kind { get; init; }
 
-    /// <summary>Where it is reached; null when that is not on record.</summary>
+    /// <summary>The member's address, or null if none is recorded.</summary>
     public required EndPoint? Address { get; init; }
 
-    /// <summary>Whether it leads.</summary>
+    /// <summary>Whether the member is the leader.</summary>
     public required bool IsLeader { get; init; }
 
-    /// <summary>Whether it was heard from lately. Known where the leader is asked; null elsewhere.</summary>
+    /// <summary>Whether the member has responded recently. Only the leader knows this; null on other members.</summary>
     public required bool? IsActive { get; init; }
 
-    /// <summary>The last entry known to be durable there. Known where the leader is asked; null elsewhere.</summary>
+    /// <summary>The last entry that is known to be durable on the member. Only the leader knows this; null on other members.</summary>
     public required LogIndex? Match { get; init; }
 
     /// <summary>
-    /// The log formats that its build speaks, by its own word on a connection that stands. Known where the leader is asked, and for the
-    /// member that is asked itself; null elsewhere, and for a member that is away.
+    /// The log formats that the member's build supports. A member knows its own, and the leader also knows those of connected members. Null
+    /// otherwise.
     /// </summary>
     public LogFormatRange? Formats { get; init; }
 
-    /// <summary>How many entries it lacks of what the leader's log holds. Known where the leader is asked; null elsewhere.</summary>
+    /// <summary>How many entries the member is behind the leader. Only the leader knows this; null on other members.</summary>
     public long? Lag { get; init; }
 }

@@ -1,18 +1,18 @@
 namespace RaftKv.Node;
 
-/// <summary>How a member's disk has done lately.</summary>
+/// <summary>The recent performance of a member's disk.</summary>
 public sealed class DiskStatus
 {
     internal DiskStatus()
     {
     }
 
-    /// <summary>How many flushes of the log <see cref="MedianFlushTime"/> is taken from: the last 64 of ten minutes.</summary>
+    /// <summary>The number of log flushes behind <see cref="MedianFlushTime"/>: at most the last 64, within ten minutes.</summary>
     public int Flushes { get; internal init; }
 
-    /// <summary>Half of those took at least this long, with their writes; zero without any.</summary>
+    /// <summary>The median duration of those flushes, including their writes. Zero if there were none.</summary>
     public TimeSpan MedianFlushTime { get; internal init; }
 
-    /// <summary>Whether the disk has so little space that writes wait or are refused.</summary>
+    /// <summary>Whether disk space is so low that writes wait or are rejected.</summary>
     public bool IsShortOfSpace { get; internal init; }
 }

@@ -2,18 +2,19 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node;
 
-/// <summary>Who leads from now on, as one member learned it, and why it is another one or nobody.</summary>
+/// <summary>A change of the leader, as one member observed it.</summary>
 public sealed class LeaderChange
 {
-    /// <summary>The leader; null while this member knows none.</summary>
+    /// <summary>The new leader, or null while this member knows none.</summary>
     public required NodeId? Leader { get; init; }
 
-    /// <summary>The protocol's term in which it was learned; it never goes down.</summary>
+    /// <summary>The Raft term of the change. It never decreases.</summary>
     public required Term Term { get; init; }
 
-    /// <summary>Why the leader before, if there was one, leads no more.</summary>
+    /// <summary>Why the previous leader, if there was one, is no longer the leader.</summary>
     public required LeaderChangeReason Reason { get; init; }
 
-    /// <summary>The change in words, for logs.</summary>
-    public override string ToString() => $"{(Leader is { } leader ? $"member {leader} leads" : "no leader is known")} (term {Term}, {Reason})";
+    /// <summary>Describes the change, for logs.</summary>
+    public override string ToString() =>
+        $"{(Leader is { } leader ? $"member {leader} is the leader" : "no leader is known")} (term {Term}, {Reason})";
 }

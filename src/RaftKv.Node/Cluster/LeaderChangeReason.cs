@@ -1,25 +1,25 @@
 namespace RaftKv.Node;
 
-/// <summary>Why a leader leads no more, as one member saw it.</summary>
+/// <summary>Why the leader changed, as one member observed it.</summary>
 public enum LeaderChangeReason : byte
 {
     /// <summary>This member has just started and knew no leader before.</summary>
     Started = 1,
 
-    /// <summary>Nothing was heard of the leader for an election timeout: it stopped, hangs, or cannot be reached.</summary>
+    /// <summary>No heartbeat arrived for an election timeout: the leader stopped, hangs or is unreachable.</summary>
     LeaderSilent,
 
-    /// <summary>This member led, and a majority of the members answered no more.</summary>
+    /// <summary>This member was the leader and lost its quorum.</summary>
     QuorumLost,
 
-    /// <summary>This member led, and its disk finished nothing for an election timeout.</summary>
+    /// <summary>This member was the leader, and its disk made no progress for an election timeout.</summary>
     DiskStuck,
 
     /// <summary>
-    /// Another election began while the leader was there: it handed leadership over, because it was asked to or was stopped, or others had lost it.
+    /// An election began while the leader was reachable. It transferred leadership on request or at shutdown, or other members lost contact with it.
     /// </summary>
     HandedOver,
 
-    /// <summary>This member has stopped; its last change.</summary>
+    /// <summary>This member has stopped. No change follows.</summary>
     MemberStopped,
 }

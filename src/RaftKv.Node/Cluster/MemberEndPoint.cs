@@ -6,21 +6,19 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node;
 
-/// <summary>Members' addresses as the configuration carries them: <c>10.0.0.1:7000</c>, <c>[::1]:7000</c> or <c>db1.example:7000</c>.</summary>
+/// <summary>Formats and parses member addresses, such as <c>10.0.0.1:7000</c>, <c>[::1]:7000</c> and <c>db1.example:7000</c>.</summary>
 public static class MemberEndPoint
 {
     private static readonly char[] Separators = [',', ';'];
 
-    /// <summary>The text of an address.</summary>
-    /// <exception cref="ArgumentException">
-    /// It is neither an <see cref="IPEndPoint"/> nor a <see cref="DnsEndPoint"/>, or has no such text.
-    /// </exception>
+    /// <summary>Formats an address.</summary>
+    /// <exception cref="ArgumentException">The address is not a valid <see cref="IPEndPoint"/> or <see cref="DnsEndPoint"/>.</exception>
     public static string Format(EndPoint address) =>
-        IsValid(address) ? Text(address) : throw new ArgumentException($"'{address}' is no address of a member.", nameof(address));
+        IsValid(address) ? Text(address) : throw new ArgumentException($"'{address}' is not a valid member address.", nameof(address));
 
     internal static bool IsValid(EndPoint address) => address is IPEndPoint or DnsEndPoint && MemberAddress.IsValid(Text(address));
 
-    /// <summary>Reads a text back; false when it is none.</summary>
+    /// <summary>Parses an address. Returns false if the text is not a valid address.</summary>
     public static bool TryParse(string text, [NotNullWhen(true)] out EndPoint? address)
     {
         ArgumentNullException.ThrowIfNull(text);
@@ -38,11 +36,11 @@ public static class MemberEndPoint
     }
 
     /// <summary>
-    /// Reads the members of a cluster from one text: <c>1=db1.example:7001,2=db2.example:7001,3=10.0.0.3:7001</c>. Between members stands a comma or
-    /// a semicolon, with spaces or without.
+    /// Parses a list of members that are separated by commas or semicolons: <c>1=db1.example:7001,2=db2.example:7001,3=10.0.0.3:7001</c>. Spaces
+    /// between members are ignored.
     /// </summary>
-    /// <returns>The members, as <see cref="RaftNodeOptions.Members"/> takes them; empty for an empty text.</returns>
-    /// <exception cref="FormatException">The text is none; the message says which part.</exception>
+    /// <returns>The members, for <see cref="RaftNodeOptions.Members"/>. Empty if the text is empty.</returns>
+    /// <exception cref="FormatException">The text is invalid. The message includes the invalid part.</exception>
     public static IReadOnlyDictionary<NodeId, EndPoint> ParseMembers(string text)
     {
         ArgumentNullException.ThrowIfNull(text);
@@ -53,10 +51,10 @@ public static class MemberEndPoint
             if (parts is not [var number, var place] || AddressText.Parse(place) is not { } address
                 || !long.TryParse(number, NumberStyles.None, CultureInfo.InvariantCulture, out long id) || id < 1)
             {
-                throw new FormatException($"'{member}' is no member, which is its number and its address, such as 1=127.0.0.1:7001.");
+                throw new FormatException($"'{member}' is not a valid member. Give its ID and its address, such as 1=127.0.0.1:7001.");
             }
             if (!members.TryAdd(new NodeId(id), address))
-                throw new FormatException($"Member {id} is there twice.");
+                throw new FormatException($"Member {id} is listed twice.");
         }
         return members;
     }

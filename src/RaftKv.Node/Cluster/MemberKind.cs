@@ -1,17 +1,17 @@
 namespace RaftKv.Node;
 
-/// <summary>What part a member plays in its cluster.</summary>
+/// <summary>The role of a member in its cluster.</summary>
 public enum MemberKind : byte
 {
-    /// <summary>It counts for elections and commits.</summary>
+    /// <summary>Takes part in the quorum for elections and commits.</summary>
     Voter = 0,
 
-    /// <summary>It receives the log and counts for nothing.</summary>
+    /// <summary>Receives the log, but is not part of the quorum.</summary>
     Learner = 1,
 
-    /// <summary>A learner that the leader makes a voter by itself once it has caught up.</summary>
+    /// <summary>A learner that the leader promotes automatically once it has caught up.</summary>
     Joining = 2,
 
-    /// <summary>It counts, but keeps no data and never leads.</summary>
+    /// <summary>Takes part in the quorum, but stores no data and never becomes the leader.</summary>
     Witness = 3,
 }

@@ -4,10 +4,7 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node;
 
-/// <summary>
-/// What the membership is to be. It is a goal and not a step: where it is reached already there is nothing to do, so asking for it
-/// again after an answer that got lost changes nothing.
-/// </summary>
+/// <summary>A change of the cluster's membership. It describes a goal and not a step, so it is safe to repeat after a lost response.</summary>
 public sealed class MembershipChange
 {
     // Beside the kinds of the configuration's own changes, which are about one member each.
@@ -34,61 +31,60 @@ public sealed class MembershipChange
         (_kind, _node, _address, _replaced) = (kind, node, address, replaced);
     }
 
-    /// <summary>A member more. It begins as a learner; the leader makes it a voter once it has caught up.</summary>
-    /// <param name="node">Its number; never that of another member that was.</param>
-    /// <param name="address">Where the others reach it; an <see cref="IPEndPoint"/> or a <see cref="DnsEndPoint"/>.</param>
+    /// <summary>Adds a member. It starts as a learner, and the leader promotes it once it has caught up.</summary>
+    /// <param name="node">The new member's ID. Never reuse the ID of a former member.</param>
+    /// <param name="address">The member's address, as an <see cref="IPEndPoint"/> or a <see cref="DnsEndPoint"/>.</param>
     public static MembershipChange Add(NodeId node, EndPoint address) =>
         new(MemberChangeKind.Join, node, MemberEndPoint.Format(address));
 
-    /// <summary>A learner more, which stays one until it is promoted.</summary>
-    /// <param name="node">Its number; never that of another member that was.</param>
-    /// <param name="address">Where the others reach it; an <see cref="IPEndPoint"/> or a <see cref="DnsEndPoint"/>.</param>
+    /// <summary>Adds a learner, which has no vote until you promote it.</summary>
+    /// <param name="node">The new member's ID. Never reuse the ID of a former member.</param>
+    /// <param name="address">The member's address, as an <see cref="IPEndPoint"/> or a <see cref="DnsEndPoint"/>.</param>
     public static MembershipChange AddLearner(NodeId node, EndPoint address) =>
         new(MemberChangeKind.AddLearner, node, MemberEndPoint.Format(address));
 
-    /// <summary>A witness more: a voter without data that never leads.</summary>
-    /// <param name="node">Its number; never that of another member that was.</param>
-    /// <param name="address">Where the others reach it; an <see cref="IPEndPoint"/> or a <see cref="DnsEndPoint"/>.</param>
+    /// <summary>Adds a witness: a voter that stores no data and never becomes the leader.</summary>
+    /// <param name="node">The new member's ID. Never reuse the ID of a former member.</param>
+    /// <param name="address">The member's address, as an <see cref="IPEndPoint"/> or a <see cref="DnsEndPoint"/>.</param>
     public static MembershipChange AddWitness(NodeId node, EndPoint address) =>
         new(MemberChangeKind.AddWitness, node, MemberEndPoint.Format(address));
 
-    /// <summary>A member less. It stops by itself when it learns of it.</summary>
+    /// <summary>Removes a member. The member stops automatically when it learns of its removal.</summary>
     public static MembershipChange Remove(NodeId node) => new(MemberChangeKind.Remove, node);
 
-    /// <summary>A member in the place of another, in one joint step (Raft 6): no moment counts both or neither.</summary>
+    /// <summary>Replaces a member in one joint change (Raft 6).</summary>
     /// <remarks>
-    /// The new one begins as a learner, so that until it has caught up the others decide without it: right for a member that is lost.
-    /// To replace one that still works, add the new one first and replace when it votes.
+    /// The new member starts as a learner, so the quorum does not include it until it has caught up. Use this for a member that is lost. To replace a
+    /// working member, add the new one first and wait until it votes.
     /// </remarks>
-    /// <param name="replaced">The member that leaves.</param>
-    /// <param name="node">The number of the one that comes; never that of another member that was.</param>
-    /// <param name="address">Where the others reach it; an <see cref="IPEndPoint"/> or a <see cref="DnsEndPoint"/>.</param>
+    /// <param name="replaced">The member to remove.</param>
+    /// <param name="node">The new member's ID. Never reuse the ID of a former member.</param>
+    /// <param name="address">The new member's address, as an <see cref="IPEndPoint"/> or a <see cref="DnsEndPoint"/>.</param>
     public static MembershipChange Replace(NodeId replaced, NodeId node, EndPoint address) =>
         new(MemberChangeKind.Join, node, MemberEndPoint.Format(address), replaced);
 
-    /// <summary>A learner becomes a voter once it has caught up. Reached as soon as that is on record, maybe before it has.</summary>
+    /// <summary>Promotes a learner once it has caught up. The change completes when it is recorded, which may be before the learner votes.</summary>
     public static MembershipChange Promote(NodeId node) => new(MemberChangeKind.Join, node);
 
-    /// <summary>As <see cref="Promote"/>, but refused with <see cref="RaftKvError.LearnerNotReady"/> while the learner is far behind.</summary>
+    /// <summary>Like <see cref="Promote"/>, but fails with <see cref="RaftKvError.LearnerNotReady"/> while the learner is far behind.</summary>
     public static MembershipChange PromoteIfCaughtUp(NodeId node) => new(MemberChangeKind.Join, node) { NeedsCaughtUp = true };
 
-    /// <summary>A voter becomes a learner and stays one.</summary>
+    /// <summary>Makes a voter a learner. It is not promoted again automatically.</summary>
     public static MembershipChange Demote(NodeId node) => new(MemberChangeKind.AddLearner, node);
 
-    /// <summary>A member is reached elsewhere from now on.</summary>
+    /// <summary>Changes a member's address.</summary>
     /// <param name="node">The member.</param>
-    /// <param name="address">Where; an <see cref="IPEndPoint"/> or a <see cref="DnsEndPoint"/>.</param>
+    /// <param name="address">The new address, as an <see cref="IPEndPoint"/> or a <see cref="DnsEndPoint"/>.</param>
     public static MembershipChange Move(NodeId node, EndPoint address) =>
         new(MemberChangeKind.Readdress, node, MemberEndPoint.Format(address));
 
     /// <summary>
-    /// The newest log format that the leader's build speaks is active. Refused while a member is away, or does not speak it: a build that
-    /// does not could take part no longer.
+    /// Activates the newest log format that the leader's build supports. Fails while a member is unreachable or does not support that format.
     /// </summary>
     public static MembershipChange ActivateFormat() => new(ActivationKind, NodeId.None);
 
-    /// <summary>The same change, made even if the voters after it have no majority among those that answer.</summary>
-    /// <remarks>Then nothing is written, and the change cannot be taken back, until enough of them are there.</remarks>
+    /// <summary>Returns the same change, to be made even if the reachable voters are no quorum afterwards.</summary>
+    /// <remarks>Without a quorum, nothing can be written and the change cannot be undone until enough voters are running.</remarks>
     public MembershipChange Force() => new(_kind, _node, _address, _replaced) { NeedsCaughtUp = NeedsCaughtUp, IsForced = true };
 
     /// <summary>
@@ -158,7 +154,7 @@ public sealed class MembershipChange
     internal bool IsAdditionOf(NodeId node) => _node == node && _replaced == NodeId.None && _address is not null
         && _kind is MemberChangeKind.Join or MemberChangeKind.AddLearner or MemberChangeKind.AddWitness;
 
-    /// <summary>What it is, for the log.</summary>
+    /// <summary>Describes the change, for logs.</summary>
     public override string ToString()
     {
         if (IsActivation)
@@ -166,7 +162,7 @@ public sealed class MembershipChange
         if (IsHandOver)
             return $"HandOver {_node}";
         string place = (_address is null ? "" : $" at {_address}") + (IsForced ? " by force" : "");
-        return _replaced == NodeId.None ? $"{_kind} {_node}{place}" : $"{_kind} {_node}{place} in the place of {_replaced}";
+        return _replaced == NodeId.None ? $"{_kind} {_node}{place}" : $"{_kind} {_node}{place} replacing {_replaced}";
     }
 
     /// <param name="current">The configuration.</param>
@@ -200,19 +196,19 @@ public sealed class MembershipChange
         if (!isAddition)
             return _kind == MemberChangeKind.Remove || current.IsMember(_node) ? null : $"There is no member {_node}.";
         if (_node.Value < 1)
-            return "A member's number is 1 or more.";
+            return "A member ID must be 1 or more.";
         if (_replaced == _node)
-            return $"Member {_node} cannot take its own place.";
+            return $"Member {_node} cannot replace itself.";
         if (_replaced != NodeId.None && !current.IsMember(_replaced) && !current.IsMember(_node))
-            return $"There is no member {_replaced} to be replaced.";
+            return $"There is no member {_replaced} to replace.";
         if (current.AddressOf(_node) is { } known && known != _address)
-            return $"Member {_node} is there at {known}; move it, or give the new member another number.";
+            return $"Member {_node} already exists at {known}. Move it, or give the new member another ID.";
         foreach (NodeId member in current.Members())
         {
             if (member != _node && current.AddressOf(member) == _address)
-                return $"At {_address} there is member {member}.";
+                return $"Member {member} already has the address {_address}.";
             if (current.AddressOf(member) is null)
-                return $"No address is on record for member {member}, so a new one could not reach it; move it to its address first.";
+                return $"Member {member} has no recorded address, so a new member could not reach it. Set its address with MoveAsync first.";
         }
         return null;
     }

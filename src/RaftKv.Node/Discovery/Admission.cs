@@ -39,7 +39,7 @@ internal sealed class Admission(NodeId self, IPeerPort port, PeerConnections con
             _applicants.Remove(node);
             if (members.IsMember(node) || now - at >= ApplicationTicks)
                 continue;
-            Change(MembershipChange.Admit(node, address), $"It adds {Words.Member(node, address)} as a learner, for that asks to join.");
+            Change(MembershipChange.Admit(node, address), $"Adding {Words.Member(node, address)} as a learner at its request.");
             return true;
         }
 
@@ -59,7 +59,7 @@ internal sealed class Admission(NodeId self, IPeerPort port, PeerConnections con
     {
         if (string.IsNullOrEmpty(address) || !members.IsMember(member) || members.AddressOf(member) == address)
             return false;
-        Change(MembershipChange.Readdress(member, address), $"It records that member {member} is at {address}, for it answers there.");
+        Change(MembershipChange.Readdress(member, address), $"Changing the address of member {member} to {address}, where it responds.");
         return true;
     }
 

@@ -57,7 +57,7 @@ internal sealed class Contact(string address)
     public PeerReport? Answer { get; set; }
 
     /// <summary>Why there is no answer, in words.</summary>
-    public string Failure { get; set; } = "no answer yet";
+    public string Failure { get; set; } = "no response yet";
 
     public void Answered(PeerReport answer)
     {

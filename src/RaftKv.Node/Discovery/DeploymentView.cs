@@ -21,7 +21,7 @@ internal sealed class DeploymentView(long run, IPeerPort port, Contacts contacts
     private bool _hasFailed;
 
     /// <summary>Why discovery may not show every address, in words; empty when nothing failed.</summary>
-    public string Failure { get; private set; } = "discovery has not answered yet";
+    public string Failure { get; private set; } = "discovery has not responded yet";
 
     /// <summary>Asks discovery, unless that was done less than an interval ago.</summary>
     public void LookUp(long now, int intervalTicks)
@@ -35,7 +35,7 @@ internal sealed class DeploymentView(long run, IPeerPort port, Contacts contacts
     /// <inheritdoc cref="PeerFinder.Found"/>
     public void Found(IReadOnlyList<string> addresses, string failure, long now)
     {
-        Failure = failure.Length > 0 ? failure : addresses.Count == 0 ? "discovery shows no address" : "";
+        Failure = failure.Length > 0 ? failure : addresses.Count == 0 ? "discovery returns no address" : "";
         (_isLookingUp, _hasFailed) = (false, Failure.Length > 0);
         foreach (Contact contact in _hasFailed ? [] : contacts.All)
             contact.ShownAt = Contact.Never;

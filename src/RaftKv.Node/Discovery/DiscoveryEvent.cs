@@ -8,7 +8,4 @@ internal enum DiscoveryEvent
 
     /// <summary>It has no leader, and says what it waits for.</summary>
     Waits,
-
-    /// <summary>It met another cluster, or a copy of its directory.</summary>
-    Conflict,
 }

@@ -31,16 +31,16 @@ internal sealed class Founder(PeerFinderOptions options, IPeerPort port, Contact
     public string Work(PeerReport own, long now)
     {
         if (own.Objection.Length > 0)
-            return $"It founds no cluster: {own.Objection}.";
+            return Obstacles.Objection(own);
         Contact[] silent = [.. contacts.All.Where(static contact => contact.Answer is null)];
         if (silent.Length > 0)
-            return $"It founds no cluster before these have answered: {Words.List(silent, static one => $"{one.Address} ({one.Failure})")}.";
+            return $"It cannot bootstrap a cluster until these respond: {Words.List(silent, static one => $"{one.Address} ({one.Failure})")}.";
         Contact[] others = [.. contacts.All.Where(contact => contact.Answer!.Run != options.Run)];
         if (others.FirstOrDefault(static contact => contact.Answer!.Objection.Length > 0) is { } objector)
-            return $"It founds no cluster, for the replica at {objector.Address} objects: {objector.Answer!.Objection}.";
+            return $"It cannot bootstrap a cluster, because the replica at {objector.Address} objects: {objector.Answer!.Objection}.";
 
         if (others.FirstOrDefault(contact => !contacts.Reaches(contact.Answer!)) is { } hidden)
-            return $"It founds no cluster yet. {Obstacles.Unreachable(hidden.Answer!)}";
+            return $"It cannot bootstrap a cluster yet. {Obstacles.Unreachable(hidden.Answer!)}";
         PeerReport[] nodes = [.. others.Select(static contact => contact.Answer!).Prepend(own).DistinctBy(static node => node.Node)];
         if (FoundingRule.Best(nodes) is not { } best)
             return Propose(own, nodes, now);
@@ -49,29 +49,29 @@ internal sealed class Founder(PeerFinderOptions options, IPeerPort port, Contact
         Contact[] unbound =
             [.. others.Where(contact => contact.AnsweredBindings != Bindings || contact.Answer!.Founding?.Identity != best.Identity)];
         if (unbound.Length > 0)
-            return $"It waits for these to agree on the founders: {Words.List(unbound, static one => one.Address)}.";
+            return $"It waits for these replicas to agree on the initial members: {Words.List(unbound, static one => one.Address)}.";
         if (own.VotesIn(best))
             Bootstrap(best);
-        return "It waits for the founders to elect a leader.";
+        return "It waits for the initial members to elect a leader.";
     }
 
     private string Propose(PeerReport own, PeerReport[] nodes, long now)
     {
         PeerReport[] founders = FoundingRule.Founders(nodes, options.Voters);
         if (!options.MayFound)
-            return "It waits for a cluster to join, for MayFound is off and no address that it knows has one.";
+            return "It waits for a cluster to join, because MayFound is off and no known address has a cluster.";
         if (founders.Length < options.Voters)
         {
-            return $"It waits for {options.Voters - founders.Length} more empty replicas to found a cluster with, for Voters is {options.Voters}; "
-                + $"there are: {Words.List(founders, founder => founder.Node == own.Node ? "this one" : founder.Address)}.";
+            return $"It waits for {options.Voters - founders.Length} more empty replicas to bootstrap a cluster, because Voters is {options.Voters}. "
+                + $"Found so far: {Words.List(founders, founder => founder.Node == own.Node ? "this replica" : founder.Address)}.";
         }
 
         if (founders[0].Node != own.Node)
-            return $"It waits for the replica at {founders[0].Address} to propose the founders.";
+            return $"It waits for the replica at {founders[0].Address} to propose the initial members.";
         if (now - contacts.GrownAt < SettleTicks)
-            return "It waits a moment for more replicas to appear.";
+            return "It waits briefly for more replicas to appear.";
         Bind(own, FoundingRule.Propose(founders, options.ActivatesFormats, (long)random.NextUInt64() | 1));
-        return "It waits for the others to agree on the founders.";
+        return "It waits for the other replicas to agree on the initial members.";
     }
 
     private void Bind(PeerReport own, Configuration founding)
@@ -81,7 +81,7 @@ internal sealed class Founder(PeerFinderOptions options, IPeerPort port, Contact
         Bindings++;
         foreach (Contact contact in contacts.All)
             contact.IsDue = true;
-        port.Tell(DiscoveryEvent.Decided, $"It agrees that {Founders(founding)} found cluster {founding.Identity:x16}, for no address has one.");
+        port.Tell(DiscoveryEvent.Decided, $"No cluster exists. Agreeing that {Founders(founding)} bootstrap cluster {founding.Identity:x16}.");
     }
 
     private void Bootstrap(Configuration founding)
@@ -92,7 +92,7 @@ internal sealed class Founder(PeerFinderOptions options, IPeerPort port, Contact
         port.Bootstrap(founding);
         foreach (Contact contact in contacts.All)
             contact.IsDue = true;
-        port.Tell(DiscoveryEvent.Decided, $"It founds cluster {founding.Identity:x16} with {Founders(founding)}, for all have agreed.");
+        port.Tell(DiscoveryEvent.Decided, $"Bootstrapping cluster {founding.Identity:x16} with {Founders(founding)}.");
     }
 
     private static string Founders(Configuration founding) =>

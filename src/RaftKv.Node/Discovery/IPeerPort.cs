@@ -41,4 +41,10 @@ internal interface IPeerPort
 
     /// <summary>Writes a line to the log.</summary>
     void Tell(DiscoveryEvent happening, string sentence);
+
+    /// <summary>Probes have shown two nodes of different clusters. Called for each probe that shows it.</summary>
+    void ReportClusters(PeerReport one, PeerReport other);
+
+    /// <summary>A probe has shown another process with this node's number. Called for each probe that shows it.</summary>
+    void ReportDuplicate(PeerReport other);
 }

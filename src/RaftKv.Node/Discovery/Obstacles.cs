@@ -10,43 +10,25 @@ internal sealed class Obstacles(IPeerPort port)
     // An ordinary founding, joining or election is over by then.
     private const int QuietTicks = 30;
 
-    // How long a conflict counts after it was last seen, and after how long it is written to the log again.
-    private const int ConflictTicks = 100;
+    // After how long the same sentence is written to the log again.
     private const int RepeatTicks = 600;
 
     // A restart, a rescheduled pod or a rebooted machine is back by then.
     private const int LastingLossTicks = 600;
 
     private long? _lostAt;
-    private string _waiting = "";
     private string _told = "";
     private long _toldAt;
-    private string _conflict = "";
-    private long _conflictAt = Contact.Never;
-    private long _conflictToldAt = Contact.Never;
 
-    /// <summary>What is waited for and what is in conflict, in sentences; empty when nothing is.</summary>
-    public string Sentences { get; private set; } = "";
+    /// <summary>What the node waits for, in sentences; empty when it does not wait.</summary>
+    public string Waiting { get; private set; } = "";
 
-    /// <summary>What is in conflict; empty when nothing is.</summary>
-    public string Conflict => _conflict;
-
-    /// <summary>The sentence for two nodes of different clusters. It reads the same on both sides.</summary>
-    public static string TwoClusters(PeerReport one, PeerReport other)
-    {
-        (PeerReport first, PeerReport second) = one.Cluster < other.Cluster ? (one, other) : (other, one);
-        return $"There are two clusters of one name, and nothing is merged: {Words.Member(first.Node, first.Address)} is of {first.Cluster:x16} "
-            + $"with {first.Last.Index} entries, and {Words.Member(second.Node, second.Address)} of {second.Cluster:x16} with {second.Last.Index}; "
-            + $"{Belonging.TwoClustersAdvice}.";
-    }
-
-    /// <summary>The sentence for another process with this member's number.</summary>
-    public static string Duplicate(PeerReport other) => $"The replica at {other.Address} is member {other.Node} as well: a data directory was "
-        + $"copied, or two stores that ran alone have met; {Belonging.DuplicateAdvice}.";
+    /// <summary>The sentence for a node that has an objection to any bootstrap.</summary>
+    public static string Objection(PeerReport own) => $"It cannot bootstrap a cluster: {own.Objection}.";
 
     /// <summary>The sentence for a replica that responds, but not at the address that it advertises.</summary>
-    public static string Unreachable(PeerReport other) => $"Member {other.Node} advertises {other.Address} and is not reached there. If this "
-        + "lasts, set Address on that replica to an address at which the others reach it.";
+    public static string Unreachable(PeerReport other) => $"Member {other.Node} advertises {other.Address} but is unreachable there. If this "
+        + "persists, set Address on that replica to an address that the other replicas can reach.";
 
     /// <summary>The sentence for recorded addresses that are not used.</summary>
     public static string Withheld(IReadOnlyCollection<KeyValuePair<NodeId, string>> peers) =>
@@ -69,7 +51,7 @@ internal sealed class Obstacles(IPeerPort port)
                 : $"It waits to be reached by the leader, {Words.Member(leader.Node, leader.Address)}. {AddressAdvice(nodes[0])}";
         }
 
-        string lost = "No majority of the voters answers; it waits for "
+        string lost = "There is no quorum. It waits for "
             + $"{Words.List(missing, member => Words.Member(member, members.AddressOf(member)))}. {QuorumLoss.StartMissing}";
         if (now - (_lostAt ??= now) < LastingLossTicks)
             return lost;
@@ -82,27 +64,15 @@ internal sealed class Obstacles(IPeerPort port)
     /// <summary>The advice for a node that the leader has yet to reach.</summary>
     public static string AddressAdvice(PeerReport own) => $"If the leader cannot reach this replica at {own.Address}, set Address.";
 
-    public void Meet(string conflict, long now)
-    {
-        (_conflict, _conflictAt) = (conflict, now);
-        if (now - _conflictToldAt < RepeatTicks)
-            return;
-        _conflictToldAt = now;
-        port.Tell(DiscoveryEvent.Conflict, conflict);
-    }
-
     /// <param name="waiting">What the node waits for; empty for nothing.</param>
     /// <param name="now">The tick.</param>
     public void Wait(string waiting, long now)
     {
         if (waiting.Length == 0)
             _lostAt = null;
-        if (_waiting.Length == 0)
+        if (Waiting.Length == 0)
             (_told, _toldAt) = ("", now);
-        _waiting = waiting;
-        if (now - _conflictAt >= ConflictTicks)
-            _conflict = "";
-        Sentences = _conflict.Length == 0 ? waiting : $"{waiting} {_conflict}".TrimStart();
+        Waiting = waiting;
         if (waiting.Length == 0 || now - _toldAt < (waiting == _told ? RepeatTicks : QuietTicks))
             return;
         (_told, _toldAt) = (waiting, now);

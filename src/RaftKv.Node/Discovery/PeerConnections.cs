@@ -27,12 +27,16 @@ internal sealed class PeerConnections(NodeId self, IPeerPort port)
     private readonly SortedList<NodeId, string> _unverified =
         new(port.Status.Configuration.Addresses.ToArray().Where(one => one.Node != self).ToDictionary(one => one.Node, one => one.Address));
 
+    // Reused by each update, which mostly finds that nothing has changed.
+    private readonly SortedList<NodeId, string> _next = [];
+
     private SortedList<NodeId, string> _present = [];
+    private (Configuration? Members, bool TalksToAll) _listedBy;
     private NodeId[] _listed = [];
 
     /// <summary>The peers that are not contacted, because their recorded addresses are not verified and no others are known.</summary>
     public IEnumerable<KeyValuePair<NodeId, string>> Withheld =>
-        _unverified.Where(peer => _listed.Contains(peer.Key) && !_present.ContainsKey(peer.Key));
+        _unverified.Count == 0 ? [] : _unverified.Where(peer => _listed.Contains(peer.Key) && !_present.ContainsKey(peer.Key));
 
     /// <summary>The recorded addresses that date from before the start and are not verified.</summary>
     public IReadOnlyCollection<KeyValuePair<NodeId, string>> Unverified => _unverified;
@@ -79,19 +83,15 @@ internal sealed class PeerConnections(NodeId self, IPeerPort port)
     public void Update(RaftStatus status, string own, long now)
     {
         Configuration members = status.Configuration;
-        bool talksToAll = members.IsVoter(self) || status.Role == Role.Leader;
-        NodeId[] listed = [.. members.Members().Where(member => member != self && (talksToAll || members.IsVoter(member)))];
-        foreach (NodeId left in _listed.Except(listed).Where(port.IsConnected))
-            _guests[left] = now + LeftTicks;
-        _listed = listed;
-        if (status.Leader != NodeId.None && status.Leader != self && !listed.Contains(status.Leader))
+        List(members, talksToAll: members.IsVoter(self) || status.Role == Role.Leader, now);
+        if (status.Leader != NodeId.None && status.Leader != self && !_listed.Contains(status.Leader))
             _guests[status.Leader] = now + SeenTicks;
         Verify((node, address) => members.AddressOf(node) != address || _seen.GetValueOrDefault(node).Address == address);
         Drop(_guests, until => until <= now);
         Drop(_seen, seen => now - seen.At >= SeenTicks);
 
-        SortedList<NodeId, string> next = [];
-        foreach (NodeId peer in listed.Union(_guests.Keys))
+        _next.Clear();
+        foreach (NodeId peer in _guests.Count == 0 ? _listed : [.. _listed, .. _guests.Keys])
         {
             string? present = AddressOf(peer);
             string? address = present is not null && port.IsConnected(peer) ? present
@@ -99,15 +99,33 @@ internal sealed class PeerConnections(NodeId self, IPeerPort port)
                 : _unverified.ContainsKey(peer) ? present
                 : members.AddressOf(peer) ?? present;
             if (address is not null)
-                next.Add(peer, address);
+                _next[peer] = address;
         }
 
         if (own.Length > 0)
-            next.Add(self, own);
-        if (next.SequenceEqual(_present))
+            _next.Add(self, own);
+        if (!HasChanged())
             return;
-        _present = next;
-        port.Connect(next);
+        _present = new(_next);
+        port.Connect(_present);
+    }
+
+    private void List(Configuration members, bool talksToAll, long now)
+    {
+        if (ReferenceEquals(members, _listedBy.Members) && talksToAll == _listedBy.TalksToAll)
+            return;
+        NodeId[] listed = [.. members.Members().Where(member => member != self && (talksToAll || members.IsVoter(member)))];
+        foreach (NodeId left in _listed.Except(listed).Where(port.IsConnected))
+            _guests[left] = now + LeftTicks;
+        (_listed, _listedBy) = (listed, (members, talksToAll));
+    }
+
+    private bool HasChanged()
+    {
+        bool hasChanged = _next.Count != _present.Count;
+        for (int at = 0; at < _next.Count && !hasChanged; at++)
+            hasChanged = _next.GetKeyAtIndex(at) != _present.GetKeyAtIndex(at) || _next.GetValueAtIndex(at) != _present.GetValueAtIndex(at);
+        return hasChanged;
     }
 
     private static void Drop<T>(SortedList<NodeId, T> entries, Func<T, bool> isOver)

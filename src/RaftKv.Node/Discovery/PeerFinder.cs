@@ -56,11 +56,8 @@ internal sealed class PeerFinder
             _contacts.Know(address, _now);
     }
 
-    /// <inheritdoc cref="Obstacles.Sentences"/>
-    public string Waiting => _obstacles.Sentences;
-
-    /// <inheritdoc cref="Obstacles.Conflict"/>
-    public string Conflict => _obstacles.Conflict;
+    /// <inheritdoc cref="Obstacles.Waiting"/>
+    public string Waiting => _obstacles.Waiting;
 
     public void Tick()
     {
@@ -145,9 +142,8 @@ internal sealed class PeerFinder
         if (status.Role == Role.Leader || _port.IsConnected(status.Leader))
             (_ledAt, _joins) = (_now, NodeId.None);
 
-        // A copy of a directory does not run at the original's address, so a member that has not moved needs no discovery.
-        bool isAtHome = _contacts.Find(status.Configuration.AddressOf(_options.Self) ?? "")?.Answer?.Run == _options.Run;
-        _connections.Verify((node, address) => _deployment.LeadsTo(node, address, _now) || (isAtHome && _deployment.IsDown(_now)));
+        if (_connections.Unverified.Count > 0)
+            VerifyAddresses(status);
         _connections.Update(status, _address.Best, _now);
         _admission.Work(status, status.Peers.Count == 0 ? _address.Best : _address.Confirmed, _now);
         TellWithheld();
@@ -157,6 +153,13 @@ internal sealed class PeerFinder
             Probe(status, seeks);
         else
             Rest();
+    }
+
+    private void VerifyAddresses(RaftStatus status)
+    {
+        // A copy of a directory does not run at the original's address, so a member that has not moved needs no discovery.
+        bool isAtHome = _contacts.Find(status.Configuration.AddressOf(_options.Self) ?? "")?.Answer?.Run == _options.Run;
+        _connections.Verify((node, address) => _deployment.LeadsTo(node, address, _now) || (isAtHome && _deployment.IsDown(_now)));
     }
 
     private bool HasCluster(RaftStatus status) =>
@@ -209,10 +212,10 @@ internal sealed class PeerFinder
         };
     }
 
-    private string Objection() => _met is not null ? $"it has met one, at {_met.Address}, and waits for that until it is started again"
+    private string Objection() => _met is not null ? $"it has seen one at {_met.Address}, and waits for that cluster until it is restarted"
         : _contacts.IsFull ? $"it knows more than {Contacts.CountMax} addresses"
         : _contacts.All.FirstOrDefault(static contact => contact.Answer is { HasCluster: true }) is { } stranger
-            ? $"there is one at {stranger.Address}, which it does not join because its own discovery (Peers) does not lead there"
+            ? $"a cluster exists at {stranger.Address}, which it does not join because its own discovery (Peers) does not lead there"
         : _deployment.Failure;
 
     // A cluster that exists survives an outage of discovery.
@@ -303,9 +306,9 @@ internal sealed class PeerFinder
     private void ReportConflict(PeerReport other, RaftStatus status)
     {
         if (IsForeign(other, status))
-            _obstacles.Meet(Obstacles.TwoClusters(HasCluster(status) ? Report(status) with { Address = _address.Best } : _met!, other), _now);
+            _port.ReportClusters(HasCluster(status) ? Report(status) with { Address = _address.Best } : _met!, other);
         else if (Belonging.AreDuplicates((other.Node, other.Run), (_options.Self, _options.Run)))
-            _obstacles.Meet(Obstacles.Duplicate(other), _now);
+            _port.ReportDuplicate(other);
     }
 
     // Once, when discovery has responded and the addresses that it shows have had the time to.
@@ -341,18 +344,18 @@ internal sealed class PeerFinder
         if (!own.HasCluster && answers.Any(answer => IsForeign(answer, status)))
         {
             _joins = NodeId.None;
-            return "It joins neither of two clusters.";
+            return "Discovery leads to two clusters, so it joins neither.";
         }
 
         PeerReport? leader = nodes.Where(static node => node.Leader == node.Node).MaxBy(static node => node.Last);
         Join(leader, status);
         if (leader is not null && !leader.Formats.Overlaps(_options.Formats))
-            return $"The leader at {leader.Address} speaks log format {leader.Formats}, and this build {_options.Formats}.";
+            return $"The leader at {leader.Address} supports log format {leader.Formats}, but this build supports {_options.Formats}.";
         if (own.HasCluster)
             return string.Join(' ', Hints(nodes).Prepend(_obstacles.NoLeader(status.Configuration, [own, .. nodes], _now)));
         return leader is not null ? $"It waits to be added by the leader, {Words.Member(leader.Node, leader.Address)}. {Obstacles.AddressAdvice(own)}"
-            : nodes.Length > 0 ? $"It waits for the cluster at {Words.List(nodes, static node => node.Address)} to have a leader."
-            : $"It founds no cluster: {own.Objection}.";
+            : nodes.Length > 0 ? $"It waits for the cluster at {Words.List(nodes, static node => node.Address)} to elect a leader."
+            : Obstacles.Objection(own);
     }
 
     private IEnumerable<string> Hints(PeerReport[] nodes)
@@ -373,7 +376,7 @@ internal sealed class PeerFinder
         foreach (Contact contact in _contacts.All.Where(contact => contact.Answer?.Node == _joins))
             contact.IsDue = true;
         if (!status.Configuration.IsMember(_options.Self))
-            _port.Tell(DiscoveryEvent.Decided, $"It asks to join, for {Words.Member(leader.Node, leader.Address)} leads a cluster.");
+            _port.Tell(DiscoveryEvent.Decided, $"Requesting to join the cluster whose leader is {Words.Member(leader.Node, leader.Address)}.");
     }
 
     private void Probe(RaftStatus status, bool seeks)

@@ -91,7 +91,7 @@ public sealed class CommandApplier(
         }
         if (!CommandEnvelope.TryOpen(entry.Payload.Span, out NodeId origin, out long run, out long requestId))
         {
-            throw new RaftKvException($"Entry {entry.Position} holds no command of a version known here.", WriteOutcome.NotApplied)
+            throw new RaftKvException($"Entry {entry.Position} has a command version that this build does not support.", WriteOutcome.NotApplied)
             {
                 Error = RaftKvError.Faulted,
             };
@@ -122,7 +122,7 @@ public sealed class CommandApplier(
         }
         catch (Exception e)
         {
-            throw new RaftKvException($"The machine failed to apply {Named()}: {e.Message}", WriteOutcome.NotApplied, null, e)
+            throw new RaftKvException($"The state machine failed to apply {Named()}: {e.Message}", WriteOutcome.NotApplied, null, e)
             {
                 Error = RaftKvError.Faulted,
             };

@@ -50,6 +50,9 @@ public sealed class NodeDriverOptions
     /// <summary>Gives the members that have said in a handshake, since the last call, that they have the group.</summary>
     internal Func<IReadOnlyCollection<NodeId>>? TakeHolders { get; init; }
 
+    /// <summary>Tells whether a process accepts connections at a member's address, and has not said yet whether it has the group.</summary>
+    internal Func<NodeId, bool>? IsResponseDue { get; init; }
+
     /// <summary>How many members are to vote where membership is automatic. There a member that was removed goes on, and is added again.</summary>
     /// <value>Default 0: members are changed by hand.</value>
     public int Voters { get; init; }

@@ -11,7 +11,7 @@ internal sealed class Readiness(DriverContext context, DriverParts parts, Stoppi
     // Election timeouts without a leader after which the log is told why there is none.
     private const int QuietTimeouts = 3;
 
-    private const string NoLeader = "The member knows no leader.";
+    private const string NoLeader = "The member has no leader.";
 
     private readonly CatchUp _catchUp = parts.Requests.CatchUp;
 
@@ -33,7 +33,7 @@ internal sealed class Readiness(DriverContext context, DriverParts parts, Stoppi
         if (parts.Membership.Configuration.IsWitness(context.Options.Self))
             return WitnessRefusal.Message;
         if (parts.Repair is LogRepair)
-            return "The member's damaged log is being mended.";
+            return "The member's damaged log is being repaired.";
         if (parts.Repair is not null || parts.Attestation.Diverged is not null)
             return "The member's state is being rebuilt from another member's.";
         if (context.State.Leader == NodeId.None || _catchUp.HasLostLeader)
@@ -42,7 +42,7 @@ internal sealed class Readiness(DriverContext context, DriverParts parts, Stoppi
             return "The member is catching up with the leader.";
         if (!parts.Membership.Configuration.IsMember(context.Options.Self))
             return "The member does not belong to the cluster.";
-        return (_wasCounted = _wasCounted || IsCounted()) ? null : "The member has caught up, and waits to be counted as a voter.";
+        return (_wasCounted = _wasCounted || IsCounted()) ? null : "The member has caught up, and waits to become a voter.";
     }
 
     public void Tick()

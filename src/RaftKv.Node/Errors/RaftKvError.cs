@@ -1,30 +1,30 @@
 namespace RaftKv;
 
-/// <summary>Why an operation failed. <see cref="RaftKvException.Outcome"/> says whether a write happened; this says what to do.</summary>
+/// <summary>Why an operation failed. <see cref="RaftKvException.Outcome"/> reports whether a write was applied.</summary>
 public enum RaftKvError : byte
 {
-    /// <summary>No particular reason was given; read the message.</summary>
+    /// <summary>No specific reason is available. See the message.</summary>
     Unspecified = 0,
 
-    /// <summary>An option is missing or out of range. Correct it and start again; nothing was touched.</summary>
+    /// <summary>An option is missing or out of range. Nothing was changed. Correct the option and start again.</summary>
     InvalidOptions,
 
-    /// <summary>The data directory belongs to another node or another cluster. Nothing in it was touched.</summary>
+    /// <summary>The data directory belongs to another node or cluster. Nothing in it was changed.</summary>
     WrongDirectory,
 
-    /// <summary>Another live process holds the data directory.</summary>
+    /// <summary>Another running process has locked the data directory.</summary>
     DirectoryLocked,
 
-    /// <summary>The listen address is taken or cannot be bound.</summary>
+    /// <summary>The listen address is in use or cannot be bound.</summary>
     AddressUnavailable,
 
-    /// <summary>Too much is waiting already. Try again after a pause.</summary>
+    /// <summary>Too many requests are pending. Retry after a pause.</summary>
     Busy,
 
-    /// <summary>The command is larger than the limit. Trying again cannot help.</summary>
+    /// <summary>The command exceeds the size limit. Retrying cannot help.</summary>
     TooLarge,
 
-    /// <summary>No leader was known before the deadline. Try again, or look at the other members.</summary>
+    /// <summary>No leader was known before the deadline. Retry, or check the other members.</summary>
     NoLeader,
 
     /// <summary>The deadline passed.</summary>
@@ -33,72 +33,70 @@ public enum RaftKvError : byte
     /// <summary>The node was stopped.</summary>
     Stopped,
 
-    /// <summary>The node met something it cannot go on after; the inner exception names it. Restart the node.</summary>
+    /// <summary>The node hit an unrecoverable error; see the inner exception. Restart the node.</summary>
     Faulted,
 
-    /// <summary>Stored bytes are damaged or the device failed; the inner exception names the file and the offset.</summary>
+    /// <summary>Stored data is damaged, or the device failed. The inner exception includes the file and the offset.</summary>
     Storage,
 
-    /// <summary>Only the leader can do this, and the member does not lead. Ask the one that the exception names.</summary>
+    /// <summary>Only the leader can do this. Send the request to <see cref="RaftKvException.LeaderHint"/>.</summary>
     NotLeader,
 
-    /// <summary>The member that was named cannot lead, or leads already.</summary>
+    /// <summary>The target member cannot be the leader, or already is.</summary>
     InvalidTarget,
 
-    /// <summary>The membership cannot be changed as asked; the message says why. Trying again cannot help.</summary>
+    /// <summary>The membership change is invalid; see the message. Retrying cannot help.</summary>
     MembershipRefused,
 
-    /// <summary>The member was removed from its cluster. Its directory is of no use any more.</summary>
+    /// <summary>The member was removed from its cluster. Its data directory cannot be used again.</summary>
     Removed,
 
-    /// <summary>The group writes a log format that this build does not speak. Install one that does; the message names both.</summary>
+    /// <summary>The group uses a log format that this build does not support. Install a build that does; the message includes both formats.</summary>
     FormatNotSpoken,
 
     /// <summary>
-    /// Damage in the member's log, or its state, which differs from the others', is being mended with their help. Ask another member, or try
-    /// again later.
+    /// The member is repairing a damaged log or rebuilding a diverged state from the other members. Use another member, or retry later.
     /// </summary>
     Repairing,
 
     /// <summary>
-    /// The disk has no room, and no other member is known to lead. Free space; the member then goes on by itself. A group that stopped
-    /// meanwhile is not started again, nor forgotten, before there is room.
+    /// The disk is full, and no other member is known to be the leader. The member resumes automatically when you free some space. A group that
+    /// stopped meanwhile cannot be started or forgotten until then.
     /// </summary>
     NoSpace,
 
     /// <summary>
-    /// The answer would be larger than the limit; <see cref="RaftKvException.Outcome"/> says whether the write happened. Ask for less at once.
+    /// The response would exceed the size limit. <see cref="RaftKvException.Outcome"/> reports whether the write was applied. Request less at a time.
     /// </summary>
     AnswerTooLarge,
 
-    /// <summary>There is no lease of that id: it was never granted, was revoked, or has ended. Its keys are gone with it.</summary>
+    /// <summary>The lease was never granted, was revoked, or has expired. Its keys were deleted with it.</summary>
     LeaseNotFound,
 
-    /// <summary>There is a lease of that id already. Choose another one, or let one be drawn.</summary>
+    /// <summary>A lease with that ID already exists. Choose another ID, or let the store assign one.</summary>
     LeaseTaken,
 
-    /// <summary>A put was to keep the value or the lease of a key that does not exist.</summary>
+    /// <summary>A put that keeps the existing value or lease found no such key.</summary>
     KeyNotFound,
 
     /// <summary>
-    /// Members of an older build belong to the cluster, or one is away whose build is not known: what they do not know cannot be written
-    /// yet. Upgrade them all.
+    /// The operation needs a format that is not active yet, because a member runs an older build or is unreachable. Upgrade all members.
     /// </summary>
     FormatNotActive,
 
-    /// <summary>The store was not open before the deadline; the message says what is in the way. Try again when that has gone.</summary>
+    /// <summary>The store did not open before the deadline. The message includes the cause; retry when it is resolved.</summary>
     NotOpen,
 
-    /// <summary>The user may not do this, or the server does not know him: no user or a wrong password was given. Told by servers alone.</summary>
+    /// <summary>The user lacks the permission, or the credentials are missing or wrong. Only servers return this error.</summary>
     AccessDenied,
 
     /// <summary>
-    /// The voters after a change of members would have no majority among those that answer. Bring the others back, remove them first, or insist with
-    /// <c>MembershipChange.Force</c>.
+    /// After the membership change, the reachable voters would be no quorum. Start or remove the unreachable members first, or override the check
+    /// with <c>MembershipChange.Force</c>.
     /// </summary>
     UnhealthyCluster,
 
-    /// <summary>The learner has not caught up (<c>MembershipChange.PromoteIfCaughtUp</c>). Try again when it has.</summary>
+    /// <summary>The learner has not caught up (<c>MembershipChange.PromoteIfCaughtUp</c>). Retry when it has.</summary>
     LearnerNotReady,
 
     /// <summary>The member is a witness and stores no data. Send the request to another member.</summary>

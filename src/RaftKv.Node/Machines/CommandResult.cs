@@ -2,14 +2,14 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node;
 
-/// <summary>What became of an applied proposal.</summary>
-/// <param name="position">Where in the log the command stands.</param>
-/// <param name="payload">The machine's answer.</param>
+/// <summary>The result of an applied command.</summary>
+/// <param name="position">The command's position in the log.</param>
+/// <param name="payload">The state machine's result.</param>
 public readonly struct CommandResult(LogPosition position, ReadOnlyMemory<byte> payload)
 {
-    /// <summary>Where in the log the command stands: term and index. It is committed there on every member.</summary>
+    /// <summary>The command's term and index in the log, identical on every member.</summary>
     public LogPosition Position { get; } = position;
 
-    /// <summary>The machine's answer, as <see cref="ICommandResults.Set"/> was given it; empty when it gave none.</summary>
+    /// <summary>The result that the state machine passed to <see cref="ICommandResults.Set"/>. Empty if it set none.</summary>
     public ReadOnlyMemory<byte> Payload { get; } = payload;
 }

@@ -1,29 +1,27 @@
 namespace RaftKv.Node;
 
 /// <summary>
-/// A machine whose state can be compared with that of the other members, slice by slice. A member whose state is not what the majority's
-/// is takes no more requests and is rebuilt from another's state, if the machine is an <see cref="ISnapshotMachine"/> too.
+/// A state machine whose state is compared across members, slice by slice. A member whose state differs from the majority's rejects requests. If the
+/// state machine is also an <see cref="ISnapshotMachine"/>, the member is rebuilt from another member's state.
 /// </summary>
 /// <remarks>
-/// The leader names a slice by an entry of the log, so that every member looks at the same slice of the state as of the same place. Where
-/// the next slice begins is for the machine to say; after the last one the walk starts again
-/// (<see cref="RaftNodeOptions.AttestationInterval"/>). What is hashed should be what is stored: a digest that is only carried along from
-/// command to command does not find what changes later.
+/// The leader requests each slice with a log entry, so all members hash the same slice at the same position. The state machine decides where the next
+/// slice begins. After the last slice, the comparison starts again (<see cref="RaftNodeOptions.AttestationInterval"/>). Hash the stored data: a
+/// digest that is only updated with each command does not detect later corruption.
 /// </remarks>
 public interface IAttestedMachine : IStateMachine
 {
     /// <summary>
-    /// Takes hold of the state as it is, for one slice of it. Called between two batches, and has to be cheap: the digest is worked out
-    /// beside what is applied meanwhile.
+    /// Captures one slice of the current state. Called between batches, so it must be cheap. The digest is computed later, in parallel with apply.
     /// </summary>
     /// <param name="from">
-    /// Where the slice begins: empty at the beginning of the state, else <see cref="SliceDigest.Next"/> of a slice of an earlier state, of
-    /// this member or another. What was there may be gone. It may be kept.
+    /// Where the slice begins: empty for the first slice, and otherwise a <see cref="SliceDigest.Next"/> from any member. The data at that position
+    /// may no longer exist. The bytes may be kept.
     /// </param>
     /// <param name="format">
-    /// The machine's format that is active there, as <see cref="Command.Format"/>: members of different builds must come to equal digests, so
-    /// what is hashed may change only with it.
+    /// The active format, as in <see cref="Command.Format"/>. Different builds must compute equal digests, so what is hashed may change only with the
+    /// format.
     /// </param>
-    /// <returns>The slice; the caller disposes of it.</returns>
+    /// <returns>The slice. The caller disposes of it.</returns>
     IMachineSlice OpenSlice(ReadOnlyMemory<byte> from, int format);
 }

@@ -1,26 +1,24 @@
 namespace RaftKv.Node;
 
-/// <summary>Takes a machine's answers to one batch of commands.</summary>
+/// <summary>Receives a state machine's results for one batch of commands.</summary>
 public interface ICommandResults
 {
-    /// <summary>
-    /// Says that a command is applied from now on. A machine need not say it; one that does has exactly that entry named when it throws.
-    /// </summary>
-    /// <param name="index">The command's place in the batch, from 0; the number of commands once what follows concerns all of them.</param>
+    /// <summary>Marks the start of a command. This is optional: if the state machine throws, the error then includes the exact entry.</summary>
+    /// <param name="index">The command's index in the batch, or the number of commands for work that concerns the whole batch.</param>
     void Begin(int index)
     {
         // Only of interest to those who name entries.
     }
 
     /// <summary>
-    /// Whether anyone on this node waits for the answer to a command. A machine may skip building an answer nobody reads; it must
-    /// not let anything else depend on this, for it differs between members.
+    /// Whether a caller on this node waits for a command's result. The state machine may skip building a result that nobody reads. Nothing else may
+    /// depend on this, because it differs between members.
     /// </summary>
-    /// <param name="index">The command's place in the batch, from 0.</param>
+    /// <param name="index">The command's index in the batch.</param>
     bool IsAwaited(int index);
 
-    /// <summary>Answers one command. A command without an answer is answered with no bytes.</summary>
-    /// <param name="index">The command's place in the batch, from 0.</param>
-    /// <param name="result">The answer; kept as it is, so the machine must not change the bytes afterwards.</param>
+    /// <summary>Sets the result of one command. The default result is empty.</summary>
+    /// <param name="index">The command's index in the batch.</param>
+    /// <param name="result">The result. It is not copied, so do not change the bytes afterwards.</param>
     void Set(int index, ReadOnlyMemory<byte> result);
 }

@@ -1,14 +1,13 @@
 namespace RaftKv.Node;
 
-/// <summary>A slice of a machine's state as of one place of the log, which does not change while it is open.</summary>
+/// <summary>A slice of the state at one log position. It does not change while it is open.</summary>
 public interface IMachineSlice : IDisposable
 {
     /// <summary>
-    /// Works the digest out, on another thread than what is applied meanwhile. Called once at most; a slice of a few megabytes is about
-    /// right.
+    /// Computes the digest, on another thread and in parallel with apply. Called at most once. A few megabytes are a good size for a slice.
     /// </summary>
     /// <exception cref="Storage.StorageCorruptException">
-    /// What is stored there is damaged. The member is then one whose state differs; any other exception faults the group.
+    /// The stored data is damaged. The member is then treated as diverged. Any other exception faults the group.
     /// </exception>
     SliceDigest Compute();
 }

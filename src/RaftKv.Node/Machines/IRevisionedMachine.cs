@@ -1,8 +1,8 @@
 namespace RaftKv.Node;
 
-/// <summary>A machine that counts its changes. Where two clusters meet, their reports name this count in place of the log's length.</summary>
+/// <summary>A state machine that counts its changes. The report about a second cluster shows this count instead of the log index.</summary>
 public interface IRevisionedMachine : IStateMachine
 {
-    /// <summary>The number of the newest change. Read from any thread, also after the machine was closed.</summary>
+    /// <summary>The revision of the newest change. Read from any thread, even after the state machine was closed.</summary>
     long Revision { get; }
 }

@@ -1,70 +1,65 @@
 namespace RaftKv.Node;
 
 /// <summary>
-/// A machine whose state can travel, so that a member that is far behind gets the state in place of the log. With such machines the log is
-/// bounded (<see cref="RaftNodeOptions.LogBytesKeptMax"/>); with others it is kept for as long as any member lacks it.
+/// A state machine that supports snapshots, so that a member that is far behind receives the state instead of the log. This bounds the log
+/// (<see cref="RaftNodeOptions.LogBytesKeptMax"/>). Without snapshots, entries are kept for as long as any member lacks them.
 /// </summary>
 public interface ISnapshotMachine : IStateMachine
 {
     /// <summary>
-    /// Whether <see cref="OpenSnapshot"/> may run on another thread beside <see cref="IStateMachine.Apply"/>. When false it is called
-    /// between two batches and has to be cheap.
+    /// Whether <see cref="OpenSnapshot"/> may run in parallel with <see cref="IStateMachine.Apply"/>. If false, it is called between batches and must
+    /// be cheap.
     /// </summary>
     bool OpensBesideApply => false;
 
-    /// <summary>Opens the state to be sent to another member. Reading it then must not hold up what is applied meanwhile.</summary>
-    /// <returns>The state at any position from <see cref="IStateMachine.Durable"/> on; the caller disposes of it.</returns>
+    /// <summary>Opens a snapshot to send to another member. Reading it must not block apply.</summary>
+    /// <returns>The state at <see cref="IStateMachine.Durable"/> or any later position. The caller disposes of it.</returns>
     IMachineSnapshot OpenSnapshot();
 
     /// <summary>
-    /// Makes a receiver for a state from another member, beside everything else; nothing is touched before the receiver is used. The
-    /// receiver before it, if there was one, is not used any more, but maybe not disposed of yet.
+    /// Creates a receiver for a snapshot from another member. It may be called in parallel with any other method, and must not change anything yet. A
+    /// previous receiver is no longer used, but may not be disposed yet.
     /// </summary>
     IMachineReceiver BeginReceive();
 }
 
-/// <summary>One opened state of a machine, which does not change while it is open. Used by one thread at a time, beside all else.</summary>
+/// <summary>A snapshot that does not change while it is open. Used by one thread at a time, in parallel with the state machine.</summary>
 public interface IMachineSnapshot : IDisposable
 {
-    /// <summary>The last command it includes.</summary>
+    /// <summary>The last command that the snapshot includes.</summary>
     Raft.LogPosition Position { get; }
 
-    /// <summary>How long it is.</summary>
-    /// <value>Bytes; null when that is not known before its end.</value>
+    /// <summary>The snapshot's size.</summary>
+    /// <value>Bytes; null if the size is unknown until the end.</value>
     long? Length { get; }
 
-    /// <summary>Reads from an offset, which is where the last call ended, or where an earlier one began.</summary>
+    /// <summary>Reads at an offset, which is where the last read ended or an earlier one began.</summary>
     /// <param name="offset">Bytes from the beginning.</param>
-    /// <param name="destination">Filled whole, unless the end comes first.</param>
-    /// <returns>How many bytes were read; fewer than asked for, down to 0, only at the end.</returns>
+    /// <param name="destination">The buffer. Fill it completely, unless the snapshot ends first.</param>
+    /// <returns>The number of bytes read. It is less than requested only at the end.</returns>
     int Read(long offset, Span<byte> destination);
 }
 
-/// <summary>
-/// Takes a machine's state from another member, beside what is applied meanwhile, and puts it in the place of the old one at the end.
-/// Used by one thread at a time.
-/// </summary>
+/// <summary>Receives a snapshot in parallel with apply, and finally replaces the state with it. Used by one thread at a time.</summary>
 public interface IMachineReceiver : IDisposable
 {
-    /// <summary>A state begins; whatever was taken before is void.</summary>
-    /// <param name="length">Bytes; null when that is not known before its end.</param>
+    /// <summary>Starts a snapshot, and discards anything that was received before.</summary>
+    /// <param name="length">Bytes; null if the size is unknown until the end.</param>
     void Begin(long? length);
 
-    /// <summary>Takes bytes.</summary>
-    /// <param name="offset">Bytes from the beginning: the end of what was taken before.</param>
+    /// <summary>Receives the next bytes.</summary>
+    /// <param name="offset">The offset in the snapshot, which is the end of the previous write.</param>
     /// <param name="bytes">Valid until the call returns.</param>
     void Write(long offset, ReadOnlySpan<byte> bytes);
 
-    /// <summary>
-    /// Everything has arrived: makes it durable and examines it, as thoroughly as it takes. It does not replace anything yet.
-    /// </summary>
-    /// <exception cref="Storage.StorageCorruptException">It is no sound state; it will be fetched anew.</exception>
+    /// <summary>Makes the complete snapshot durable and verifies it. It does not replace the state yet.</summary>
+    /// <exception cref="Storage.StorageCorruptException">The snapshot is invalid, and will be fetched again.</exception>
     void Verify();
 
     /// <summary>
-    /// Puts the verified state in the place of the machine's. Called between two batches. On return it is durable, and the machine's
-    /// <see cref="IStateMachine.Applied"/> and <see cref="IStateMachine.Durable"/> tell its position; after a crash on the way the
-    /// machine has the old state or the new one.
+    /// Replaces the state with the verified snapshot. Called between batches. On return the state must be durable, and
+    /// <see cref="IStateMachine.Applied"/> and <see cref="IStateMachine.Durable"/> must report its position. A crash must leave either the old state
+    /// or the new one.
     /// </summary>
     void Install();
 }

@@ -1,27 +1,27 @@
 namespace RaftKv.Node;
 
 /// <summary>
-/// A machine that keeps its state on a disk and goes on when that is full. While it is short of room its member takes only commands that make
-/// some; what was committed before is applied from room that the machine has kept, or waits until there is some.
+/// An on-disk state machine that survives a full disk. While space is low, its member accepts only commands that free space. Commands that are
+/// already committed use reserved space, or wait for space.
 /// </summary>
 /// <remarks>
-/// An <see cref="IStateMachine.Apply"/> that throws <see cref="Storage.StorageFullException"/> has changed nothing: it is called again with the same
-/// commands until there is room. From other machines that exception is a fault like any other.
+/// If <see cref="IStateMachine.Apply"/> throws <see cref="Storage.StorageFullException"/>, it must have changed nothing. It is called again with the
+/// same commands until there is space. From any other state machine, that exception faults the group.
 /// </remarks>
 public interface ISpaceAwareMachine : IStateMachine
 {
     /// <summary>
-    /// Keeps room for commands that are under way. Called between two batches: after each while there is room, and now and then while there is not.
+    /// Reserves space for the commands in flight. Called after each batch while there is space, and periodically while there is not.
     /// </summary>
-    /// <returns>Whether there is room for more.</returns>
+    /// <returns>Whether there is space for more commands.</returns>
     bool KeepHeadroom();
 
     /// <summary>
-    /// Tries to give space back to the disk. Called between two batches every half second while room is short, for the machine or for the log; a
+    /// Tries to return space to the file system. Called between batches, every half second while the state machine or the log is low on space. A
     /// checkpoint follows.
     /// </summary>
     void MakeRoom();
 
-    /// <summary>Whether a command makes room, or takes next to none, as deletions do. May be called from any thread.</summary>
+    /// <summary>Whether a command frees space or needs almost none, as deletions do. May be called from any thread.</summary>
     bool MakesRoom(ReadOnlyMemory<byte> command);
 }

@@ -3,58 +3,56 @@ using RaftKv.Raft;
 namespace RaftKv.Node;
 
 /// <summary>
-/// What is replicated: a deterministic machine that turns committed commands into state and answers. The node calls it from one
-/// thread at a time; equal commands in equal order must give equal state on every member.
+/// A deterministic state machine that applies committed commands. The node calls it from one thread at a time. The same commands in the same order
+/// must produce the same state on every member.
 /// </summary>
 /// <remarks>
-/// A machine in memory starts at <see cref="LogPosition.Zero"/> and is rebuilt from the log. A machine on disk reports the
-/// position its last checkpoint includes and is given only what follows. One whose state can travel to other members is an
-/// <see cref="ISnapshotMachine"/>. An exception from <see cref="Apply"/> or
-/// <see cref="Checkpoint"/> faults the group, the others and the process live on; the entry is named exactly when the machine says which one it is at
-/// (<see cref="ICommandResults.Begin"/>), else its batch is.
+/// An in-memory state machine starts at <see cref="LogPosition.Zero"/> and is rebuilt from the log. An on-disk one reports the position of its last
+/// checkpoint, and receives only later commands. Implement <see cref="ISnapshotMachine"/> to support snapshots. An exception from <see cref="Apply"/>
+/// or <see cref="Checkpoint"/> faults the group, but not other groups or the process. The error includes the batch, or the exact entry if you call
+/// <see cref="ICommandResults.Begin"/>.
 /// </remarks>
 public interface IStateMachine
 {
     /// <summary>
-    /// The last command the machine already holds when the node starts; commands up to it are not applied again. The node reads
-    /// it once, before the first <see cref="Apply"/>.
+    /// The last command that the state includes when the node starts. Commands up to it are not applied again. Read once, before the first
+    /// <see cref="Apply"/>.
     /// </summary>
     LogPosition Applied { get; }
 
     /// <summary>
-    /// The last command a checkpoint of the machine holds durably. The log is kept at least from here on, so a machine that
-    /// answers <see cref="LogPosition.Zero"/> keeps the whole log. Read after <see cref="Checkpoint"/> and at start.
+    /// The last command that a durable checkpoint includes. The log is kept from here on, so <see cref="LogPosition.Zero"/> keeps the whole log. Read
+    /// at the start and after <see cref="Checkpoint"/>.
     /// </summary>
     LogPosition Durable { get; }
 
-    /// <summary>Whether a checkpoint would be worth its cost now. Asked after every batch; must be cheap.</summary>
+    /// <summary>Whether a checkpoint is worth its cost now. Read after every batch, so it must be cheap.</summary>
     bool CheckpointDue { get; }
 
     /// <summary>
-    /// Whether <see cref="Checkpoint"/> may run on another thread beside <see cref="Apply"/>. When false a checkpoint holds up
-    /// applying, and with it the answers to proposals, for as long as it takes.
+    /// Whether <see cref="Checkpoint"/> may run in parallel with <see cref="Apply"/>. If false, a checkpoint delays all commands and their results.
     /// </summary>
     bool CheckpointsBesideApply => false;
 
     /// <summary>
-    /// Whether <see cref="Command.Payload"/>, or a part of it, may be read after <see cref="Apply"/> has returned, by the machine or as an
-    /// answer that it gave. When false, the memory of commands is used again, which spares a leader most of what a write allocates.
-    /// Asked once, before the first <see cref="Apply"/>.
+    /// Whether any part of <see cref="Command.Payload"/> is read after <see cref="Apply"/> has returned, by the state machine or as a result. If
+    /// false, the node reuses the memory of commands, which saves a leader most of its allocations per write. Read once, before the first
+    /// <see cref="Apply"/>.
     /// </summary>
     bool KeepsCommands => true;
 
-    /// <summary>Applies commands in order. Durability is not asked for: the log has it.</summary>
-    /// <param name="commands">The batch: at least one command, each after the one before it. Valid until the call returns.</param>
-    /// <param name="results">Takes the answers. Valid until the call returns.</param>
+    /// <summary>Applies commands in order. The changes need not be durable, because the log has the commands.</summary>
+    /// <param name="commands">At least one command, in log order. Valid until the call returns.</param>
+    /// <param name="results">Receives the results. Valid until the call returns.</param>
     void Apply(ReadOnlySpan<Command> commands, ICommandResults results);
 
     /// <summary>
-    /// Does a slice of the machine's housekeeping while there is nothing to apply: about a millisecond of it, for what is committed
-    /// meanwhile waits. <see cref="CheckpointDue"/> is asked afterwards.
+    /// Does housekeeping while there is nothing to apply. Return after about a millisecond, because new commands wait. <see cref="CheckpointDue"/> is
+    /// read afterwards.
     /// </summary>
     /// <returns>Whether there is more to do.</returns>
     bool Idle() => false;
 
-    /// <summary>Makes the state durable together with the position it includes, at least as it was when the call began.</summary>
+    /// <summary>Makes the state durable together with its log position. It must include at least what was applied when the call began.</summary>
     void Checkpoint();
 }

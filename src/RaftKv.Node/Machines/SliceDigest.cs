@@ -1,33 +1,32 @@
 namespace RaftKv.Node;
 
-/// <summary>What became of a slice of a machine's state: equal states give equal digests, on every member.</summary>
+/// <summary>The digest of a slice of the state. Equal states must produce equal digests on every member.</summary>
 public readonly struct SliceDigest
 {
-    /// <summary>The longest digest.</summary>
+    /// <summary>The maximum size of a digest, in bytes.</summary>
     public const int BytesMax = 64;
 
-    /// <summary>The longest name of a place where a slice begins.</summary>
+    /// <summary>The maximum size of a slice position, in bytes.</summary>
     public const int NextBytesMax = 64 * 1024;
 
-    /// <summary>Takes over what was worked out.</summary>
+    /// <summary>Creates the digest of a slice.</summary>
     /// <param name="digest">
-    /// 1 to <see cref="BytesMax"/> bytes that follow from the slice alone, not from how it lies on the disk, and from
-    /// <paramref name="next"/>.
+    /// 1 to <see cref="BytesMax"/> bytes. They must depend only on the slice's content and on <paramref name="next"/>, and not on the layout on disk.
     /// </param>
-    /// <param name="next">Where the next slice begins, up to <see cref="NextBytesMax"/> bytes; empty when this was the last one.</param>
-    /// <exception cref="ArgumentException">One of them has another length.</exception>
+    /// <param name="next">Where the next slice begins, in up to <see cref="NextBytesMax"/> bytes. Empty after the last slice.</param>
+    /// <exception cref="ArgumentException">An argument has an invalid length.</exception>
     public SliceDigest(ReadOnlyMemory<byte> digest, ReadOnlyMemory<byte> next)
     {
         if (digest.Length is < 1 or > BytesMax)
-            throw new ArgumentException($"A digest has 1 to {BytesMax} bytes, this one has {digest.Length}.", nameof(digest));
+            throw new ArgumentException($"A digest must have 1 to {BytesMax} bytes, but this one has {digest.Length}.", nameof(digest));
         if (next.Length > NextBytesMax)
-            throw new ArgumentException($"A place has up to {NextBytesMax} bytes, this one has {next.Length}.", nameof(next));
+            throw new ArgumentException($"A slice position may have up to {NextBytesMax} bytes, but this one has {next.Length}.", nameof(next));
         (Digest, Next) = (digest, next);
     }
 
     /// <summary>The digest.</summary>
     public ReadOnlyMemory<byte> Digest { get; }
 
-    /// <summary>Where the next slice begins; empty when this was the last one.</summary>
+    /// <summary>Where the next slice begins. Empty after the last slice.</summary>
     public ReadOnlyMemory<byte> Next { get; }
 }

@@ -2,8 +2,8 @@ using System.Security.Cryptography;
 
 namespace RaftKv.Node;
 
-/// <summary>The one slice of a machine whose state is small enough to be copied out: its SHA-256.</summary>
-/// <param name="state">The whole state in a form that is the same on all members. Not changed by anybody any more.</param>
+/// <summary>The only slice of a state that is small enough to copy. Its digest is the SHA-256 of the copy.</summary>
+/// <param name="state">The whole state, in a form that is identical on all members. Do not change it afterwards.</param>
 public sealed class WholeSlice(ReadOnlyMemory<byte> state) : IMachineSlice
 {
     /// <inheritdoc/>

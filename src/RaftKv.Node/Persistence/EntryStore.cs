@@ -80,11 +80,11 @@ public sealed class EntryStore
             log.Release(number, start.Index.Value);
         LogIndex last = LogIndex.Max(start.Index, new LogIndex(log.LastIndex(number)));
         if (machineApplied.Index > last)
-            throw GroupLog.Damaged($"The machine holds entry {machineApplied}, but the log ends at {last}.");
+            throw GroupLog.Damaged($"The state machine has applied entry {machineApplied}, but the log ends at {last}.");
         // A witness has no data and lacks none.
         bool isWitness = _group.State.Configuration.IsWitness(self);
         if (machineApplied.Index < start.Index && !isWitness)
-            throw GroupLog.Damaged($"The machine needs the entries after {machineApplied}, but the log begins after {start}.");
+            throw GroupLog.Damaged($"The state machine needs the entries after {machineApplied}, but the log begins after {start}.");
         if (last > start.Index && log.FirstIndex(number) > start.Index.Next.Value)
             throw GroupLog.Damaged($"The log should begin after {start}, but its first entry is {log.FirstIndex(number)}.");
         IReadOnlyList<ConfigurationEntry> configurations = _group.ReadConfigurations(last);

@@ -113,9 +113,9 @@ public sealed class GroupDamage
         List<string> lost =
             [.. missing.Select(range => range.First == range.Last ? $"entry {range.First}" : $"entries {range.First} to {range.Last}")];
         if (DamageNotes.IsLost(log) && log.State(group).IsEmpty)
-            return $"everything of group {group} (the log could not be read and was set aside; its files end with .damaged)";
+            return $"all entries of group {group} (the log could not be read and was set aside; its files end with .damaged)";
         if (isDoubtful)
-            lost.Add("maybe newer ones or the term and vote");
+            lost.Add("possibly newer entries or the term and vote");
         List<string> places =
             [.. log.Recovery.Damage.Take(PlacesNamedMax).Select(damage => $"{damage.File}, offset {damage.Offset}: {damage.What}")];
         if (log.Recovery.Damage.Count > PlacesNamedMax)

@@ -175,7 +175,7 @@ internal sealed class GroupLog
         new(message, WriteOutcome.NotApplied) { Error = RaftKvError.Storage };
 
     private static NodeState Decode(ReadOnlyMemory<byte> stored) => NodeState.Decode(stored.Span)
-        ?? throw Damaged("The state in the log was written by a version this one does not know.");
+        ?? throw Damaged("The state in the log was written by an unsupported version.");
 
     // A doubt about where the group went is one about the group.
     private void FollowTo(long number)

@@ -44,6 +44,6 @@ internal static class BindingFile
         bool isWhole = bytes.Length >= Magic.Length + sizeof(uint) && bytes.AsSpan().StartsWith(Magic)
             && BinaryPrimitives.ReadUInt32LittleEndian(bytes.AsSpan(^sizeof(uint))) == Crc32C.Compute(bytes.AsSpan(..^sizeof(uint)));
         return (isWhole ? PeerReportCodec.Decode(bytes[Magic.Length..^sizeof(uint)]) : null)
-            ?? throw new StorageCorruptException(Path.Combine(directory.Path, Name), 0, "the binding to a founding is damaged; delete the file");
+            ?? throw new StorageCorruptException(Path.Combine(directory.Path, Name), 0, "the list of initial members is damaged; delete the file");
     }
 }

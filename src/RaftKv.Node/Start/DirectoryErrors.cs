@@ -7,8 +7,8 @@ namespace RaftKv.Node.Start;
 internal static class DirectoryErrors
 {
     public static RaftKvException LogMissing(IStorageDirectory root, LogPlace place, string finding) => Wrong(
-        $"The log of the member in {root.Path} is missing: {finding}. It was last in {place.Path}. Mount that disk, or name the place where it is "
-        + "now. If it is lost for good, empty the data directory too: the other members fill it anew. A member that is alone needs a backup.");
+        $"The log of the member in {root.Path} is missing: {finding}. It was last in {place.Path}. Mount that disk, or specify the log's new "
+        + "path. If the log is lost permanently, empty the data directory too, and the other members refill it. A sole member needs a backup.");
 
     public static RaftKvException Wrong(string message) => new(message, WriteOutcome.NotApplied) { Error = RaftKvError.WrongDirectory };
 

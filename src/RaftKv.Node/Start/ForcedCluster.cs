@@ -2,8 +2,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node;
 
-/// <summary>What <see cref="ClusterRecovery.ForceNewCluster(string, string, Func{GroupId, Storage.Disk.IStorageDirectory, LogPosition}?)"/>
-/// has made of a member's directory.</summary>
+/// <summary>The result of forcing a new cluster with <see cref="ClusterRecovery"/>.</summary>
 public sealed class ForcedCluster
 {
     /// <summary>The cluster that the directory belonged to.</summary>
@@ -12,12 +11,14 @@ public sealed class ForcedCluster
     /// <summary>The cluster that it belongs to now.</summary>
     public required string NewClusterId { get; init; }
 
-    /// <summary>The member, under its old number.</summary>
+    /// <summary>The member's ID, which is unchanged.</summary>
     public required NodeId NodeId { get; init; }
 
-    /// <summary>The groups that the member now carries alone, ascending; empty when an interrupted call before had done it all.</summary>
+    /// <summary>
+    /// The groups in which the member is now the only voter, in ascending order. Empty if an interrupted call had already done the work.
+    /// </summary>
     public required IReadOnlyList<ForcedGroup> Groups { get; init; }
 
-    /// <summary>Groups of the directory that cannot go on here, ascending: the member belongs to none of them, or as a witness.</summary>
+    /// <summary>The groups that cannot continue here, because the member does not belong to them or is a witness. In ascending order.</summary>
     public required IReadOnlyList<GroupId> GroupsLeft { get; init; }
 }

@@ -57,7 +57,7 @@ internal static class ForcedStart
             if (isInstalling && machineApplied is null)
             {
                 throw new RaftKvException(
-                    $"Group {group} was taking over another member's state when it stopped; tell how far its machine has applied.",
+                    $"Group {group} was installing a snapshot when it stopped. Pass machineApplied, which reports the last applied entry.",
                     WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
             }
             RaftRestore restored = store.Restore(self, machineApplied?.Invoke(group) ?? store.Base);
@@ -87,7 +87,7 @@ internal static class ForcedStart
     private static string? Obstacle(Configuration present, NodeId self)
     {
         if (present.IsWitness(self))
-            return "is a witness and keeps no data";
-        return present.IsMember(self) ? null : "is no member";
+            return "is a witness and stores no data";
+        return present.IsMember(self) ? null : "is not a member";
     }
 }

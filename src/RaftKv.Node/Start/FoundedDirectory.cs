@@ -28,7 +28,7 @@ internal static class FoundedDirectory
     {
         IStorageDirectory root = directory.Root;
         if (IdentityFile.Read(root) is { } found)
-            throw Occupied($"The directory {root.Path} belongs to node {found.NodeId} of cluster {found.ClusterId} already.");
+            throw Occupied($"The directory {root.Path} already belongs to node {found.NodeId} of cluster {found.ClusterId}.");
         Configuration[] configurations =
         [
             .. groups.Select(group => FoundingConfiguration.Of(group, options)),
@@ -59,7 +59,7 @@ internal static class FoundedDirectory
     public static void RequireFinished(IStorageDirectory root)
     {
         if (root.Exists(MarkName) && !root.Exists(IdentityFile.Name))
-            throw Occupied($"A restore into {root.Path} has failed or was interrupted. Repeat it, or delete the directory to begin empty.");
+            throw Occupied($"A restore into {root.Path} has failed or was interrupted. Repeat it, or delete the directory to start empty.");
     }
 
     // Takes away what an interrupted call left, and nothing else; marks what this one may leave.

@@ -3,29 +3,24 @@ using RaftKv.Storage.Disk;
 
 namespace RaftKv.Node;
 
-/// <summary>
-/// A group that begins with a state which exists already, such as a backup's:
-/// <see cref="ClusterRecovery.Found(RaftNodeOptions, IReadOnlyCollection{FoundedGroup})"/>.
-/// </summary>
-/// <param name="Group">Its number.</param>
-/// <param name="Members">Its members, this host among them. Empty: all hosts.</param>
+/// <summary>A group that <see cref="ClusterRecovery"/> bootstraps from existing state, such as a backup.</summary>
+/// <param name="Group">The group's ID.</param>
+/// <param name="Members">The members, including this host, or empty for all hosts.</param>
 /// <param name="PlaceState">
-/// Puts the files of its machine into the directory given, durably, and tells the last command that they include. It must tell the same for
-/// all members of the group.
+/// Writes the state machine's files durably into the given directory, and returns the position of the last command that they include. The position
+/// must be the same on all members of the group.
 /// </param>
 public sealed record FoundedGroup(
     GroupId Group, IReadOnlyCollection<NodeId> Members, Func<IStorageDirectory, LogPosition> PlaceState)
 {
-    /// <summary>Those of the members that have no vote and get none by themselves.</summary>
+    /// <summary>The members that start as learners and are not promoted automatically.</summary>
     /// <value>Default empty.</value>
     public IReadOnlyCollection<NodeId> Learners { get; init; } = [];
 
-    /// <summary>
-    /// Tells, once the state is placed, what follows it in a log that another implementation of Raft has kept until now.
-    /// </summary>
+    /// <summary>Returns the entries that follow the state in the log of another Raft implementation. Called after the state is placed.</summary>
     /// <value>
-    /// Default null: nothing. With it each member is founded from its own copy, as far as that is known to be committed, and the positions given may
-    /// differ: whoever has most is elected, and the others get from it what they lack. Equal positions must stand for equal states and commands.
+    /// Default null: none. If set, each member starts from its own committed state, and the positions may differ. The member with the newest log is
+    /// elected, and the others catch up from it. Equal positions must mean equal states and commands.
     /// </value>
     public Func<FormerLog>? Follows { get; init; }
 }

@@ -27,7 +27,7 @@ internal static class FoundingCheck
         string directory = options.DataDirectory ?? options.Storage!.Path;
         if (options.FoundsNothing && members.Length == 1 && members[0] == options.NodeId)
         {
-            throw Wrong($"The directory {directory} holds a cluster of its own, which member {options.NodeId} founded alone, and cannot join another "
+            throw Wrong($"The directory {directory} holds a cluster that member {options.NodeId} bootstrapped alone, and cannot join another "
                 + "one. Start the member with an empty directory.");
         }
         NodeId[] unknown = [.. named.Except(members).Order()];
@@ -40,9 +40,9 @@ internal static class FoundingCheck
         }
         bool hasAddress = record.Present.AddressOf(members[0]) is not null;
         string addressFirst = hasAddress ? "" : $"give member {members[0]} its address with ClusterMembers.MoveAsync, ";
-        throw Wrong($"The directory {directory} holds a cluster that was founded with {Words(members)}, but Members names {Words(unknown)} as well, "
-            + $"which would found a second one. To keep what it holds, leave only {Words(members)} in Members, {addressFirst}and add the others "
-            + "with ClusterMembers.AddAsync or by their JoinThrough; else begin with empty directories on all members.");
+        throw Wrong($"The directory {directory} holds a cluster bootstrapped with {Words(members)}, but Members also lists {Words(unknown)}, "
+            + $"which would bootstrap a second one. To keep the data, leave only {Words(members)} in Members, {addressFirst}and add the others "
+            + "with ClusterMembers.AddAsync or JoinThrough. Otherwise, start with empty directories on all members.");
     }
 
     private static string Words(NodeId[] members) => MemberWords.Of(members);

@@ -21,9 +21,9 @@ internal static class FoundingConfiguration
         foreach (NodeId member in founding)
         {
             if (member != options.NodeId && !options.Members.ContainsKey(member))
-                throw Wrong($"Member {member} of group {group} is no host of the cluster.");
+                throw Wrong($"Member {member} of group {group} is not a host of the cluster.");
         }
-        return founding.Contains(options.NodeId) ? founding : throw Wrong($"Host {options.NodeId} is no member of group {group}.");
+        return founding.Contains(options.NodeId) ? founding : throw Wrong($"Host {options.NodeId} is not a member of group {group}.");
     }
 
     /// <summary>Refuses numbers that no group can have.</summary>
@@ -31,7 +31,7 @@ internal static class FoundingConfiguration
     public static void RequireNumber(GroupId group)
     {
         if (group.Value is < 0 or >= GroupNumbers.ReservedFrom)
-            throw Wrong($"A group's number is 0 or more and less than 2^62, but this is {group}.");
+            throw Wrong($"A group ID must be 0 or more and less than 2^62, but is {group}.");
     }
 
     /// <summary>

@@ -97,7 +97,7 @@ internal static class IdentityFile
         string path = Path.Combine(directory.Path, name);
         using IStorageFile file = directory.Open(name);
         if (file.Length is < FixedBytes + ChecksumBytes or > BytesMax)
-            throw new StorageCorruptException(path, 0, $"an identity of {file.Length} bytes cannot be right");
+            throw new StorageCorruptException(path, 0, $"the identity file has an invalid length of {file.Length} bytes");
         byte[] bytes = new byte[file.Length];
         file.ReadExactly(0, bytes);
         return Decode(bytes, path);
@@ -122,7 +122,7 @@ internal static class IdentityFile
     {
         ReadOnlySpan<byte> content = bytes[..^ChecksumBytes];
         if (BinaryPrimitives.ReadUInt32LittleEndian(bytes[^ChecksumBytes..]) != Crc32C.Compute(content))
-            throw new StorageCorruptException(path, 0, "the checksum of the identity does not hold");
+            throw new StorageCorruptException(path, 0, "the checksum of the identity file does not match");
         if (BinaryPrimitives.ReadUInt32LittleEndian(content) != Magic)
             throw new StorageCorruptException(path, 0, "this is not an identity file");
         ushort version = BinaryPrimitives.ReadUInt16LittleEndian(content[4..]);

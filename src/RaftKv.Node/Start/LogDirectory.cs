@@ -35,7 +35,7 @@ internal sealed class LogDirectory : IDisposable
         if (identity?.Log is { StoreIdentity: not null })
         {
             throw DirectoryErrors.Wrong(
-                $"The member in {root.Path} keeps its log in a store of the application's. Open it with the same OpenLog as before.");
+                $"The member in {root.Path} keeps its log in a custom log store. Open it with the same OpenLog as before.");
         }
         if (path is null)
             return Take(root, identity, root.OpenDirectory(InnerName), isInner: true);
@@ -85,7 +85,7 @@ internal sealed class LogDirectory : IDisposable
         if (files is not null && LogOwner.Read(files) is { } owner && owner.Incarnation == identity.Incarnation && owner.DataDirectory != root.Path)
         {
             throw DirectoryErrors.Wrong($"The log in {place.Path} was last used with {owner.DataDirectory}, of which {root.Path} is a copy or the "
-                + "new place. Name the log directory that goes with it.");
+                + "new location. Specify the log directory that belongs to it.");
         }
         return place.Path;
     }
@@ -169,16 +169,16 @@ internal sealed class LogDirectory : IDisposable
             {
                 throw DirectoryErrors.Wrong(
                     $"The log directory {Files.Path} belongs to the data that was in {_root.Path} before it was replaced, as by a restore. Put "
-                        + $"that data back; or, to go on with what is there now, empty {Files.Path}.");
+                        + $"that data back; or, to continue with the current data, empty {Files.Path}.");
             }
             string remedy = identity switch
             {
-                null => $"{_root.Path} holds no member: mount its disk, or give this member another log directory.",
+                null => $"{_root.Path} is empty: mount its disk, or give this member another log directory.",
                 { Log: { } own } => $"The log of the member in {_root.Path} was last in {own.Path}.",
                 _ => $"Give the member in {_root.Path} another log directory.",
             };
             if (identity?.Log is null)
-                remedy += $" If the data that belongs to that log is gone for good, empty {Files.Path}.";
+                remedy += $" If the data that belongs to that log is lost permanently, empty {Files.Path}.";
             throw DirectoryErrors.Wrong(
                 $"The log directory {Files.Path} belongs to another data directory, which was last at {owner.DataDirectory}. {remedy}");
         }
@@ -190,7 +190,7 @@ internal sealed class LogDirectory : IDisposable
         }
         if (identity?.Log is null && !_isInner && (owner is null ? holdsLog : owner.IsFinal))
         {
-            throw DirectoryErrors.Wrong($"The log directory {Files.Path} holds a log that {_root.Path} does not know of. Name an empty one: a log "
+            throw DirectoryErrors.Wrong($"The log directory {Files.Path} holds a log that {_root.Path} does not own. Specify an empty one: a log "
                 + $"that is in {Path.Combine(_root.Path, InnerName)} is then moved there.");
         }
     }

@@ -37,7 +37,7 @@ internal sealed class OwnLog : IDisposable
     {
         if (identity?.Log is { StoreIdentity: null } files)
         {
-            throw DirectoryErrors.Wrong($"The log of the member in {root.Path} is in {files.Path}. Before OpenLog can take it, move those files to "
+            throw DirectoryErrors.Wrong($"The log of the member in {root.Path} is in {files.Path}. Before you set OpenLog, move those files to "
                 + $"{Path.Combine(root.Path, LogDirectory.InnerName)} and start the member once without LogDirectory and OpenLog.");
         }
         IStorageDirectory folder = options.LogDirectory is { } path
@@ -122,9 +122,9 @@ internal sealed class OwnLog : IDisposable
         if (_found is null || _found.Identity == identity?.Log?.StoreIdentity || (identity is { Log: null } && IsFromInterruptedStart(identity)))
             return;
         string remedy = identity?.Log is null
-            ? "Give it an empty one. If the data directory that belongs to that log is gone for good, empty the store."
-            : "Give it the store that it had before.";
-        throw DirectoryErrors.Wrong($"The log store {Name} holds another log than that of {_root.Path}. {remedy}");
+            ? "Use an empty log store. If the data directory that belongs to that log is lost permanently, empty the store."
+            : "Use the log store that the member had before.";
+        throw DirectoryErrors.Wrong($"The log store {Name} holds a log that does not belong to {_root.Path}. {remedy}");
     }
 
     private bool IsFromInterruptedStart(NodeIdentity identity) =>
@@ -146,7 +146,7 @@ internal sealed class OwnLog : IDisposable
         if (inner.Recovery.DoubtfulGroups.Count > 0 || inner.Recovery.MayLackGroups)
         {
             throw new StorageIoException(
-                $"The log in {_root.Path} has damage, so it is not moved. Run the member without OpenLog until it has released the damaged part.");
+                $"The log in {_root.Path} is damaged, so it is not moved. Run the member without OpenLog until it has released the damaged part.");
         }
         inner.CopyTo(_store!);
         return true;

@@ -17,8 +17,8 @@ internal static class ServerDirectory
         if (!isServers && !Directory.EnumerateDirectories(path, "*", new EnumerationOptions()).Take(FoldersMax).Any(HoldsEtcd))
             return;
         throw new RaftKvException(
-            $"The directory {path} holds the data of raftkv serve or of etcd, which an application does not open. Name an empty directory, or make "
-                + "the application's directory of a snapshot: raftkv snapshot restore FILE --embedded --data-dir=NEW.", WriteOutcome.NotApplied)
+            $"The directory {path} holds the data of raftkv serve or of etcd, which an application cannot open. Use an empty directory, or create "
+                + "the application's directory from a snapshot: raftkv snapshot restore FILE --embedded --data-dir=NEW.", WriteOutcome.NotApplied)
         { Error = RaftKvError.WrongDirectory };
     }
 

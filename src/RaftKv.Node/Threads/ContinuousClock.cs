@@ -3,12 +3,12 @@ using System.Runtime.InteropServices;
 namespace RaftKv.Node;
 
 /// <summary>
-/// A clock whose timestamps also count the time that the machine sleeps. For whatever others may take to have run out meanwhile: leases, locks,
-/// sessions. <see cref="TimeProvider.System"/> stands still on Linux and macOS while the machine is suspended.
+/// A clock whose timestamps include the time that the machine sleeps. Use it for anything that other machines may consider expired: leases, locks and
+/// sessions. On Linux and macOS, <see cref="TimeProvider.System"/> stops while the machine is suspended.
 /// </summary>
 /// <remarks>
-/// Linux: <c>CLOCK_BOOTTIME</c>. macOS: <c>CLOCK_MONOTONIC_RAW</c>, which goes on there. Windows: the performance counter, which goes on
-/// as well. The time of day and timers are those of <see cref="TimeProvider.System"/>; a timer that comes due during sleep fires after it.
+/// It uses <c>CLOCK_BOOTTIME</c> on Linux, <c>CLOCK_MONOTONIC_RAW</c> on macOS and the performance counter on Windows. The time of day and timers are
+/// those of <see cref="TimeProvider.System"/>. A timer that is due during sleep fires afterwards.
 /// </remarks>
 public sealed partial class ContinuousClock : TimeProvider
 {
@@ -27,7 +27,7 @@ public sealed partial class ContinuousClock : TimeProvider
             _clock = null;
     }
 
-    /// <summary>The clock; there is one.</summary>
+    /// <summary>The only instance.</summary>
     public static ContinuousClock Instance { get; } = new();
 
     /// <inheritdoc/>

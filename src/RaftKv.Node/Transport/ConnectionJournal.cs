@@ -38,7 +38,7 @@ internal sealed class ConnectionJournal(ILogger logger, NodeId self, TimeProvide
 
     public void PeerAccepted(NodeId peer, string remote)
     {
-        if (MayTell($"it hears member {peer} from {HostOf(remote)}"))
+        if (MayTell($"it accepted member {peer} from {HostOf(remote)}"))
             NodeLog.PeerAccepted(logger, self, peer, remote);
     }
 
@@ -52,13 +52,6 @@ internal sealed class ConnectionJournal(ILogger logger, NodeId self, TimeProvide
     {
         if (MayTell($"it cannot accept a connection: {reason}"))
             NodeLog.AcceptFailed(logger, self, reason);
-    }
-
-    /// <summary>Another process uses this member's number.</summary>
-    public void SameNodeId(string where)
-    {
-        if (MayTell($"another process is member {self} as well, {where}"))
-            NodeLog.SameNodeId(logger, self, where);
     }
 
     public void Dispose()

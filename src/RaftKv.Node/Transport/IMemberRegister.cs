@@ -26,6 +26,13 @@ internal interface IMemberRegister
     /// <param name="holdsCluster">Whether it refused the hello because it has a cluster.</param>
     void Answered(NodeId member, MemberStatement? statement, bool holdsCluster);
 
+    /// <summary>Notes whether a process has accepted a connection at a member's address and has not finished the handshake.</summary>
+    void SetResponseDue(NodeId member, bool isDue);
+
+    /// <summary>A handshake has shown that another process uses this member's number.</summary>
+    /// <param name="where">What is known about the other process, as part of a sentence.</param>
+    void ReportDuplicate(string where);
+
     /// <summary>Called, on any thread, when what was judged before may be judged otherwise now.</summary>
     Action Changed { set; }
 }

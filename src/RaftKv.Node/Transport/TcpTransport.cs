@@ -9,8 +9,8 @@ using RaftKv.Raft.Messages;
 namespace RaftKv.Node.Transport;
 
 /// <summary>
-/// Members connected by TCP: for messages one connection per pair and direction, each carrying them one way; for each state that is fetched
-/// one more. Bytes: docs/internals/wire.md.
+/// The TCP transport. Messages use one connection for each pair of members and direction, and each snapshot transfer uses another.
+/// docs/internals/wire.md has the format.
 /// </summary>
 public sealed class TcpTransport : ITransport, IAsyncDisposable
 {
@@ -40,7 +40,7 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
     private bool _started;
     private bool _disposed;
 
-    /// <summary>Makes a transport; nothing connects before <see cref="Start"/>.</summary>
+    /// <summary>Creates a transport. Nothing connects before <see cref="Start"/>.</summary>
     public TcpTransport(TcpTransportOptions options, ITransportReceiver receiver)
     {
         ArgumentNullException.ThrowIfNull(options);
@@ -68,7 +68,7 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
             register.Changed = StateAnew;
     }
 
-    /// <summary>Bytes of messages that wait for the peers' connections.</summary>
+    /// <summary>The size of the messages that are queued for all peers, in bytes.</summary>
     public long QueuedBytes => _room.Used;
 
     /// <summary>Asks and answers who is at an address.</summary>
@@ -79,7 +79,7 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
         .Select(pair => $"Member {pair.Key} at {MemberEndPoint.Text(pair.Value.Address)} cannot be reached: "
             + $"{pair.Value.Outage?.TrimEnd('.')}."));
 
-    /// <summary>Begins to accept and to connect. Called once.</summary>
+    /// <summary>Starts to accept and open connections. Call it once.</summary>
     /// <exception cref="InvalidOperationException"><see cref="TcpTransportOptions.Listener"/> is not bound to an address.</exception>
     public void Start()
     {

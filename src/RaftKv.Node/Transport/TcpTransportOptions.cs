@@ -7,14 +7,14 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>What the TCP transport needs to know.</summary>
+/// <summary>The options of a <see cref="TcpTransport"/>.</summary>
 public sealed class TcpTransportOptions
 {
     internal static readonly TimeSpan SilenceTimeoutDefault = TimeSpan.FromSeconds(2);
 
     private ConnectionJournal? _journal;
 
-    /// <summary>This member's number.</summary>
+    /// <summary>This member's ID.</summary>
     public required NodeId Self { get; init; }
 
     /// <summary>The cluster's name; connections of any other cluster are refused.</summary>
@@ -24,24 +24,22 @@ public sealed class TcpTransportOptions
     /// <summary>The members known at start, as <see cref="ITransport.UpdatePeers"/> takes them.</summary>
     public required IReadOnlyDictionary<NodeId, EndPoint> Peers { get; init; }
 
-    /// <summary>A socket that is bound; the transport lets it listen, and closes it.</summary>
+    /// <summary>A bound socket. The transport listens on it and closes it.</summary>
     public required Socket Listener { get; init; }
 
-    /// <summary>The log formats that this member's build speaks. A peer with which it has none in common is refused.</summary>
-    /// <value>Default 1.1 alone.</value>
+    /// <summary>The log formats that this member's build supports. A peer without a common format is rejected.</summary>
+    /// <value>Default only 1.1.</value>
     public LogFormatRange Formats { get; init; } = LogFormatRange.First;
 
     /// <summary>What this member offers beyond the version of the protocol.</summary>
     /// <value>Default all that the build knows.</value>
     internal byte Features { get; init; } = WireFormat.FeaturesKnown;
 
-    /// <summary>The certificates for connections between members: all are secured by TLS, and both sides must show one.</summary>
+    /// <summary>The certificates for mutual TLS on all connections between members.</summary>
     /// <value>Default null: no TLS. All members must agree on it.</value>
     public ICertificateSource? Certificates { get; init; }
 
-    /// <summary>
-    /// What both sides of every connection must know, shown by proofs that do not tell it; see <see cref="RaftNodeOptions.SharedSecret"/>.
-    /// </summary>
+    /// <summary>The secret that both sides of every connection must prove; see <see cref="RaftNodeOptions.SharedSecret"/>.</summary>
     /// <value>Default null: none. All members must agree on it.</value>
     public string? SharedSecret { get; init; }
 
@@ -69,8 +67,8 @@ public sealed class TcpTransportOptions
     /// <summary>How long a connection that is opened on demand stays without a message.</summary>
     internal TimeSpan IdleTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>Where members that fall behind get this node's state from.</summary>
-    /// <value>Default null: whoever asks is refused.</value>
+    /// <summary>The source of snapshots for members that are far behind.</summary>
+    /// <value>Default null: requests for snapshots are rejected.</value>
     public ISnapshotSource? Snapshots { get; init; }
 
     /// <summary>Who takes changes of membership that others ask for.</summary>
@@ -95,22 +93,21 @@ public sealed class TcpTransportOptions
     /// <inheritdoc cref="Transport.PlainProofs"/>
     internal PlainProofs PlainProofs => LazyInitializer.EnsureInitialized(ref field, () => new PlainProofs(Clock));
 
-    /// <summary>How many bytes of messages may wait for the connections of all peers, an equal part of it for each.</summary>
+    /// <summary>The total size of queued messages. Each peer has an equal share.</summary>
     /// <value>
-    /// Bytes; default 64 MiB. Beyond its part messages to a peer are dropped, which the protocol repeats later; a longer one finds room in
-    /// an empty queue.
+    /// Bytes; default 64 MiB. Messages beyond a peer's share are dropped, and Raft resends them. An empty queue accepts a message of any size.
     /// </value>
     public long QueueBytesMax { get; init; } = 64L * 1024 * 1024;
 
-    /// <summary>The longest body of a frame that is accepted. It must hold the largest message.</summary>
-    /// <value>Bytes; default 68 MiB, which holds the largest payload. A peer that announces more is cut off.</value>
+    /// <summary>The maximum size of a frame's body. It must fit the largest message.</summary>
+    /// <value>Bytes; default 68 MiB, which fits the largest payload. A peer that announces more is disconnected.</value>
     public int BodyBytesMax { get; init; } = Command.PayloadBytesLimit + 4 * 1024 * 1024;
 
     /// <summary>Frames of messages with bodies at least this long are compressed by LZ4, where that saves an eighth.</summary>
     /// <value>Bytes; default 64 KiB; <see cref="int.MaxValue"/> for never. Too small: time is spent where little is saved.</value>
     public int CompressFromBytes { get; init; } = 64 * 1024;
 
-    /// <summary>Where time comes from.</summary>
+    /// <summary>The source of time.</summary>
     /// <value>Default <see cref="TimeProvider.System"/>.</value>
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
@@ -120,8 +117,8 @@ public sealed class TcpTransportOptions
     /// <summary>Takes what a thread of the transport throws and does not handle.</summary>
     internal Action<Exception>? Failed { get; init; }
 
-    /// <summary>Where log messages go.</summary>
-    /// <value>Default: nowhere.</value>
+    /// <summary>The logger.</summary>
+    /// <value>Default: nothing is logged.</value>
     public ILogger Logger { get; init; } = NullLogger.Instance;
 
     /// <summary>Where lines about connections go, which are limited.</summary>
@@ -130,42 +127,44 @@ public sealed class TcpTransportOptions
     /// <summary>Seeds the jitter of reconnecting; should differ between members.</summary>
     public required ulong Seed { get; init; }
 
-    /// <summary>How long the other side may take to introduce itself.</summary>
-    /// <value>Default 5 s. Too small: peers are cut off while their process pauses. Too large: a silent stranger stays longer.</value>
+    /// <summary>How long the other side may take to complete the handshake.</summary>
+    /// <value>Default 5 s. Too small: paused peers are disconnected. Too large: idle unauthenticated connections stay open for longer.</value>
     public TimeSpan HandshakeTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>How long a connection may bring nothing before it is taken for dead, closed, and opened anew.</summary>
+    /// <summary>How long a connection may receive nothing before it is closed and reopened.</summary>
     /// <value>
-    /// Default 2 s; at least 1 s, for members send a sign of life twice a second. Too small: connections are closed in pauses of a process. Too
-    /// large: a member whose link or address changed is not heard for as long.
+    /// Default 2 s; at least 1 s, because members send a keepalive twice a second. Too small: connections close during pauses. Too large: a member
+    /// whose link or address has changed stays unreachable for longer.
     /// </value>
     public TimeSpan SilenceTimeout { get; init; } = SilenceTimeoutDefault;
 
     /// <summary>How long the next 32 KiB of a frame of messages, or its end, may take before its connection is closed.</summary>
     /// <value>
-    /// Default 10 s. Too small: long entries do not pass over slow links. Too large: after a length was damaged on the way, the peer is
-    /// not heard for as long.
+    /// Default 10 s. Too small: large entries cannot cross slow links. Too large: after a corrupted frame length, the peer stays unreachable for
+    /// longer.
     /// </value>
     public TimeSpan FrameTimeout { get; init; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>How many connections may be open that have not introduced themselves. Beyond it the oldest of them is closed.</summary>
-    /// <value>Default 128, or a sixteenth of the descriptors that the process may have if that is less: the log needs some too.</value>
+    /// <summary>How many connections may wait for their handshake. Beyond this limit, the oldest is closed.</summary>
+    /// <value>Default 128, or a sixteenth of the process's file descriptor limit if that is less.</value>
     public int HalfOpenMax { get; init; } = Math.Clamp(OpenFileLimit.Read() / 16, 8, 128);
 
-    /// <summary>How fast states are sent to members that fell behind, all of them together.</summary>
-    /// <value>Bytes per second; default 0: as fast as they go.</value>
+    /// <summary>The rate limit for all outgoing snapshots together.</summary>
+    /// <value>Bytes per second; default 0: no limit.</value>
     public long SnapshotBytesPerSecondMax { get; init; }
 
-    /// <summary>How many states are sent at a time. Who asks beyond it is refused and asks again later.</summary>
-    /// <value>Default 4; each takes about one mebibyte of memory.</value>
+    /// <summary>How many snapshots are sent at a time. Further requests are rejected, and retried later.</summary>
+    /// <value>Default 4. Each uses about 1 MiB of memory.</value>
     public int SnapshotStreamsMax { get; init; } = 4;
 
-    /// <summary>How long a transfer of state may stand still before it is given up, on either side.</summary>
-    /// <value>Default 30 s. Too small: a pause of the other side's disk ends it. Too large: a disk that hangs is waited for longer.</value>
-    /// <remarks>A member that does not answer is waited for as long as the transfer has run, and <see cref="SilenceTimeout"/> at least.</remarks>
+    /// <summary>How long a snapshot transfer may stall before either side cancels it.</summary>
+    /// <value>Default 30 s. Too small: a pause of the other side's disk cancels it. Too large: a hung disk is noticed later.</value>
+    /// <remarks>
+    /// If the other member does not respond at all, the limit is the time that the transfer has run, and at least <see cref="SilenceTimeout"/>.
+    /// </remarks>
     public TimeSpan SnapshotStallTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>How long an opened state is kept after its connection broke, so that the other side can go on where it was.</summary>
-    /// <value>Default 60 s; what the state pins stays pinned meanwhile.</value>
+    /// <summary>How long a snapshot stays open after its connection broke, so that the transfer can resume.</summary>
+    /// <value>Default 60 s. Its pages and files stay pinned meanwhile.</value>
     public TimeSpan SnapshotKeepTime { get; init; } = TimeSpan.FromSeconds(60);
 }

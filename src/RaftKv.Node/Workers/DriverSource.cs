@@ -53,6 +53,7 @@ internal sealed class DriverSource(
             MembersCommitted = configuration => host.Register.Commit(id, configuration, incarnation),
             Outages = () => publisher.Explain(host.Outages()),
             TakeHolders = () => host.Register.TakeHolders(id),
+            IsResponseDue = host.Register.IsResponseDue,
             Session = session,
             RequestTicks = (int)Math.Ceiling(options.RequestTimeout / options.TickInterval),
             StopTicks = (int)Math.Ceiling(options.StopTimeout / options.TickInterval),

@@ -62,9 +62,9 @@ internal sealed class HostParts : IObservedHost
         ListenEndPoint = listener?.LocalEndPoint as IPEndPoint;
         Peers = new PeerRegistry(options.NodeId, options.Members);
         long since = IdentityFile.WrittenAt(directory.Root);
-        _conflicts = new ClusterConflicts(options.NodeId, logger, _time, () => History(since));
+        _conflicts = new ClusterConflicts(options.NodeId, options.ClusterId, logger, _time, () => History(since));
         Register = new MemberRegister(options.NodeId, options.ClusterId, RandomNumber.Next() | 1, _conflicts);
-        Discovery = options.FindsPeers ? new DiscoveryWorker(options, directory.Root, listener, Services) : null;
+        Discovery = options.FindsPeers ? new DiscoveryWorker(options, directory.Root, listener, Services, _conflicts) : null;
         Transport = OpenTransport(options, listener, others);
         ReadThreads = new WorkerPool($"RaftKv read {member}", Environment.ProcessorCount) { Failed = Fail };
         _diskThread = new WorkerPool($"RaftKv log {member}", 1) { Failed = Fail };
@@ -212,10 +212,12 @@ internal sealed class HostParts : IObservedHost
     }
 
     /// <summary>Which members cannot be reached and why, in sentences; empty when all can.</summary>
-    public string Outages() => Discovery?.Waiting is { Length: > 0 } waiting ? waiting : (Transport as TcpTransport)?.Outages() ?? "";
+    public string Outages() => Discovery?.Waiting is not { Length: > 0 } waiting ? (Transport as TcpTransport)?.Outages() ?? ""
+        : Conflict is { } conflict ? $"{waiting} There is a conflict: {conflict}."
+        : waiting;
 
     /// <inheritdoc cref="RaftNode.Conflict"/>
-    public string? Conflict => Discovery?.Conflict is { Length: > 0 } met ? met : _conflicts.Present;
+    public string? Conflict => _conflicts.Present;
 
     /// <summary>A group that runs here, or null.</summary>
     public ICarriedGroup? Find(GroupId group) => _groups.GetValueOrDefault(group);
@@ -290,7 +292,7 @@ internal sealed class HostParts : IObservedHost
         if (_isLogShort == Log.HasRoom)
         {
             _isLogShort = !Log.HasRoom;
-            Services.TellOfShortage(_isLogShort ? "the log has no room for its next segment" : null);
+            Services.TellOfShortage(_isLogShort ? "the log has no space for its next segment" : null);
         }
         if (!_isLogShort || (_lookedAt != 0 && _time.GetElapsedTime(_lookedAt) < LookPause))
             return;

@@ -11,7 +11,7 @@ internal static class QuorumLoss
     /// <summary>The advice that discards writes, for a loss that is permanent. It continues a sentence.</summary>
     /// <param name="survivor">The member with the newest log, in words.</param>
     public static string Recovery(string survivor) =>
-        $"stop {survivor}, recover the cluster from it (run raftkv force-new-cluster on its directory, or start it once by raftkv serve "
-        + "--force-new-cluster; in a program, StoreRecovery.ForceNewCluster), empty the directories of the others again, also of those that only "
-        + "waited, and add the others again.";
+        $"stop {survivor}, recover the cluster from it (run raftkv force-new-cluster on its directory, or start it once with raftkv serve "
+        + "--force-new-cluster; in a program, StoreRecovery.ForceNewCluster), empty the directories of all other members, including those that "
+        + "only waited, and add them again.";
 }

@@ -240,6 +240,13 @@ public sealed class FoundingScheduleTests
             // What ended is counted.
         }
 
+        public void ReportClusters(PeerReport one, PeerReport other)
+        {
+            // What ended is counted.
+        }
+
+        public void ReportDuplicate(PeerReport other) => Assert.Fail("No directory is copied.");
+
         // What comes for a process that has ended is lost.
         private void Unless(PeerFinder asker, Action act)
         {

@@ -178,12 +178,8 @@ internal sealed class PeersStory(ulong seed) : IDisposable
     {
         _world.Note($"{replica.Node.Id} gets SIGTERM");
         replica.Node.Driver!.Handle(new DrainInput(GraceMillis / 100));
-        _world.After(Random.Chance(0.5) ? 0 : Random.Next(2 * GraceMillis), replica, () =>
-        {
-            if (!replica.Status.Configuration.IsMember(replica.Node.Id))
-                throw new SimulationException($"Member {replica.Node.Id} was removed while it still served requests.");
-            BeginStop(replica);
-        });
+        replica.IsDraining = true;
+        _world.After(Random.Chance(0.5) ? 0 : Random.Next(2 * GraceMillis), replica, () => BeginStop(replica));
         _world.After(GraceMillis, replica, () => Destroy(replica));
     }
 
@@ -329,6 +325,14 @@ internal sealed class PeersStory(ulong seed) : IDisposable
             _members = status.Configuration;
         if (_world.Running.FirstOrDefault(static replica => !replica.Node.IsWorking && !replica.IsStopping) is { } stopped)
             throw new SimulationException($"Member {stopped.Node.Id} stopped: {stopped.Node.Driver!.StopReason}");
+
+        // By the leader's list, because a member that is removed may not hear of it, and soon joins again. A paused one seems to have exited.
+        foreach (SimulatedReplica replica in _world.Running)
+        {
+            if (replica is { IsDraining: true, IsStopping: false, WasPaused: false } && !_members!.IsMember(replica.Node.Id))
+                throw new SimulationException($"Member {replica.Node.Id} was removed while it still served requests.");
+        }
+
         if (Random.Chance(0.3) && Any() is { IsPaused: false } writer)
             _writes.Add(writer.Store.PutAsync($"{_writes.Count}", "written").AsTask());
     }

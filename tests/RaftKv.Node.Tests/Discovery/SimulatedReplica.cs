@@ -47,9 +47,13 @@ internal sealed class SimulatedReplica : IPeerPort
 
     public bool IsPaused { get; private set; }
 
+    public bool WasPaused { get; private set; }
+
     public PeerFinder Finder { get; }
 
     public bool IsOver { get; set; }
+
+    public bool IsDraining { get; set; }
 
     public bool IsStopping { get; set; }
 
@@ -71,7 +75,7 @@ internal sealed class SimulatedReplica : IPeerPort
 
     public void Pause(int millis)
     {
-        IsPaused = true;
+        (IsPaused, WasPaused) = (true, true);
         Node.Pause();
         _world.After(millis, this, () =>
         {
@@ -118,10 +122,10 @@ internal sealed class SimulatedReplica : IPeerPort
         Peers = peers;
     }
 
-    public void Tell(DiscoveryEvent happening, string sentence)
-    {
-        _world.Note($"{Node.Id}: {sentence}");
-        if (happening == DiscoveryEvent.Conflict)
-            throw new SimulationException($"Member {Node.Id} found a conflict: {sentence}");
-    }
+    public void Tell(DiscoveryEvent happening, string sentence) => _world.Note($"{Node.Id}: {sentence}");
+
+    public void ReportClusters(PeerReport one, PeerReport other) =>
+        throw new SimulationException($"Member {Node.Id} reports two clusters, at {one.Address} and {other.Address}.");
+
+    public void ReportDuplicate(PeerReport other) => throw new SimulationException($"Member {Node.Id} reports a duplicate at {other.Address}.");
 }

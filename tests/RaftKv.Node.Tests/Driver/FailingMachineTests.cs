@@ -10,10 +10,10 @@ public sealed class FailingMachineTests
     private static readonly NodeId Self = new(1);
 
     [Theory]
-    [InlineData(4, true, 2, "The machine failed to apply entry 3/9, command 3 of 4 in its batch: no")]
-    [InlineData(4, true, 4, "The machine failed to apply the entries 3/7 to 3/10: no")]
-    [InlineData(4, false, 2, "The machine failed to apply the entries 3/7 to 3/10: no")]
-    [InlineData(1, false, 0, "The machine failed to apply entry 3/7: no")]
+    [InlineData(4, true, 2, "The state machine failed to apply entry 3/9, command 3 of 4 in its batch: no")]
+    [InlineData(4, true, 4, "The state machine failed to apply the entries 3/7 to 3/10: no")]
+    [InlineData(4, false, 2, "The state machine failed to apply the entries 3/7 to 3/10: no")]
+    [InlineData(1, false, 0, "The state machine failed to apply entry 3/7: no")]
     public void The_entry_is_named_exactly_when_the_machine_says_where_it_is(int commands, bool tells, int throwsAt, string expected)
     {
         Thrower machine = new(tells, throwsAt);

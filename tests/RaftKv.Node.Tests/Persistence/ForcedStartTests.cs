@@ -106,7 +106,7 @@ public sealed class ForcedStartTests
         Fill(witness.Root, groups: 1, new Configuration(Founding.Voters, witnesses: [Self]));
         RaftKvException refused = Refusal(witness.Root, "orders-2");
         Assert.Equal(RaftKvError.WrongDirectory, refused.Error);
-        Assert.EndsWith("it is a witness and keeps no data.", refused.Message, StringComparison.Ordinal);
+        Assert.EndsWith("it is a witness and stores no data.", refused.Message, StringComparison.Ordinal);
     }
 
     [Fact]

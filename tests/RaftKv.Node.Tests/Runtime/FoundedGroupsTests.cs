@@ -86,10 +86,10 @@ public sealed class FoundedGroupsTests
     public void Groups_that_cannot_be_are_refused_by_name()
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
-        Refused("at least one group");
-        Refused("Group 7 is named 2 times", Group(7, commands: 1), Group(7, commands: 1));
-        Refused("Member 9 of group 7 is no host", Group(7, commands: 1) with { Members = [new NodeId(1), new NodeId(9)] });
-        Refused("but this is -1", Group(-1, commands: 1));
+        Refused("At least one group");
+        Refused("Group 7 is listed 2 times", Group(7, commands: 1), Group(7, commands: 1));
+        Refused("Member 9 of group 7 is not a host", Group(7, commands: 1) with { Members = [new NodeId(1), new NodeId(9)] });
+        Refused("but is -1", Group(-1, commands: 1));
         Assert.Empty(disk.Root.List().Except(["LOCK"]));
 
         void Refused(string message, params FoundedGroup[] groups)

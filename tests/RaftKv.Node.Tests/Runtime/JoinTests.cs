@@ -96,7 +96,7 @@ public sealed class JoinTests
 
         await cluster.StartJoiningAsync(4, through: 1);
 
-        await Until.True(() => IsToldWhyNot(cluster, "Member 4 is there at nowhere.invalid:7004"), "it is told why not");
+        await Until.True(() => IsToldWhyNot(cluster, "Member 4 already exists at nowhere.invalid:7004"), "it is told why not");
         await leader.Members.RemoveAsync(new NodeId(4), Token);
         await Until.True(() => IsVoter(cluster, 4, at: 4), "it votes");
     }

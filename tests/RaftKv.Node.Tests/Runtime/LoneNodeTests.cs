@@ -34,7 +34,7 @@ public sealed class LoneNodeTests : IDisposable
         await using RaftNode node = await RaftNode.StartAsync(Options(), new ListMachine(), Token);
         await node.ProposeAsync(new byte[] { 1 }, Token);
         RaftKvException refused = await Assert.ThrowsAsync<RaftKvException>(() => node.TransferLeadershipAsync(cancellationToken: Token));
-        Assert.Equal((RaftKvError.InvalidTarget, "There is no other member that may lead."), (refused.Error, refused.Message));
+        Assert.Equal((RaftKvError.InvalidTarget, "No other member can be the leader."), (refused.Error, refused.Message));
     }
 
     [Fact]
@@ -196,7 +196,7 @@ public sealed class LoneNodeTests : IDisposable
         await node.ProposeAsync(new byte[] { 1 }, Token);
         RaftKvException thrown = await Assert.ThrowsAsync<RaftKvException>(() => node.ProposeAsync(new byte[] { 13 }, Token).AsTask());
         Assert.Equal((RaftKvError.Faulted, WriteOutcome.Unknown), (thrown.Error, thrown.Outcome));
-        Assert.Matches(@"^The machine failed to apply entry 1/\d+: The ledger does not balance\.$", thrown.Message);
+        Assert.Matches(@"^The state machine failed to apply entry 1/\d+: The ledger does not balance\.$", thrown.Message);
         RaftKvException? reason = await node.Stopped.WaitAsync(Until.Patience, Token);
         Assert.Equal(thrown.Message, reason!.Message);
         RaftKvException later = await Assert.ThrowsAsync<RaftKvException>(() => node.ProposeAsync(new byte[] { 1 }, Token).AsTask());

@@ -25,7 +25,7 @@ public sealed class MembersGivenLaterTests
         {
             RaftKvException refused = await Assert.ThrowsAsync<RaftKvException>(() => cluster.StartAsync(id));
             Assert.Equal(RaftKvError.WrongDirectory, refused.Error);
-            string said = $"holds a cluster that was founded with member {id}, but Members names members";
+            string said = $"holds a cluster bootstrapped with member {id}, but Members also lists members";
             Assert.Contains(said, refused.Message, StringComparison.Ordinal);
         }
     }
@@ -77,7 +77,7 @@ public sealed class MembersGivenLaterTests
         await cluster.StopAsync(4);
         RaftKvException refused = await Assert.ThrowsAsync<RaftKvException>(() => cluster.StartJoiningAsync(4, through: 1));
         Assert.Equal(RaftKvError.WrongDirectory, refused.Error);
-        Assert.Contains("holds a cluster of its own, which member 4 founded alone", refused.Message, StringComparison.Ordinal);
+        Assert.Contains("holds a cluster that member 4 bootstrapped alone", refused.Message, StringComparison.Ordinal);
     }
 
     [Fact]

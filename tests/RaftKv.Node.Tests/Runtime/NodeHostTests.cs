@@ -207,7 +207,7 @@ public sealed class NodeHostTests
         for (int n = 0; n < 250; n++)
             await cluster.Node(3, 5).ProposeAsync(BitConverter.GetBytes(n), Token);
         RaftKvException running = await Assert.ThrowsAsync<RaftKvException>(() => cluster[3].ForgetGroupAsync(new GroupId(5), Token));
-        Assert.Equal("Group 5 runs on this host; stop it before it is forgotten.", running.Message);
+        Assert.Equal("Group 5 is running on this host; stop it before you call ForgetGroupAsync.", running.Message);
         RaftNode leaving = cluster.Node(3, 5);
         System.Net.EndPoint address = leaving.Members.List().Single(member => member.NodeId == new NodeId(3)).Address!;
         await cluster.Node(1, 5).Members.RemoveAsync(new NodeId(3), Token);
@@ -226,10 +226,10 @@ public sealed class NodeHostTests
     }
 
     [Theory]
-    [InlineData(-1, 1, "A group's number is 0 or more and less than 2^62, but this is -1.")]
-    [InlineData(1, 1, "Group 1 runs on this host already.")]
-    [InlineData(2, 2, "Host 1 is no member of group 2.")]
-    [InlineData(2, 9, "Member 9 of group 2 is no host of the cluster.")]
+    [InlineData(-1, 1, "A group ID must be 0 or more and less than 2^62, but is -1.")]
+    [InlineData(1, 1, "Group 1 is already running on this host.")]
+    [InlineData(2, 2, "Host 1 is not a member of group 2.")]
+    [InlineData(2, 9, "Member 9 of group 2 is not a host of the cluster.")]
     public async Task A_group_that_cannot_be_started_is_refused_in_one_sentence(long group, long member, string sentence)
     {
         await using HostCluster cluster = new(2);

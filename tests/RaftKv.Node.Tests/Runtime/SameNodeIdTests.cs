@@ -21,8 +21,9 @@ public sealed class SameNodeIdTests
 
         RaftNode second = await cluster.StartOtherwiseAsync(9, 2, cluster.AddressOf(9), 1, 2, 3);
 
-        await Until.True(() => IsSaid(cluster, "it connects from"), "the member is told");
-        await Until.True(() => IsSaid(cluster, "as member 1 at") || IsSaid(cluster, "as member 3 at"), "the other process is told");
+        await Until.True(() => IsSaid(cluster, "the other one connects to member"), "the member is told");
+        await Until.True(() => IsSaid(cluster, "member 1 at") || IsSaid(cluster, "member 3 at"), "the other process is told");
+        Assert.Contains("two processes claim to be member 2", second.Conflict, StringComparison.Ordinal);
         for (int i = 2; i <= 50; i++)
             await cluster[2].ProposeAsync(BitConverter.GetBytes(i), Token);
         Assert.Equal(before, cluster.Nodes.Take(3).Select(node => (int)node.Status.Raft.Term.Value));
@@ -41,10 +42,10 @@ public sealed class SameNodeIdTests
         await cluster.StartOtherwiseAsync(3, 2, cluster.AddressOf(3), 1, 2, 3);
         await cluster[1].ProposeAsync(BitConverter.GetBytes(1), Token);
         await cluster[2].ReadBarrierAsync(Token);
-        await Until.True(() => IsSaid(cluster, "as member 1 at"), "the second process is told");
+        await Until.True(() => IsSaid(cluster, "member 1 at"), "the second process is told");
     }
 
     private static bool IsSaid(TestCluster cluster, string text) => cluster.Log.Lines(SameNodeId).Any(
-        line => line.StartsWith("Node 2: another process says that it is member 2 as well", StringComparison.Ordinal)
+        line => line.StartsWith("Node 2: two processes claim to be member 2", StringComparison.Ordinal)
             && line.Contains(text, StringComparison.Ordinal));
 }

@@ -33,7 +33,7 @@ public sealed class UpgradeTests
         await cluster.StopAsync(3);
         RaftKvException refused = await Assert.ThrowsAsync<RaftKvException>(() => cluster.StartAsync(3));
         Assert.Equal(RaftKvError.FormatNotSpoken, refused.Error);
-        Assert.Contains("writes log format 3.2, but this build of member 3 speaks 1.1 to 3.1.", refused.Message, StringComparison.Ordinal);
+        Assert.Contains("writes log format 3.2, but this build of member 3 supports 1.1 to 3.1.", refused.Message, StringComparison.Ordinal);
         cluster.FormatMax = 2;
         await cluster.StartAsync(3);
         await cluster[3].ReadBarrierAsync(Token);

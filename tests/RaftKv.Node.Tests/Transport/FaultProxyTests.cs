@@ -24,7 +24,7 @@ public sealed class FaultProxyTests : IAsyncDisposable
     {
         using MeterListener counting = CountRefusals();
         await RunAsync(
-            Damaging(new ProxyFaults { DamageChance = 0.05 }, "the checksum of a frame does not hold"),
+            Damaging(new ProxyFaults { DamageChance = 0.05 }, "the checksum of a frame does not match"),
             Damaging(new ProxyFaults { DropChance = 0.05 }, ""));
         await Until.True(() => Interlocked.Read(ref _counted) >= _cluster.Log.Lines(RefusedEvent).Length, "each refusal is counted");
     }

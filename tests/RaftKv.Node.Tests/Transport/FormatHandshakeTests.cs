@@ -25,7 +25,7 @@ public sealed class FormatHandshakeTests
         await Until.True(() => one.Transport.PeerFormats.Count == 0, "member 1 knows it no longer");
         await using TcpMember back = new(2, port) { Formats = Former };
         back.Start((1, one.Address));
-        await Until.True(() => Heard(one, 2) == Former, "member 1 knows what the other build speaks");
+        await Until.True(() => Heard(one, 2) == Former, "member 1 knows what the other build supports");
         one.Transport.UpdatePeers(TcpMember.Map());
         Assert.Empty(one.Transport.PeerFormats);
     }
@@ -38,9 +38,9 @@ public sealed class FormatHandshakeTests
         one.Start((2, two.Address));
         two.Start((1, one.Address));
         await Until.True(() => one.Log.Lines(23).Length > 0, "member 1 has refused");
-        Assert.Contains("its build speaks log format 1.2 to 2.3, this member's 1.1", one.Log.Lines(23)[0], StringComparison.Ordinal);
+        Assert.Contains("its build supports log format 1.2 to 2.3, this member's 1.1", one.Log.Lines(23)[0], StringComparison.Ordinal);
         await Until.True(() => one.Log.Lines(21).Length > 0, "member 1 was refused");
-        Assert.Contains("it refused us: its build speaks log format 1.1", one.Log.Lines(21)[0], StringComparison.Ordinal);
+        Assert.Contains("it refused us: its build supports log format 1.1", one.Log.Lines(21)[0], StringComparison.Ordinal);
         Assert.Empty(one.Transport.PeerFormats);
     }
 

@@ -64,7 +64,7 @@ public sealed class MembershipRequestTests : IAsyncDisposable
             bool isOwnAddition = change.IsAdditionOf(new NodeId(4));
             Assert.Equal(isOwnAddition ? MembershipVerdict.Done : null, reply.Answer?.Verdict);
             if (!isOwnAddition)
-                Assert.Contains("its own addition only", reply.Reason, StringComparison.Ordinal);
+                Assert.Contains("only request to be added itself", reply.Reason, StringComparison.Ordinal);
         }
         Assert.Equal(3, desk.Asked.Count);
         Assert.Empty(two.Received.Knocks);

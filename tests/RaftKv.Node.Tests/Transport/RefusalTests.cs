@@ -19,6 +19,11 @@ public sealed class RefusalTests
     [InlineData("member 2 has an empty data directory and does not belong to the cluster orders of member 1; add it", null, 5)]
     [InlineData("it belongs to another cluster: member 1 holds the data of the cluster orders-2", null, 5)]
     [InlineData("it belongs to another cluster: member 3 holds the data of the cluster orders-2", null, 0)]
+    [InlineData("it belongs to another cluster", null, 6)]
+    [InlineData("a frame is malformed", null, 7)]
+    [InlineData("it did not show that it knows the shared secret", null, 8)]
+    [InlineData("it serves no operators on this port", null, 9)]
+    [InlineData("its cluster has neither a shared secret nor certificates, so it serves no operators", null, 10)]
     [InlineData("any other words", 5, 5)]
     [InlineData("it has another shared secret", 0, 0)]
     public async Task The_code_decides_and_only_without_one_the_text_of_an_earlier_release(string text, int? sent, int understood)

@@ -13,7 +13,7 @@ public sealed class SilenceTests : IAsyncDisposable
 {
     private const int LostEvent = 21;
     private const int RefusedEvent = 23;
-    private const string Silent = "nothing has come from it for 1 s";
+    private const string Silent = "nothing was received from it for 1 s";
 
     private static readonly TimeSpan Short = TimeSpan.FromSeconds(1);
     private static readonly ProxyFaults Stalled = new() { StallsThere = true, StallsBack = true };

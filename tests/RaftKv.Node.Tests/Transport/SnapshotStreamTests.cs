@@ -126,9 +126,9 @@ public sealed class SnapshotStreamTests : IAsyncDisposable
         PatternSnapshotSink second = new();
         transport.FetchSnapshot(Group, Order(), first);
         transport.FetchSnapshot(Group, Order(), second);
-        Assert.Equal("the fetch was given up", await Ended(first));
+        Assert.Equal("the fetch was cancelled", await Ended(first));
         transport.StopFetching(Group);
-        Assert.Equal("the fetch was given up", await Ended(second));
+        Assert.Equal("the fetch was cancelled", await Ended(second));
     }
 
     [Fact]
@@ -165,7 +165,7 @@ public sealed class SnapshotStreamTests : IAsyncDisposable
         using Socket nobody = Loopback.Bind();
         PatternSnapshotSink sink = new();
         one.Start((2, Loopback.AddressOf(nobody))).FetchSnapshot(Group, Order(), sink);
-        Assert.StartsWith("nothing has come for 00:00:00.0500000", await Ended(sink), StringComparison.Ordinal);
+        Assert.StartsWith("nothing was received for 00:00:00.0500000", await Ended(sink), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -180,7 +180,7 @@ public sealed class SnapshotStreamTests : IAsyncDisposable
         await Until.True(() => first.Begins.Count == 1, "the first is under way");
         PatternSnapshotSink second = new();
         transport.FetchSnapshot(new GroupId(8), Order(), second);
-        Assert.Equal("member 2 refused: 1 states are being sent already", await Ended(second));
+        Assert.Equal("member 2 refused: 1 snapshots are already being sent", await Ended(second));
     }
 
     [Fact]
@@ -196,7 +196,7 @@ public sealed class SnapshotStreamTests : IAsyncDisposable
         to.UpdatePeers(new Dictionary<NodeId, EndPoint>());
         await Until.True(() => one.Received.Unreachable > lost, "the connection is closed");
         from.UpdatePeers(new Dictionary<NodeId, EndPoint>());
-        await Until.True(() => two.Log.Lines(23).Any(line => line.EndsWith("it is no member any more", StringComparison.Ordinal)), "it is said");
+        await Until.True(() => two.Log.Lines(23).Any(line => line.EndsWith("it is no longer a member", StringComparison.Ordinal)), "it is said");
         to.UpdatePeers(TcpMember.Map((1, one.Address)));
         from.UpdatePeers(TcpMember.Map((2, two.Address)));
         int before = two.Received.Messages.Count;

@@ -22,7 +22,7 @@ public sealed class StrangerTests : IAsyncDisposable
         using Socket silent = await Loopback.ConnectAsync(two.Address);
         Assert.Empty(await Loopback.ReadToEndAsync(silent));
         await Until.True(() => two.Log.Lines(RefusedEvent).Length == 1, "it is said once");
-        Assert.EndsWith(": it did not introduce itself in time", two.Log.Lines(RefusedEvent)[0], StringComparison.Ordinal);
+        Assert.EndsWith(": it did not complete the handshake in time", two.Log.Lines(RefusedEvent)[0], StringComparison.Ordinal);
     }
 
     [Fact]
@@ -40,7 +40,7 @@ public sealed class StrangerTests : IAsyncDisposable
                 return two.Log.Lines(RefusedEvent).Length == 1;
             },
             "it is said");
-        Assert.EndsWith(": it asked nothing in time", two.Log.Lines(RefusedEvent)[0], StringComparison.Ordinal);
+        Assert.EndsWith(": it sent no request in time", two.Log.Lines(RefusedEvent)[0], StringComparison.Ordinal);
     }
 
     [Fact]
@@ -96,7 +96,7 @@ public sealed class StrangerTests : IAsyncDisposable
         await slow.SendAsync(SealedFrame(100_000).AsMemory(0, 50_000));
         await Loopback.ReadToEndAsync(slow);
         await Until.True(() => two.Log.Lines(RefusedEvent).Length == 1, "it is said once");
-        Assert.EndsWith(": a frame did not become whole in time", two.Log.Lines(RefusedEvent)[0], StringComparison.Ordinal);
+        Assert.EndsWith(": a frame did not arrive completely in time", two.Log.Lines(RefusedEvent)[0], StringComparison.Ordinal);
     }
 
     [Fact]
@@ -116,7 +116,7 @@ public sealed class StrangerTests : IAsyncDisposable
                 return two.Log.Lines(RefusedEvent).Length == 1;
             },
             "it is said");
-        Assert.EndsWith(": a frame did not become whole in time", two.Log.Lines(RefusedEvent)[0], StringComparison.Ordinal);
+        Assert.EndsWith(": a frame did not arrive completely in time", two.Log.Lines(RefusedEvent)[0], StringComparison.Ordinal);
     }
 
     [Fact]

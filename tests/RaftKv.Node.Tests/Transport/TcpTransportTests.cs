@@ -136,7 +136,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
         using (Socket newer = await IntroducedAsync(One, versionMin: 2, versionMax: 3))
         {
             string said = Encoding.UTF8.GetString(await Loopback.ReadToEndAsync(newer));
-            Assert.Contains("it speaks versions 2 to 3 of this protocol, this member 1 to 1", said, StringComparison.Ordinal);
+            Assert.Contains("it supports versions 2 to 3 of this protocol, this member 1 to 1", said, StringComparison.Ordinal);
         }
         await Until.True(() => _log.Lines(RefusedEvent).Length > 0, "the refusal is logged");
         Assert.Single(_log.Lines(RefusedEvent));

@@ -173,7 +173,7 @@ public sealed class AttestationTests
         RaftKvException reason = odd.Driver!.StopReason!;
         Assert.Equal(RaftKvError.Faulted, reason.Error);
         Assert.Contains("differs from that of the majority as of entry", reason.Message, StringComparison.Ordinal);
-        Assert.Contains("rebuilt 3 times already", reason.Message, StringComparison.Ordinal);
+        Assert.Contains("rebuilt 3 times since", reason.Message, StringComparison.Ordinal);
         Assert.Equal(3, cluster.Told(odd, "was rebuilt"));
         // Somebody has put it right.
         cluster.Cluster.Run(100_000);
@@ -219,7 +219,7 @@ public sealed class AttestationTests
         ((ListMachine)odd.Machine!).Spoil(4);
         cluster.WriteUntil(() => !odd.IsWorking);
         Assert.Equal(RaftKvError.Storage, odd.Driver!.StopReason!.Error);
-        Assert.Contains("its machine takes no state from other members", odd.Driver.StopReason.Message, StringComparison.Ordinal);
+        Assert.Contains("its state machine does not support snapshots", odd.Driver.StopReason.Message, StringComparison.Ordinal);
         cluster.Write(10);
         odd.Kill();
         odd.Start();

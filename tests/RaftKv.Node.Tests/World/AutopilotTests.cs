@@ -79,7 +79,7 @@ public sealed class AutopilotTests
     {
         SimulatedCluster cluster = Started(1);
         Followers(cluster)[0].Crash();
-        cluster.RunUntil(() => cluster.Leader!.Driver!.Health!.Activity.Contains("start a replica", StringComparison.Ordinal));
+        cluster.RunUntil(() => cluster.Leader!.Driver!.Health!.Activity.Contains("start another replica", StringComparison.Ordinal));
         SimulatedNode replica = Join(cluster);
         Assert.True(Members(replica).IsVoter(replica.Id));
     }

@@ -66,7 +66,7 @@ public sealed class FormatTests
         RaftKvException reason = Assert.IsType<RaftKvException>(downgraded.Driver!.StopReason);
         Assert.Equal(RaftKvError.FormatNotSpoken, reason.Error);
         Assert.Contains(
-            "The group writes log format 1.2, but this build of member 1 speaks 1.1. Install a build that speaks 1.2",
+            "The group writes log format 1.2, but this build of member 1 supports 1.1. Install a build that supports 1.2",
             reason.Message, StringComparison.Ordinal);
         cluster.RunUntil(() => cluster.Leader is { } now && now != downgraded);
         Write(cluster, 5);
@@ -86,7 +86,7 @@ public sealed class FormatTests
             SimulatedMembership wish = cluster.Leader!.Change(MembershipChange.Add(added.Id, SimulatedCluster.AddressOf(added.Id)));
             cluster.RunUntil(() => wish.IsOver);
             Assert.Equal(RaftKvError.MembershipRefused, wish.Failure!.Error);
-            Assert.Contains("does not speak the log format", wish.Failure.Message, StringComparison.Ordinal);
+            Assert.Contains("does not support the active log format", wish.Failure.Message, StringComparison.Ordinal);
             Restart(cluster, added, Upgraded);
             cluster.Run(1_000_000);
             SimulatedMembership again = cluster.Leader!.Change(MembershipChange.Add(added.Id, SimulatedCluster.AddressOf(added.Id)));
@@ -187,7 +187,7 @@ public sealed class FormatTests
         Restart(cluster, cluster.Nodes[1], Upgraded);
         cluster.RunUntil(() => cluster.Leader is not null);
         MakeLead(cluster, cluster.Nodes[0]);
-        Assert.Contains("Member 3 speaks log format 1.1, not 1.2.", Refused(cluster), StringComparison.Ordinal);
+        Assert.Contains("Member 3 supports log format 1.1, not 1.2.", Refused(cluster), StringComparison.Ordinal);
         cluster.Nodes[2].Crash();
         Assert.Contains("Member 3 is not connected", Refused(cluster), StringComparison.Ordinal);
         Restart(cluster, cluster.Nodes[2], Upgraded);
@@ -239,7 +239,7 @@ public sealed class FormatTests
             SimulatedNode older = cluster.Nodes[0];
             Restart(cluster, older, new LogFormatRange(new LogFormat(1, 4), new LogFormat(1, 5)));
             Assert.Contains(
-                "Install the build before, which speaks 1.3 and something newer", older.Driver!.StopReason!.Message, StringComparison.Ordinal);
+                "an earlier build that supports 1.3 and a newer format", older.Driver!.StopReason!.Message, StringComparison.Ordinal);
         }
     }
 

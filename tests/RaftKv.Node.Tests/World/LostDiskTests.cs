@@ -71,7 +71,7 @@ public sealed class LostDiskTests
                 member.Disk.WriteFile(path, content);
             member.Start();
             cluster.RunUntil(() => member.Driver!.StopReason is not null);
-            Assert.Contains("an older copy was put in its place", member.Driver!.StopReason!.Message, StringComparison.Ordinal);
+            Assert.Contains("it was replaced by an older copy", member.Driver!.StopReason!.Message, StringComparison.Ordinal);
             long before = Members(cluster.Leader!).IncarnationOf(member.Id);
             member.Kill();
             member.Start();

@@ -35,7 +35,7 @@ public sealed class MajorityGuardTests
             });
 
             Assert.Equal((RaftKvError.UnhealthyCluster, WriteOutcome.NotApplied), (refusal?.Error, refusal?.Outcome));
-            Assert.Contains($"with member {dead.Id} away", refusal!.Message, StringComparison.Ordinal);
+            Assert.Contains($"with member {dead.Id} unreachable", refusal!.Message, StringComparison.Ordinal);
             Write(cluster);
         }
     }

@@ -160,15 +160,15 @@ public sealed class MembershipTests
         RaftKvException elsewhere = follower.Change(MembershipChange.Add(four, SimulatedCluster.AddressOf(four))).Failure!;
         Assert.Equal((RaftKvError.NotLeader, WriteOutcome.NotApplied), (elsewhere.Error, elsewhere.Outcome));
         Assert.Equal(leader.Id, elsewhere.LeaderHint);
-        Refused(cluster, leader, MembershipChange.Add(follower.Id, SimulatedCluster.AddressOf(four)), "give the new member another number");
-        Refused(cluster, leader, MembershipChange.Add(four, SimulatedCluster.AddressOf(follower.Id)), "there is member");
+        Refused(cluster, leader, MembershipChange.Add(follower.Id, SimulatedCluster.AddressOf(four)), "give the new member another ID");
+        Refused(cluster, leader, MembershipChange.Add(four, SimulatedCluster.AddressOf(follower.Id)), "already has the address");
         Refused(cluster, leader, MembershipChange.Promote(four), "There is no member 4.");
         Refused(cluster, leader, MembershipChange.Demote(four), "There is no member 4.");
         Refused(cluster, leader, MembershipChange.Move(four, SimulatedCluster.AddressOf(four)), "There is no member 4.");
         Refused(cluster, leader, MembershipChange.Replace(new NodeId(8), four, SimulatedCluster.AddressOf(four)), "no member 8");
         Refused(cluster, leader, MembershipChange.Add(new NodeId(0), SimulatedCluster.AddressOf(four)), "1 or more");
         SimulatedCluster alone = Led(5, 1, out SimulatedNode only);
-        Refused(alone, only, MembershipChange.Remove(only.Id), "No voter");
+        Refused(alone, only, MembershipChange.Remove(only.Id), "no voter");
     }
 
     [Fact]

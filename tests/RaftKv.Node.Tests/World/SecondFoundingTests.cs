@@ -28,7 +28,9 @@ public sealed class SecondFoundingTests
             cluster.Run(20_000_000);
             Assert.Null(cluster.Leader);
             Assert.All(cluster.Nodes, node => Assert.False(IsReady(node)));
-            Assert.Contains(empty, node => node.Driver!.NotReadyReason!.Contains("--force-new-cluster", StringComparison.Ordinal));
+
+            // A member that got a few entries from the last leader no longer says that it is empty. Then the advice takes a minute.
+            cluster.RunUntil(() => empty.Any(node => node.Driver!.NotReadyReason!.Contains("--force-new-cluster", StringComparison.Ordinal)));
         }
     }
 
@@ -40,6 +42,21 @@ public sealed class SecondFoundingTests
         cluster.Nodes[0].Crash();
         cluster.Run(30_000_000);
         Assert.Null(cluster.Leader);
+    }
+
+    [Fact]
+    public void One_empty_member_advises_no_recovery_while_the_others_may_still_be_a_quorum()
+    {
+        SimulatedCluster cluster = Settled(1);
+        cluster.Nodes[1].Crash();
+        cluster.Nodes[2].Wipe();
+        cluster.Run(5_000_000);
+        cluster.Nodes[2].Start();
+        cluster.Run(30_000_000);
+        Assert.Contains("because member 1 has one", cluster.Nodes[2].Driver!.NotReadyReason, StringComparison.Ordinal);
+        Assert.DoesNotContain("force-new-cluster", cluster.Nodes[2].Driver!.NotReadyReason, StringComparison.Ordinal);
+        cluster.Run(40_000_000);
+        Assert.Contains("force-new-cluster", cluster.Nodes[2].Driver!.NotReadyReason, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -81,7 +81,7 @@ public sealed class FoundingTests
         await replicas.StopAsync("old");
         replicas.Voters = 3;
         await Task.WhenAll(replicas.StartAsync("a", 1), replicas.StartAsync("b", 2), replicas.StartAsync("c", 3));
-        await replicas.SaysAsync("a", "founds no cluster before these have answered", $"{replicas.AddressOf(9)}");
+        await replicas.SaysAsync("a", "cannot bootstrap a cluster until these respond", $"{replicas.AddressOf(9)}");
 
         await replicas.StartAsync("old", 9);
 
@@ -93,7 +93,7 @@ public sealed class FoundingTests
     {
         await using Replicas replicas = new() { Voters = 1, IsDown = true };
         await replicas.StartAsync("a", 1);
-        await replicas.SaysAsync("a", "founds no cluster", "The registry is down.");
+        await replicas.SaysAsync("a", "cannot bootstrap a cluster", "The registry is down.");
 
         replicas.IsDown = false;
 
@@ -120,7 +120,7 @@ public sealed class FoundingTests
         await replicas.FoundAsync();
         await replicas.GetAsync("a", "key");
         await replicas.StopAsync("b", "c");
-        await replicas.SaysAsync("a", "No majority");
+        await replicas.SaysAsync("a", "no quorum");
         await Task.WhenAll(replicas.StartAsync("x", 2), replicas.StartAsync("y", 3), replicas.StartAsync("z", 4));
         await replicas.SaysAsync("x", $"waits for the cluster at {replicas.AddressOf(1)}");
         await replicas.SaysAsync("a", $"member {replicas["a"].Status.NodeId} at {replicas.AddressOf(1)} has the newest log", "ForceNewCluster");
@@ -147,8 +147,8 @@ public sealed class FoundingTests
 
         await Task.WhenAll(replicas.StartAsync("a", 1), replicas.StartAsync("b", 2));
 
-        await replicas.SaysAsync("a", "two clusters", $"{replicas.AddressOf(1)}", $"{replicas.AddressOf(2)}");
-        await replicas.SaysAsync("b", "two clusters", $"{replicas.AddressOf(1)}", $"{replicas.AddressOf(2)}");
+        await replicas.SaysAsync("a", "two different clusters", $"{replicas.AddressOf(1)}", $"{replicas.AddressOf(2)}");
+        await replicas.SaysAsync("b", "two different clusters", $"{replicas.AddressOf(1)}", $"{replicas.AddressOf(2)}");
         await replicas.StartAsync("c", 3);
         await replicas.SaysAsync("c", "two clusters");
         Assert.Equal(("a", "b"), (await replicas.GetAsync("a", "key"), await replicas.GetAsync("b", "key")));
@@ -164,7 +164,7 @@ public sealed class FoundingTests
 
         await replicas.StartAsync("b", 2);
 
-        await replicas.SaysAsync("b", "founds no cluster before", "secret");
+        await replicas.SaysAsync("b", "cannot bootstrap a cluster until", "secret");
         Assert.Single(replicas["a"].Members.List());
     }
 

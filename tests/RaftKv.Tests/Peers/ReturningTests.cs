@@ -151,8 +151,8 @@ public sealed class ReturningTests
 
         await Task.WhenAll(replicas.StartAsync("restored", 4), replicas.StartAsync("a", 1));
 
-        await replicas.SaysAsync("a", "two clusters");
-        await replicas.SaysAsync("restored", "two clusters");
+        await replicas.SaysAsync("a", "two different clusters");
+        await replicas.SaysAsync("restored", "two different clusters");
         Assert.Equal("value", await replicas.GetAsync("restored", "key"));
         Assert.Single(replicas["restored"].Members.List());
         Assert.Null(replicas["a"].Leader);
@@ -176,7 +176,7 @@ public sealed class ReturningTests
 
         await replicas.StartAsync("copy", 4);
 
-        await replicas.SaysAsync("copy", "a data directory was copied", $"{replicas.AddressOf(3)}");
+        await replicas.SaysAsync("copy", "a data directory were copied", $"{replicas.AddressOf(3)}");
         await replicas.PutAsync("c", "key", "later");
         await Until.True(
             () => replicas["a"].Members.List().Any(member => member.NodeId == original.Status.NodeId && replicas.AddressOf(3).Equals(member.Address)),

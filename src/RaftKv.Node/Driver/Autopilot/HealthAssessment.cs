@@ -36,21 +36,21 @@ internal static class HealthAssessment
     private static IEnumerable<string> Findings(IReadOnlyList<MemberView> members, int voters, int wanted)
     {
         bool hasLearner = members.Any(member => member is { Kind: MemberKind.Learner, IsAbsent: false, IsStopping: false });
-        string lost = wanted == 0 ? "bring back or replace what is gone"
-            : hasLearner || voters > wanted ? "the vote moves on after ReplaceVoterAfter"
-            : "no learner is there to take a vote, so start a replica";
+        string lost = wanted == 0 ? "restart or replace them"
+            : hasLearner || voters > wanted ? "their votes move after ReplaceVoterAfter"
+            : "no learner can take a vote, so start another replica";
         if (Named(members, member => member is { Votes: true, IsAbsent: true }) is { } absent)
-            yield return $"Among the voters there is no answer from {absent}: {lost}.";
+            yield return $"Unreachable voters ({absent}): {lost}.";
         if (Named(members, member => member is { Votes: true, IsAbsent: false, IsStopping: true }) is { } stopping)
-            yield return $"Among the voters a stop is under way at {stopping}.";
+            yield return $"Voters that are shutting down: {stopping}.";
         if (Named(members, IsCatchingUp) is { } behind)
-            yield return $"The leader is bringing {behind} up to date, to be counted again.";
+            yield return $"Catching up to take part in the quorum: {behind}.";
         if (voters < wanted)
-            yield return $"Voters asks for {wanted}: learners get votes once enough have caught up for an odd number.";
+            yield return $"Voters is {wanted}: learners are promoted once enough have caught up to make an odd number of voters.";
         if (Named(members, member => member is { Votes: false, IsAbsent: true }) is { } learners)
         {
-            yield return $"Among the learners there is no answer from {learners}: "
-                + (wanted == 0 ? "bring back or remove what is gone." : "removal follows after RemoveMemberAfter.");
+            yield return $"Unreachable learners ({learners}): "
+                + (wanted == 0 ? "restart or remove them." : "they are removed after RemoveMemberAfter.");
         }
     }
 

@@ -1,3 +1,4 @@
+using RaftKv.Diagnostics;
 using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
@@ -15,7 +16,7 @@ internal static class MembershipPolicy
     public static MembershipDecision? Decide(IReadOnlyList<MemberView> members, PolicyRules rules)
     {
         // What cannot be committed would only stand in the way of a recovery.
-        if (2 * members.Count(member => member is { Votes: true, IsAbsent: false }) <= members.Count(member => member.Votes))
+        if (!IsQuorum(members, member => !member.IsAbsent))
             return null;
         return Relieve(members, rules) ?? Grow(members, rules) ?? Shrink(members, rules) ?? Prune(members, rules) ?? StepDown(members)
             ?? Spread(members, rules) ?? PreferLowOrdinals(members, rules);
@@ -39,12 +40,14 @@ internal static class MembershipPolicy
         members.Count(member => member.Votes) > rules.Voters || members.Any(member => member is { Votes: false, IsStopping: false });
 
     /// <summary>Whether the voters that respond, have caught up and are not stopping are a quorum.</summary>
-    public static bool HasQuorumOfFitVoters(IReadOnlyList<MemberView> members) =>
-        2 * members.Count(member => member is { Votes: true, FitTicks: not null }) > members.Count(member => member.Votes);
+    public static bool HasQuorumOfFitVoters(IReadOnlyList<MemberView> members) => IsQuorum(members, member => member.FitTicks is not null);
 
     /// <summary>Whether a learner stops. A leader that stops removes it first, for the next one would not know that it has gone for good.</summary>
     public static bool HasStoppingLearner(IReadOnlyList<MemberView> members) =>
         members.Any(member => member is { Votes: false, IsStopping: true, IsDraining: false });
+
+    private static bool IsQuorum(IReadOnlyList<MemberView> members, Func<MemberView, bool> isAvailable) =>
+        !QuorumLoss.IsLost(members.Count(member => member.Votes), members.Count(member => member.Votes && isAvailable(member)));
 
     // A voter that is dead or stops counts as failed already. The dead go first, for one that stops may be back soon; the leader goes last.
     private static MembershipDecision? Relieve(IReadOnlyList<MemberView> members, PolicyRules rules)
@@ -63,10 +66,10 @@ internal static class MembershipPolicy
             if (voter.IsStopping && heir?.Ordinal > voter.Ordinal && voter.StoppingTicks < rules.SteadyTicks)
                 continue;
             if (voter.IsLeader && NextLeader(members) is { } next)
-                return new($"Member {next.Id} is to lead, because leader {voter.Id} is stopping and gives up its vote.") { NextLeader = next.Id };
-            string reason = voter.IsStopping ? "it is stopping" : "it has been silent for longer than ReplaceVoterAfter";
+                return new($"Leadership moves to member {next.Id}, because leader {voter.Id} is shutting down.") { NextLeader = next.Id };
+            string reason = voter.IsStopping ? "it is shutting down" : "it has been unreachable for longer than ReplaceVoterAfter";
             return heir is null
-                ? new($"Member {voter.Id} gives up its vote, because {reason} and more vote than Voters asks for.") { Demoted = [voter.Id] }
+                ? new($"Member {voter.Id} becomes a learner, because {reason} and there are surplus voters.") { Demoted = [voter.Id] }
                 : Swap(voter, heir, reason);
         }
         return null;
@@ -84,7 +87,7 @@ internal static class MembershipPolicy
             members = [.. members.Select(member => member == heir ? heir with { Kind = MemberKind.Voter } : member)];
         }
         return step > 0 && promoted.Count == step
-            ? new($"A vote goes to {MemberWords.Of(promoted)}, because Voters asks for {rules.Voters} and {voters} vote.") { Promoted = promoted }
+            ? new($"Promoting {MemberWords.Of(promoted)}, because Voters is {rules.Voters} and the cluster has {voters}.") { Promoted = promoted }
             : null;
     }
 
@@ -98,7 +101,7 @@ internal static class MembershipPolicy
             .OrderBy(member => member.IsHealthy).ThenByDescending(member => VotersIn(members, member.Zone)).FirstOrDefault();
         return voter is null
             ? null
-            : new($"Member {voter.Id} gives up its vote, because Voters asks for {rules.Voters} and {voters} vote.") { Demoted = [voter.Id] };
+            : new($"Member {voter.Id} becomes a learner, because Voters is {rules.Voters} and the cluster has {voters}.") { Demoted = [voter.Id] };
     }
 
     private static MembershipDecision? Prune(IReadOnlyList<MemberView> members, PolicyRules rules)
@@ -106,17 +109,17 @@ internal static class MembershipPolicy
         NodeId[] stopped = [.. members.Where(member => member is { Votes: false, IsReleased: true } or
             { Votes: false, IsStopping: true, IsAbsent: true }).Select(member => member.Id)];
         if (stopped.Length > 0)
-            return new($"The cluster goes on without {MemberWords.Of(stopped)}, because of a stop in good order.") { Removed = stopped };
+            return new($"Removing {MemberWords.Of(stopped)}, because of a graceful shutdown.") { Removed = stopped };
         NodeId[] dead = [.. members.Where(member => !member.Votes && member.SilentTicks >= rules.RemoveTicks).Select(member => member.Id)];
         return dead.Length > 0
-            ? new($"The cluster goes on without {MemberWords.Of(dead)}, because of silence for longer than RemoveMemberAfter.") { Removed = dead }
+            ? new($"Removing {MemberWords.Of(dead)}, because no response arrived within RemoveMemberAfter.") { Removed = dead }
             : null;
     }
 
     // A draining leader may be killed at any moment, so it does not wait for its stop even when it has to keep its vote.
     private static MembershipDecision? StepDown(IReadOnlyList<MemberView> members) =>
         members.FirstOrDefault(member => member is { IsLeader: true, IsDraining: true }) is { } leader && NextLeader(members) is { } next
-            ? new($"Member {next.Id} is to lead, because leader {leader.Id} is shutting down.") { NextLeader = next.Id }
+            ? new($"Leadership moves to member {next.Id}, because leader {leader.Id} is shutting down.") { NextLeader = next.Id }
             : null;
 
     // Only while all is well, and only to a zone with two votes fewer, so that no vote moves back.
@@ -146,7 +149,7 @@ internal static class MembershipPolicy
                 continue;
             string reason = $"ordinal {heir.Ordinal} is preferred to ordinal {voter.Ordinal}";
             return voter.IsLeader && NextLeader(members) is { } next
-                ? new($"Member {next.Id} is to lead, because leader {voter.Id} gives up its vote: {reason}.") { NextLeader = next.Id }
+                ? new($"Leadership moves to member {next.Id}, because leader {voter.Id} gives up its vote: {reason}.") { NextLeader = next.Id }
                 : Swap(voter, heir, reason);
         }
 

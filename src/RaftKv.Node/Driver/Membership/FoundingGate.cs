@@ -5,26 +5,33 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Node.Driver;
 
 /// <summary>
-/// Keeps a founder with an empty log from founding the group a second time. It cannot tell a first start from a lost disk, so it asks the others, and
-/// takes no part in electing an empty log while one of them has the group.
+/// Keeps an initial member with an empty log from bootstrapping the group a second time. It cannot tell a first start from a lost disk, so it asks
+/// the others, and takes no part in electing an empty log while one of them has the group.
 /// </summary>
 /// <remarks>
 /// What a member has said holds while it is away, for it is stopped to be recovered from. Only its own word that it is empty takes it back. Members
-/// that cannot be reached are not waited for: a majority founds. Tests: SecondFoundingTests.
+/// that cannot be reached are not waited for: a quorum bootstraps. Tests: SecondFoundingTests, SlowSurvivorTests.
 /// </remarks>
 internal sealed class FoundingGate
 {
     // Election timeouts for which a member is waited for that neither answers nor is known to be out of reach.
     private const int PatienceTimeouts = 3;
 
+    // The same for a member whose process is there: it may be paused, overloaded or still opening its log. The wait is bounded because a proxy
+    // may accept connections for a member that has never started.
+    private const int LongPatienceTimeouts = 60;
+
     private static readonly LogIndex FirstEntry = new(1);
 
     private readonly DriverContext _context;
     private readonly Configuration _founders;
     private readonly SortedSet<NodeId> _unanswered = [];
+    private readonly SortedSet<NodeId> _unreachable = [];
+    private readonly SortedSet<NodeId> _empty = [];
 
     // Who has the group, each with an entry that is committed there.
     private readonly SortedDictionary<NodeId, LogIndex> _holders = [];
+    private NodeId[] _awaited = [];
     private LogIndex _required;
     private bool _isOver;
 
@@ -38,7 +45,7 @@ internal sealed class FoundingGate
         Require();
     }
 
-    /// <summary>Why this member founds nothing, and what can be done; null while nobody is known to have the group.</summary>
+    /// <summary>Why this member bootstraps nothing, and what can be done; null while nothing is in the way.</summary>
     public string? Refusal { get; private set; }
 
     /// <summary>Another node tells who belongs to the group.</summary>
@@ -47,6 +54,10 @@ internal sealed class FoundingGate
         if (_isOver)
             return;
         _unanswered.Remove(from);
+        if (notice.Index == LogIndex.Zero && _founders.IsVoter(from))
+            _empty.Add(from);
+        else
+            _empty.Remove(from);
         // Disks are put on record only after something was committed.
         if (notice.Index == LogIndex.Zero)
             _holders.Remove(from);
@@ -56,7 +67,11 @@ internal sealed class FoundingGate
     }
 
     /// <summary>A member cannot be reached.</summary>
-    public void Unreachable(NodeId member) => _unanswered.Remove(member);
+    public void Unreachable(NodeId member)
+    {
+        if (_unanswered.Contains(member))
+            _unreachable.Add(member);
+    }
 
     public void Tick()
     {
@@ -66,35 +81,54 @@ internal sealed class FoundingGate
         bool isAdmitted = options.Incarnation != 0 && core.ConfigurationAt(core.Commit).IncarnationOf(options.Self) == options.Incarnation;
         _isOver = isAdmitted || (core.Commit > LogIndex.Zero && core.Commit >= _required);
         if (_isOver)
+        {
             _holders.Clear();
-        if (_isOver || _context.State.Tick >= PatienceTimeouts * options.ElectionTicks)
             _unanswered.Clear();
+        }
         Require();
-        if (_unanswered.Count == 0 || core.Leader != NodeId.None || core.Status.Last.Index != LogIndex.Zero)
+
+        // The reminders let members that start later count this one as empty.
+        bool tells = _awaited.Length > 0 || (_holders.Count > 0 && _context.State.Tick % options.ElectionTicks == 0);
+        if (!tells || core.Leader != NodeId.None || core.Status.Last.Index != LogIndex.Zero)
             return;
         MemberNotice empty = new(options.Group, LogIndex.Zero, IsCommitted: true, _founders);
         foreach (NodeId member in _founders.Members().Where(member => member != options.Self))
             _context.Transport.SendMembers(member, empty);
     }
 
+    private bool HasWaited(int timeouts) => _context.State.Tick >= timeouts * _context.Options.ElectionTicks;
+
+    private bool IsAwaited(NodeId member) => !HasWaited(
+        _context.Options.IsResponseDue?.Invoke(member) == true ? LongPatienceTimeouts : _unreachable.Contains(member) ? 0 : PatienceTimeouts);
+
     private void Holds(NodeId member, LogIndex committed) => _holders[member] = LogIndex.Max(_holders.GetValueOrDefault(member), committed);
 
     private void Require()
     {
+        // In this order: a handshake names a holder before its response ceases to be due.
+        _awaited = [.. _unanswered.Where(IsAwaited)];
         foreach (NodeId holder in _isOver ? [] : _context.Options.TakeHolders?.Invoke() ?? [])
             Holds(holder, FirstEntry);
-        LogIndex required = _holders.Count > 0 ? _holders.Values.Max() : _unanswered.Count > 0 ? FirstEntry : LogIndex.Zero;
+        LogIndex required = _holders.Count > 0 ? _holders.Values.Max() : _awaited.Length > 0 ? FirstEntry : LogIndex.Zero;
         if (required != _required)
             _context.Core.RequireLog(_required = required);
-        Refusal = _holders.Count == 0 ? null : Describe();
+        Refusal = _holders.Count > 0 ? DescribeHolders() : _awaited.Length > 0 && HasWaited(PatienceTimeouts) ? DescribeAwaited() : null;
     }
 
-    private string Describe()
+    private string DescribeAwaited() =>
+        $"Member {_context.Options.Self} started with an empty data directory and does not bootstrap a cluster yet, because one may exist at "
+        + $"{MemberWords.Of(_awaited)}, where connections are accepted but get no response. "
+        + $"It waits for up to {LongPatienceTimeouts} election timeouts.";
+
+    private string DescribeHolders()
     {
         string holders = MemberWords.Of(_holders.Keys);
         (string have, string survivor) = _holders.Count == 1 ? ("has", holders) : ("have", "the one of them with the newest log");
-        return $"Member {_context.Options.Self} began with an empty data directory and founds no cluster, because {holders} {have} one. It waits for "
-            + "a leader of that cluster; if that has gone on without it, add it as a new member. If a majority has lost its data there will be no "
-            + $"leader: {QuorumLoss.Recovery(survivor)}";
+        string waits = $"Member {_context.Options.Self} started with an empty data directory and does not bootstrap a cluster, because {holders} "
+            + $"{have} one. It waits for a leader of that cluster. If that cluster has removed it, add it as a new member.";
+        bool isLost = QuorumLoss.IsLost(_founders.Voters.Length, _founders.Voters.Length - 1 - _empty.Count);
+        return isLost || HasWaited(LongPatienceTimeouts)
+            ? $"{waits} If a quorum of the voters has lost its data permanently, no leader can be elected: {QuorumLoss.Recovery(survivor)}"
+            : waits;
     }
 }

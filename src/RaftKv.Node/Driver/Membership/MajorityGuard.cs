@@ -41,8 +41,8 @@ internal sealed class MajorityGuard(DriverContext context)
         {
             refusal = Refusal(
                 RaftKvError.UnhealthyCluster,
-                $"Refused in an unhealthy cluster: with {MemberWords.Of(lost)} away or behind, the voters after this change "
-                + $"({string.Join(", ", next.Voters.ToArray())}) would have no majority. Bring back or remove what is away first, or force it.");
+                $"Refused in an unhealthy cluster: with {MemberWords.Of(lost)} unreachable or lagging, the voters after this change "
+                + $"({string.Join(", ", next.Voters.ToArray())}) would have no quorum. Start or remove those members first, or force the change.");
         }
         return false;
     }
@@ -58,7 +58,7 @@ internal sealed class MajorityGuard(DriverContext context)
         long held = status.Peers.FirstOrDefault(peer => peer.Peer == learner).Match.Value;
         return held >= 9 * (status.Last.Index.Value - held)
             ? null
-            : Refusal(RaftKvError.LearnerNotReady, $"Member {learner} has not caught up: it holds {held} of {status.Last.Index} entries.");
+            : Refusal(RaftKvError.LearnerNotReady, $"Member {learner} has not caught up: it has {held} of {status.Last.Index} entries.");
     }
 
     private RaftKvException Refusal(RaftKvError error, string message) =>

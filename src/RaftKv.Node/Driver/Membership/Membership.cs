@@ -74,7 +74,7 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
     {
         if (core.Role != Role.Leader && !IsReached(wish, core))
         {
-            wish.Fail(Failure(RaftKvError.NotLeader, $"Member {_options.Self} does not lead.", WriteOutcome.NotApplied, core.Leader));
+            wish.Fail(Failure(RaftKvError.NotLeader, $"Member {_options.Self} is not the leader.", WriteOutcome.NotApplied, core.Leader));
             return;
         }
         _all.Add(wish, nowTick);
@@ -198,7 +198,7 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
         else if (core.Role == Role.Leader)
             Propose(wish, core);
         else if (!wish.WasAppended)
-            Fail(wish, RaftKvError.NotLeader, $"Member {_options.Self} leads no longer.", WriteOutcome.NotApplied, core.Leader);
+            Fail(wish, RaftKvError.NotLeader, $"Member {_options.Self} is no longer the leader.", WriteOutcome.NotApplied, core.Leader);
     }
 
     private void Tell(NodeId node)
@@ -252,9 +252,9 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
         foreach (PeerStatus peer in status.Peers)
         {
             if (peer.Formats is not { } formats)
-                return $"Member {peer.Peer} is not connected, so whether it speaks log format {newest} is not known.";
+                return $"Member {peer.Peer} is not connected, so its support for log format {newest} is unknown.";
             if (!formats.Covers(newest))
-                return $"Member {peer.Peer} speaks log format {formats}, not {newest}.";
+                return $"Member {peer.Peer} supports log format {formats}, not {newest}.";
         }
         return null;
     }
@@ -264,14 +264,14 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
 
     private static string Words(ChangeError error) => error switch
     {
-        ChangeError.NoVoterLeft => "No voter that keeps data would be left.",
-        ChangeError.InvalidMember => "A member's number is 1 or more.",
+        ChangeError.NoVoterLeft => "The change would leave no voter that stores data.",
+        ChangeError.InvalidMember => "A member ID must be 1 or more.",
         ChangeError.WitnessHoldsNoData =>
-            "A witness has no data to become anything else with; remove it and add a member with an empty directory and another number.",
+            "A witness has no data, so its role cannot change. Remove it, and add a member with an empty directory and a new ID.",
         ChangeError.HoldsData =>
-            "It keeps data that others may lack; remove it and add a witness with an empty directory and another number.",
-        ChangeError.FormatNotSpoken => "Its build does not speak the log format that is active; install one that does.",
-        _ => $"The membership cannot be changed so: {error}.",
+            "The member stores data that others may lack. Remove it, and add a witness with an empty directory and a new ID.",
+        ChangeError.FormatNotSpoken => "The member's build does not support the active log format. Install a build that does.",
+        _ => $"The membership change is invalid: {error}.",
     };
 
     private void Fail(

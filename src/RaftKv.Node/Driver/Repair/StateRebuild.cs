@@ -140,7 +140,7 @@ internal sealed class StateRebuild : RepairTask
                 _context.Log.BeginInstall(_position, _configuration);
                 break;
             case StateFetchedInput:
-                Failed("the state is older than what the log begins with");
+                Failed("the state is older than the first entry of the log");
                 break;
             case StateFailedInput failed:
                 Failed(failed.Reason);

@@ -35,7 +35,7 @@ internal sealed class HandOver(NodeDriverOptions options)
     public void Tick(long nowTick, RaftCore core)
     {
         while (_all.Expired(nowTick) is TransferInput transfer)
-            Fail(transfer, RaftKvError.Timeout, "Leadership was not handed over before the deadline.", core.Leader);
+            Fail(transfer, RaftKvError.Timeout, "Leadership was not transferred before the deadline.", core.Leader);
         if (_all.Count > 0)
             Attempt(core);
         else
@@ -107,15 +107,15 @@ internal sealed class HandOver(NodeDriverOptions options)
     private RaftKvException? Refusal(NodeId? target, RaftCore core)
     {
         if (core.Role != Role.Leader)
-            return Failure(RaftKvError.NotLeader, $"Member {options.Self} does not lead.", core.Leader);
+            return Failure(RaftKvError.NotLeader, $"Member {options.Self} is not the leader.", core.Leader);
         if (!HasHeir(core.Status))
-            return Failure(RaftKvError.InvalidTarget, "There is no other member that may lead.", core.Leader);
+            return Failure(RaftKvError.InvalidTarget, "No other member can be the leader.", core.Leader);
         if (target == options.Self)
-            return Failure(RaftKvError.InvalidTarget, $"Member {target} leads already.", core.Leader);
+            return Failure(RaftKvError.InvalidTarget, $"Member {target} is already the leader.", core.Leader);
         if (target is { } named && !MayLead(core.Status, named))
-            return Failure(RaftKvError.InvalidTarget, $"Member {named} is no voter that may lead.", core.Leader);
+            return Failure(RaftKvError.InvalidTarget, $"Member {named} is not a voter that can be the leader.", core.Leader);
         if (target is not null && _all.Count > 0 && target != _wanted)
-            return Failure(RaftKvError.Busy, "Leadership is being handed over already.", core.Leader);
+            return Failure(RaftKvError.Busy, "A leadership transfer is already in progress.", core.Leader);
         return null;
     }
 

@@ -76,7 +76,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
                 Fail(proposal, RaftKvError.TooLarge, tooLarge, WriteOutcome.NotApplied, answer.Leader);
                 break;
             case ProposeStatus.Busy:
-                Fail(proposal, RaftKvError.Busy, "Too many writes wait at the leader.", WriteOutcome.NotApplied, answer.Leader);
+                Fail(proposal, RaftKvError.Busy, "Too many writes are pending at the leader.", WriteOutcome.NotApplied, answer.Leader);
                 break;
             // For the same reason a leader that hands over has it nowhere. The next tick or leader is asked, not the same one at once.
             case ProposeStatus.Transferring:
@@ -139,7 +139,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
         ProposalInput[] sent = [.. _sent.Values];
         foreach (ProposalInput proposal in sent.OrderBy(proposal => proposal.RequestId))
         {
-            const string unknown = "This member was brought up to date by another's state; the write may be in it.";
+            const string unknown = "This member installed a snapshot from another member, which may include the write.";
             Fail(proposal, RaftKvError.Timeout, unknown, WriteOutcome.Unknown, leader);
         }
     }
@@ -150,10 +150,10 @@ internal sealed class PendingProposals(NodeDriverOptions options)
         while (_all.Expired(nowTick) is ProposalInput proposal)
         {
             if (IsSent(proposal))
-                Fail(proposal, RaftKvError.Timeout, "The deadline passed; the write may still happen.", WriteOutcome.Unknown, leader);
+                Fail(proposal, RaftKvError.Timeout, "The deadline passed; the write may still be applied.", WriteOutcome.Unknown, leader);
             else
             {
-                string missing = options.WithOutages("No leader took the write before the deadline.");
+                string missing = options.WithOutages("No leader accepted the write before the deadline.");
                 Fail(proposal, RaftKvError.NoLeader, missing, WriteOutcome.NotApplied, leader);
             }
         }
@@ -233,7 +233,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
                     Fail(proposal, RaftKvError.TooLarge, "The command is larger than the limit.", WriteOutcome.NotApplied, result.Leader);
                     break;
                 default:
-                    Fail(proposal, RaftKvError.Busy, "Too many writes are waiting already.", WriteOutcome.NotApplied, result.Leader);
+                    Fail(proposal, RaftKvError.Busy, "Too many writes are pending.", WriteOutcome.NotApplied, result.Leader);
                     break;
             }
         }

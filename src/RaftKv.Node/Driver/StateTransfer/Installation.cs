@@ -43,7 +43,7 @@ internal sealed class Installation(DriverContext context)
         if (context.Machine.Receive(++_fetch) is { } sink)
             context.Transport.FetchSnapshot(context.Options.Group, order with { From = Source(order) }, sink);
         else
-            Failed("the machine takes no state, so only a log that reaches back could help");
+            Failed("the state machine does not support snapshots, and the log no longer has the entries that it needs");
     }
 
     public void Handle(StateInput input)
@@ -63,7 +63,7 @@ internal sealed class Installation(DriverContext context)
                 Failed(failed.Reason);
                 break;
             default:
-                Failed("what arrived is no news any more");
+                Failed("the snapshot is already outdated");
                 break;
         }
     }

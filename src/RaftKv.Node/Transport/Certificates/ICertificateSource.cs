@@ -3,28 +3,30 @@ using System.Net;
 namespace RaftKv.Node.Transport;
 
 /// <summary>
-/// Gives the certificates for connections between members. Asked for each connection, so that new ones come into use without a
-/// restart; connections that are open stay open. May be called from several threads at a time.
+/// Provides the certificates for connections between members. It is called for each connection, so new certificates take effect without a restart.
+/// Open connections are not affected. It must be thread-safe.
 /// </summary>
 public interface ICertificateSource
 {
-    /// <summary>The certificates to use now. Must be quick: a connection waits for it.</summary>
-    /// <remarks>An exception refuses the connection, with its message in the log.</remarks>
+    /// <summary>Returns the current certificates. It must be fast, because a connection waits for it.</summary>
+    /// <remarks>If it throws, the connection is rejected and the message is logged.</remarks>
     TransportCertificates Current();
 
-    /// <summary>The same for connections that this member opens, where those have a certificate of their own.</summary>
+    /// <summary>Returns the certificates for outgoing connections. By default they are those of <see cref="Current"/>.</summary>
     TransportCertificates CurrentForDialing() => Current();
 
-    /// <summary>What connections must meet besides.</summary>
+    /// <summary>Additional requirements for connections.</summary>
     TlsPolicy Policy => TlsPolicy.Default;
 
-    /// <summary>Whether any certificate is taken, whoever signed it. Connections are then encrypted, but anybody can pose as a member.</summary>
+    /// <summary>
+    /// Whether any certificate is accepted, regardless of its issuer. Connections are then encrypted, but any client can act as a member.
+    /// </summary>
     bool TrustsAnybody => false;
 
-    /// <summary>Whether a member's address is dialed with TLS only. If not, TLS is used when the member asks for it.</summary>
-    /// <remarks>For clusters that turn TLS on member by member; by default every connection has it.</remarks>
+    /// <summary>Whether connections to an address always use TLS. If false, TLS is used only when the member there requires it.</summary>
+    /// <remarks>Use this to enable TLS one member at a time. By default, every connection uses TLS.</remarks>
     bool RequiresTlsTo(EndPoint address) => true;
 
-    /// <summary>Whether connections without TLS are refused at an address on which this member listens.</summary>
+    /// <summary>Whether connections without TLS are rejected at an address on which this member listens.</summary>
     bool RequiresTlsAt(EndPoint listener) => true;
 }

@@ -5,10 +5,10 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>Certificates in PEM files, read again when one of the files has changed.</summary>
+/// <summary>Loads certificates from PEM files, and reloads them when a file changes.</summary>
 /// <remarks>
-/// The files are looked at when a connection needs them, at most once in <see cref="LookInterval"/>. Files that cannot be read or do not
-/// fit together, as in the middle of their replacement, leave the earlier certificates in use; the log says so.
+/// The files are checked when a connection needs them, at most once in <see cref="LookInterval"/>. If they are unreadable or do not match, as during
+/// a replacement, the previous certificates stay in use and a warning is logged.
 /// </remarks>
 public sealed class PemCertificateSource : ICertificateSource
 {
@@ -24,12 +24,12 @@ public sealed class PemCertificateSource : ICertificateSource
     private long _lookedAt;
 
     /// <summary>Reads the files.</summary>
-    /// <param name="certificatePath">The member's certificate; certificates between it and the root may follow it.</param>
-    /// <param name="keyPath">The certificate's private key, not encrypted.</param>
+    /// <param name="certificatePath">The member's certificate, optionally followed by intermediate certificates.</param>
+    /// <param name="keyPath">The certificate's unencrypted private key.</param>
     /// <param name="rootsPath">The trusted roots.</param>
-    /// <param name="time">Where time comes from; default <see cref="TimeProvider.System"/>.</param>
-    /// <param name="logger">Where it is said that files could not be read; default nowhere.</param>
-    /// <exception cref="RaftKvException">The files cannot be read or do not fit together; the message says which and why.</exception>
+    /// <param name="time">The source of time; default <see cref="TimeProvider.System"/>.</param>
+    /// <param name="logger">Receives warnings about unreadable files; default none.</param>
+    /// <exception cref="RaftKvException">The files are unreadable or do not match. The message includes the files and the reason.</exception>
     public PemCertificateSource(
         string certificatePath, string keyPath, string rootsPath, TimeProvider? time = null, ILogger? logger = null)
     {
@@ -48,8 +48,8 @@ public sealed class PemCertificateSource : ICertificateSource
         _lookedAt = _time.GetTimestamp();
     }
 
-    /// <summary>How long what was read is used without looking at the files.</summary>
-    /// <value>Default 10 s; 0 looks for each connection.</value>
+    /// <summary>How long loaded certificates are used before the files are checked again.</summary>
+    /// <value>Default 10 s; 0 checks for each connection.</value>
     public TimeSpan LookInterval { get; init; } = TimeSpan.FromSeconds(10);
 
     /// <inheritdoc cref="TransportCertificates.AcceptsUnnamed"/>

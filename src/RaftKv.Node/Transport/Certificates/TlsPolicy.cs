@@ -3,10 +3,10 @@ using System.Security.Authentication;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>What a TLS connection must meet, beyond a valid certificate of a trusted root.</summary>
+/// <summary>Requirements for a TLS connection, in addition to a valid certificate from a trusted root.</summary>
 public sealed class TlsPolicy
 {
-    /// <summary>Nothing more.</summary>
+    /// <summary>No additional requirements.</summary>
     public static TlsPolicy Default { get; } = new();
 
     /// <summary>The versions of TLS that may be used.</summary>
@@ -17,7 +17,9 @@ public sealed class TlsPolicy
     /// <value>Default null: the system's choice.</value>
     public CipherSuitesPolicy? CipherSuites { get; init; }
 
-    /// <summary>Returns why a trusted certificate is refused all the same, for the log, or null. The connection waits for it.</summary>
-    /// <value>Default null: none is refused.</value>
+    /// <summary>
+    /// Returns a reason to reject a trusted certificate, or null to accept it. The reason is logged. The connection waits for the call.
+    /// </summary>
+    /// <value>Default null: all trusted certificates are accepted.</value>
     public Func<TlsPeer, string?>? Refuses { get; init; }
 }

@@ -16,7 +16,7 @@ internal sealed class ConnectionAcceptor(
     /// <summary>How many connections may wait to be accepted.</summary>
     public const int Backlog = 512;
 
-    private const string Removed = "it is no member any more";
+    private const string Removed = "it is no longer a member";
 
     private static readonly TimeSpan AcceptPause = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(0.5);
@@ -91,7 +91,7 @@ internal sealed class ConnectionAcceptor(
             foreach ((NodeId from, ConnectionPurpose purpose, Connection connection) in _established)
             {
                 if (from == peer && purpose == ConnectionPurpose.Messages && connection.Silence >= options.SilenceTimeout / 2)
-                    connection.Close("it was silent while the member could not be reached");
+                    connection.Close("it was idle while the member was unreachable");
             }
         }
     }
@@ -125,7 +125,7 @@ internal sealed class ConnectionAcceptor(
         try
         {
             using CancellationTokenRegistration end =
-                stopping.UnsafeRegister(static ended => ((Connection)ended!).Close("this member stops"), connection);
+                stopping.UnsafeRegister(static ended => ((Connection)ended!).Close("this member is stopping"), connection);
             refused = Serve(connection, ReadHello(place, listener), remote, stopping);
         }
         catch (Exception e)
@@ -203,14 +203,13 @@ internal sealed class ConnectionAcceptor(
         Connection connection = place.Value;
         try
         {
-            using Deadline patience = new(options.Clock, connection, options.HandshakeTimeout, "it did not introduce itself in time");
+            using Deadline patience = new(options.Clock, connection, options.HandshakeTimeout, "it did not complete the handshake in time");
             patience.Start();
             if (_tls.Accept(connection, listener) is { } insecure)
-                return (null, new Refusal(insecure, insecure == TlsHandshake.Missing ? RefusalCode.TlsRequired : RefusalCode.Other));
+                return (null, insecure);
             if (_secret.Accept(connection) is { } refused)
                 return (null, refused);
-            (Handshake? hello, string? unreadable) = HelloReader.Read(connection, _handshake);
-            return (hello, Refusal.Of(unreadable));
+            return HelloReader.Read(connection, _handshake);
         }
         finally
         {
@@ -230,7 +229,7 @@ internal sealed class ConnectionAcceptor(
     private void Answer(Connection connection, Handshake? hello, Refusal? refused)
     {
         // In the other cluster's own frame, or it could not read it. An empty member of that name then founds nothing: this may be its survivor.
-        if (refused?.Text == FrameReader.Describe(FrameStatus.WrongCluster) && options.Register?.Holding is { } holding
+        if (refused?.Code == RefusalCode.WrongCluster && options.Register?.Holding is { } holding
             && HelloReader.FormatOfForeignPeer(connection, _handshake, options.Self) is { } theirs)
         {
             Refusal.Send(connection, theirs, $"{refused.Text}: {holding}", RefusalCode.HasCluster);
@@ -257,7 +256,7 @@ internal sealed class ConnectionAcceptor(
         {
             if (_halfOpen.Count >= options.HalfOpenMax)
             {
-                _halfOpen.First!.Value.Close("others came, and it had not introduced itself");
+                _halfOpen.First!.Value.Close("it had not completed the handshake, and too many connections were pending");
                 _halfOpen.RemoveFirst();
             }
             return _halfOpen.AddLast(connection);
@@ -271,7 +270,7 @@ internal sealed class ConnectionAcceptor(
             foreach ((NodeId Peer, ConnectionPurpose Purpose, Connection Connection) other in _established)
             {
                 if (other.Peer == peer && other.Purpose == purpose && purpose == ConnectionPurpose.Messages)
-                    other.Connection.Close("it connected anew");
+                    other.Connection.Close("it reconnected");
             }
             _established.Add((peer, purpose, connection));
             // It may have been removed since it was judged.

@@ -9,7 +9,7 @@ namespace RaftKv.Node.Transport;
 /// <param name="ownAddress">Where this member is reached; empty while it does not know.</param>
 internal sealed class Connector(TcpTransportOptions options, Func<string> ownAddress)
 {
-    private const string Silent = "it did not answer in time";
+    private const string Silent = "it did not respond in time";
 
     private readonly WireFormat _handshake = WireFormat.OfHandshake(options.ClusterId);
     private readonly Dialer _dialer = new();
@@ -41,6 +41,7 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
         {
             _secret.Prepare(greeting.UsesPreviousSecret);
             (Connection? connection, Refusal? refusal) = Attempt(address, greeting, token);
+            NoteResponseDue(greeting, refusal?.Code is RefusalCode.NoResponse or RefusalCode.ProofWithheld);
             if (refusal?.Code == RefusalCode.TlsRequired && _tls.IsPossible && !greeting.UsesTls)
                 greeting = greeting with { UsesTls = true };
             else if (refusal?.Code == RefusalCode.WrongSecret && _secret.HasPrevious && !greeting.UsesPreviousSecret)
@@ -71,13 +72,14 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
     private (Connection? Connection, Refusal? Refusal) Attempt(EndPoint address, Greeting greeting, CancellationToken token)
     {
         Connection? connection = null;
+        using CancellationTokenSource patience = new(options.HandshakeTimeout, options.Clock);
         try
         {
-            using CancellationTokenSource patience = new(options.HandshakeTimeout, options.Clock);
             using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(patience.Token, token);
             (connection, EndPoint dialed) = Dial(address, either.Token);
+            NoteResponseDue(greeting, true);
             using CancellationTokenRegistration end = either.Token.UnsafeRegister(static late => ((Connection)late!).Close(Silent), connection);
-            Refusal? refused = Refusal.Of(Secure(connection, dialed, greeting))
+            Refusal? refused = Secure(connection, dialed, greeting)
                 ?? _secret.Connect(connection, greeting.Purpose, greeting.UsesPreviousSecret)
                 ?? Introduce(connection, greeting.Peer, greeting.Purpose, greeting.About);
             if (refused is not null)
@@ -101,8 +103,16 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
             // Whatever it is, the platform's refusal of a family of addresses too: it ends the attempt and not whoever makes attempts.
             connection?.Dispose();
             token.ThrowIfCancellationRequested();
-            return (null, new Refusal(connection?.CloseReason ?? (e is OperationCanceledException ? Silent : e.GetBaseException().Message)));
+            string reason = connection?.CloseReason ?? (e is OperationCanceledException ? Silent : e.GetBaseException().Message);
+            bool isLate = connection is not null && patience.IsCancellationRequested;
+            return (null, new Refusal(reason, isLate ? RefusalCode.NoResponse : RefusalCode.Other));
         }
+    }
+
+    private void NoteResponseDue(Greeting greeting, bool isDue)
+    {
+        if (greeting.Purpose == ConnectionPurpose.Messages)
+            options.Register?.SetResponseDue(greeting.Peer, isDue);
     }
 
     private (Connection Connection, EndPoint Dialed) Dial(EndPoint address, CancellationToken token)
@@ -114,12 +124,12 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
         return (Connection.Over(socket, options.Port), dialed);
     }
 
-    private string? Secure(Connection connection, EndPoint dialed, Greeting greeting)
+    private Refusal? Secure(Connection connection, EndPoint dialed, Greeting greeting)
     {
         if (!(greeting.UsesTls || _tls.IsRequiredTo(dialed)) || _tls.Connect(connection, greeting.Peer, dialed) is not { } refused)
             return null;
         if (connection.HasTls)
-            Refusal.Send(connection, _handshake, refused);
+            Refusal.Send(connection, _handshake, refused.Text);
         return refused;
     }
 
@@ -145,7 +155,7 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
             case (FrameStatus.Done, FrameKind.Refusal):
                 Refusal refusal = Refusal.Receive(connection, _handshake, body, options.Self, peer);
                 if (refusal.Code == RefusalCode.DuplicateMember)
-                    options.Journal.SameNodeId($"as member {peer} at {connection.Remote} found");
+                    options.Register?.ReportDuplicate($"member {peer} at {connection.Remote} is connected to the other one");
                 options.Register?.Answered(peer, statement: null, holdsCluster: refusal.Code == RefusalCode.HasCluster);
                 return refusal;
             case (FrameStatus.Done, FrameKind.Welcome) when Welcome.Decode(body) is { } welcome:
@@ -155,9 +165,9 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
                 options.Register?.Answered(peer, welcome.Statement, holdsCluster: false);
                 return peer == NodeId.None ? null : Refusal.Of(options.Register?.Judge(peer, welcome.Statement));
             case (FrameStatus.Done, _):
-                return new Refusal("it answered the introduction with something else");
+                return new Refusal("it sent an unexpected response to the handshake");
             default:
-                return new Refusal(FrameReader.Describe(status));
+                return Refusal.Of(status);
         }
     }
 

@@ -27,7 +27,7 @@ internal static class FrameReader
         FrameStatus.UnknownVersion => "it speaks another version of this protocol",
         FrameStatus.WrongCluster => "it belongs to another cluster",
         FrameStatus.TooLarge => "it announced a frame over the limit",
-        FrameStatus.BadChecksum => "the checksum of a frame does not hold",
+        FrameStatus.BadChecksum => "the checksum of a frame does not match",
         FrameStatus.Malformed => "a frame is malformed",
         _ => "it closed the connection",
     };

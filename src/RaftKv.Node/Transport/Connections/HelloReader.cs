@@ -7,19 +7,16 @@ namespace RaftKv.Node.Transport;
 /// <summary>Reads the introduction of a side that connected, and judges it.</summary>
 internal static class HelloReader
 {
-    /// <summary>Why a node is refused that this one does not know.</summary>
-    public static string NoMember(NodeId node) => $"it says it is member {node}, which is no other member here";
-
     /// <summary>Reads the hello; or says in words why it is none.</summary>
-    public static (Handshake? Hello, string? Refused) Read(Connection connection, WireFormat handshake)
+    public static (Handshake? Hello, Refusal? Refused) Read(Connection connection, WireFormat handshake)
     {
         FrameStatus status = FrameReader.Read(connection, handshake, Handshake.BytesMax, out FrameKind kind, out byte[] body);
         if (status != FrameStatus.Done)
-            return (null, FrameReader.Describe(status));
+            return (null, Refusal.Of(status));
         if (kind != FrameKind.Hello)
-            return (null, kind == FrameKind.Refusal ? Refusal.Read(body) : "it did not introduce itself");
+            return (null, new Refusal(kind == FrameKind.Refusal ? Refusal.Read(body) : "it did not send a handshake"));
         Handshake? hello = Handshake.Decode(new ReadOnlySequence<byte>(body));
-        return hello is null ? (null, FrameReader.Describe(FrameStatus.Malformed)) : (hello, null);
+        return hello is null ? (null, Refusal.Of(FrameStatus.Malformed)) : (hello, null);
     }
 
     /// <summary>
@@ -51,18 +48,18 @@ internal static class HelloReader
             return new($"it belongs to cluster {hello.ClusterId}, this is {options.ClusterId}");
         if (hello.VersionMin > WireFormat.VersionMax || hello.VersionMax < WireFormat.VersionMin)
         {
-            return new($"it speaks versions {hello.VersionMin} to {hello.VersionMax} of this protocol, "
+            return new($"it supports versions {hello.VersionMin} to {hello.VersionMax} of this protocol, "
                 + $"this member {WireFormat.VersionMin} to {WireFormat.VersionMax}");
         }
 
         if (hello.Purpose == ConnectionPurpose.Discovery)
-            return options.Discovery is null ? new("it looks for peers, and this member is set up without Peers") : null;
+            return options.Discovery is null ? new("it sent a discovery probe, but this member does not use Peers") : null;
 
         // An operator is no member. Whether he is let in depends on how the connection is secured, and is told after the welcome.
         if (hello.Purpose == ConnectionPurpose.Operator)
             return null;
         if (!hello.Formats.Overlaps(options.Formats))
-            return new($"its build speaks log format {hello.Formats}, this member's {options.Formats}");
+            return new($"its build supports log format {hello.Formats}, this member's {options.Formats}");
         bool asksForMembership = hello.Purpose == ConnectionPurpose.Membership;
         bool isMisdialed = hello.To != options.Self && !(asksForMembership && hello.To == NodeId.None);
 
@@ -76,7 +73,7 @@ internal static class HelloReader
         if (isMisdialed)
             return new($"it looks for member {hello.To}, this is member {options.Self}");
         if (!isPeer(hello.From) && !(asksForMembership && hello.From != options.Self))
-            return new(NoMember(hello.From), RefusalCode.NotAPeer);
+            return new($"it says it is member {hello.From}, which is no other member here", RefusalCode.NotAPeer);
         return Enum.IsDefined(hello.Purpose) ? null : new($"it connects for purpose {(int)hello.Purpose}, which is unknown here");
     }
 }

@@ -16,6 +16,17 @@ internal sealed record Refusal(string Text, RefusalCode Code = RefusalCode.Other
     /// <summary>Whether the other side sent it.</summary>
     public bool IsRemote { get; private init; }
 
+    /// <summary>The text without <see cref="Beginning"/>.</summary>
+    public string Reason => IsRemote ? Text[Beginning.Length..] : Text;
+
+    /// <summary>A frame could not be read.</summary>
+    public static Refusal Of(FrameStatus status) => new(FrameReader.Describe(status), status switch
+    {
+        FrameStatus.WrongCluster => RefusalCode.WrongCluster,
+        FrameStatus.Malformed => RefusalCode.Malformed,
+        _ => RefusalCode.Other,
+    });
+
     /// <summary>A refusal without a code; null for no reason.</summary>
     public static Refusal? Of(string? reason) => reason is null ? null : new Refusal(reason);
 
@@ -54,15 +65,23 @@ internal sealed record Refusal(string Text, RefusalCode Code = RefusalCode.Other
         return new Refusal(text, ReadCode(connection, format) ?? CodeOfRelease(text[Beginning.Length..], self, peer)) { IsRemote = true };
     }
 
-    /// <summary>The code of a text that release 4ad1ca47 or an earlier one sent. These texts are frozen, whatever this build says.</summary>
-    public static RefusalCode CodeOfRelease(string text, NodeId self, NodeId peer) =>
-        text == "it does not speak TLS" ? RefusalCode.TlsRequired
-        : text == "it has another shared secret" ? RefusalCode.WrongSecret
-        : text == $"it says it is member {self}, which is no other member here" ? RefusalCode.NotAPeer
-        : text.StartsWith($"two processes say that they are member {self}, ", StringComparison.Ordinal) ? RefusalCode.DuplicateMember
-        : text.Contains("has an empty data directory and does not belong to the cluster", StringComparison.Ordinal)
-            || text.Contains($"member {peer} holds the data of the cluster", StringComparison.Ordinal) ? RefusalCode.HasCluster
-        : RefusalCode.Other;
+    /// <summary>The code of a text that release 4ad1ca47 or an earlier one sent.</summary>
+    /// <remarks>Those releases also act on these texts, so this build must keep sending them unchanged.</remarks>
+    public static RefusalCode CodeOfRelease(string text, NodeId self, NodeId peer) => text switch
+    {
+        "it does not speak TLS" => RefusalCode.TlsRequired,
+        "it has another shared secret" => RefusalCode.WrongSecret,
+        "it belongs to another cluster" => RefusalCode.WrongCluster,
+        "a frame is malformed" => RefusalCode.Malformed,
+        "it did not show that it knows the shared secret" => RefusalCode.SecretMissing,
+        "it serves no operators on this port" => RefusalCode.OperatorsNotServed,
+        "its cluster has neither a shared secret nor certificates, so it serves no operators" => RefusalCode.Unsecured,
+        _ when text == $"it says it is member {self}, which is no other member here" => RefusalCode.NotAPeer,
+        _ when text.StartsWith($"two processes say that they are member {self}, ", StringComparison.Ordinal) => RefusalCode.DuplicateMember,
+        _ when text.Contains("has an empty data directory and does not belong to the cluster", StringComparison.Ordinal)
+            || text.Contains($"member {peer} holds the data of the cluster", StringComparison.Ordinal) => RefusalCode.HasCluster,
+        _ => RefusalCode.Other,
+    };
 
     private static RefusalCode? ReadCode(Connection connection, WireFormat format)
     {

@@ -20,4 +20,28 @@ internal enum RefusalCode : byte
 
     /// <summary>The refusing node has a cluster that the dialer, which may be empty, does not belong to. The dialer must not bootstrap one.</summary>
     HasCluster = 5,
+
+    /// <summary>The frame has the tag of another cluster name.</summary>
+    WrongCluster = 6,
+
+    /// <summary>The frame cannot be decoded.</summary>
+    Malformed = 7,
+
+    /// <summary>Something else arrived in place of the proof of the shared secret.</summary>
+    SecretMissing = 8,
+
+    /// <summary>The member serves no operators on this port.</summary>
+    OperatorsNotServed = 9,
+
+    /// <summary>The member serves no operators, because its cluster has no credentials to check.</summary>
+    Unsecured = 10,
+
+    /// <summary>The TLS handshake failed. This code and the following ones are the dialer's own findings.</summary>
+    TlsFailed = 128,
+
+    /// <summary>The other side accepted the connection, and did not finish the handshake in time.</summary>
+    NoResponse = 129,
+
+    /// <summary>The other side claims to be of an earlier release, and has not proved the secret yet (<see cref="PlainProofs"/>).</summary>
+    ProofWithheld = 130,
 }

@@ -13,16 +13,15 @@ namespace RaftKv.Node.Transport;
 /// </remarks>
 internal sealed class SecretHandshake(TcpTransportOptions options)
 {
-    /// <summary>Why a proof is refused. Whoever is told so may try his previous secret.</summary>
-    public const string Another = "it has another shared secret";
-
-    public const string NotShown = "it did not show that it knows the shared secret";
-    public const string NotAsked = "it does not ask for the shared secret";
-
-    public const string Withheld = "it claims to run an earlier release, and gets that release's weaker proof of the shared secret only after "
-        + "such a member has connected to this one";
-
+    private const string Another = "it has another shared secret";
     private const int PartBytes = 32;
+
+    private static readonly Refusal NotShown = new("it did not show that it knows the shared secret", RefusalCode.SecretMissing);
+    private static readonly Refusal NotAsked = new("it does not ask for the shared secret", RefusalCode.SecretMissing);
+
+    private static readonly Refusal Withheld = new(
+        "it claims to run an earlier release, and gets that release's weaker proof of the shared secret only after such a member has connected to "
+        + "this one", RefusalCode.ProofWithheld);
 
     // The present one first.
     private readonly SecretKey[] _keys = options.SharedSecret is null
@@ -55,7 +54,7 @@ internal sealed class SecretHandshake(TcpTransportOptions options)
         bool isStretched = theirs.AsSpan().EndsWith(Stretches);
         IEnumerable<byte[]> keys = _keys.SelectMany(key => isStretched ? [key.Stretched] : SecretForms.Of(key.Plain));
         if (!TryTake(connection, out byte[] proof))
-            return new Refusal(NotShown);
+            return NotShown;
         if (keys.FirstOrDefault(key => Proves(proof, key, Connecting, covered)) is not { } known)
             return new Refusal(Another, RefusalCode.WrongSecret);
         connection.HasPlainProof = !isStretched;
@@ -74,25 +73,25 @@ internal sealed class SecretHandshake(TcpTransportOptions options)
             return RefusalOr(connection, NotAsked, waits: true);
         bool isStretched = theirs.AsSpan().EndsWith(Stretches);
         if (!isStretched && !options.PlainProofs.AreAllowed(purpose))
-            return new Refusal(Withheld);
+            return Withheld;
         byte[] key = isStretched ? _keys[byPrevious ? 1 : 0].Stretched : _keys[byPrevious ? 1 : 0].Plain;
         byte[] covered = [.. own, .. theirs, .. connection.ChannelBinding];
         Send(connection, Prove(key, Connecting, covered));
         if (!TryTake(connection, out byte[] proof))
             return RefusalOr(connection, NotShown, waits: true);
         connection.HasPlainProof = !isStretched;
-        return Proves(proof, key, Accepting, covered) ? null : new Refusal(Another);
+        return Proves(proof, key, Accepting, covered) ? null : new Refusal(Another, RefusalCode.WrongSecret);
     }
 
     private static byte[] Nonce() => [.. RandomNumberGenerator.GetBytes(PartBytes - Stretches.Length), .. Stretches];
 
-    private Refusal RefusalOr(Connection connection, string otherwise, bool waits)
+    private Refusal RefusalOr(Connection connection, Refusal otherwise, bool waits)
     {
         if (!waits && connection.Arrived.All.Length < Frame.HeaderBytes)
-            return new Refusal(otherwise);
+            return otherwise;
         WireFormat handshake = WireFormat.OfHandshake(options.ClusterId);
         FrameStatus status = FrameReader.Read(connection, handshake, Handshake.BytesMax, out FrameKind kind, out byte[] body);
-        return status != FrameStatus.Done || kind != FrameKind.Refusal ? new Refusal(otherwise)
+        return status != FrameStatus.Done || kind != FrameKind.Refusal ? otherwise
             : waits ? Refusal.Receive(connection, handshake, body, options.Self, NodeId.None)
             : new Refusal(Refusal.Read(body));
     }

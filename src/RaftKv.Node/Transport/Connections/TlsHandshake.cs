@@ -15,12 +15,6 @@ namespace RaftKv.Node.Transport;
 [SuppressMessage("Security", "CA5359", Justification = "The callback keeps its verdict, and Authenticate refuses by it.")]
 internal sealed class TlsHandshake(TcpTransportOptions options)
 {
-    /// <summary>Why a plain connection is refused. Whoever is told so may try again with TLS.</summary>
-    public const string Missing = "it does not speak TLS";
-
-    /// <summary>How the reason begins when TLS itself did not come about.</summary>
-    public const string Failed = "the TLS handshake failed";
-
     private const byte HandshakeRecord = 22;
 
     // Where the platform lacks TLS 1.3, asking for it fails every connection. Two members that have it agree on it.
@@ -35,8 +29,8 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
     /// <summary>Whether an address must not be dialed without TLS.</summary>
     public bool IsRequiredTo(EndPoint address) => options.Certificates?.RequiresTlsTo(address) ?? options.EncryptsBySecret;
 
-    /// <summary>Secures a connection that was accepted, if it begins with TLS; returns why it was refused, in words, or null.</summary>
-    public string? Accept(Connection connection, EndPoint listener)
+    /// <summary>Secures a connection that was accepted, if it begins with TLS; returns why it was refused, or null.</summary>
+    public Refusal? Accept(Connection connection, EndPoint listener)
     {
         if (!IsPossible)
             return null;
@@ -44,12 +38,14 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
         if (first != HandshakeRecord)
         {
             bool isRequired = options.Certificates?.RequiresTlsAt(listener) ?? options.EncryptsBySecret;
-            return !isRequired ? null : first is null ? FrameReader.Describe(FrameStatus.NeedMore) : Missing;
+            return !isRequired ? null
+                : first is null ? Refusal.Of(FrameStatus.NeedMore)
+                : new Refusal("it does not speak TLS", RefusalCode.TlsRequired);
         }
         if (options.Certificates is not { } source)
             return Attempt(() => SecretTls.Accept(connection, _protocols));
         if (Certificates(source.Current, out string? unusable) is not var (context, policy, acceptsUnnamed))
-            return unusable;
+            return Refusal.Of(unusable);
         Verdict verdict = new(source, connection.Remote, wasDialed: false);
         SslServerAuthenticationOptions tls = new()
         {
@@ -65,13 +61,13 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
         return Authenticate(connection, verdict, acceptsUnnamed, stream => stream.AuthenticateAsServer(tls));
     }
 
-    /// <summary>Secures a connection to a member, or to nobody in particular; returns why not, in words, or null.</summary>
-    public string? Connect(Connection connection, NodeId peer, EndPoint address)
+    /// <summary>Secures a connection to a member, or to nobody in particular; returns why not, or null.</summary>
+    public Refusal? Connect(Connection connection, NodeId peer, EndPoint address)
     {
         if (options.Certificates is not { } source)
             return Attempt(() => SecretTls.Connect(connection, _protocols));
         if (Certificates(source.CurrentForDialing, out string? unusable) is not var (context, policy, acceptsUnnamed))
-            return unusable;
+            return Refusal.Of(unusable);
         Verdict verdict = new(source, address, wasDialed: true);
         SslClientAuthenticationOptions tls = new()
         {
@@ -83,8 +79,8 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
             RemoteCertificateValidationCallback = verdict.Judge,
             AllowTlsResume = false,
         };
-        string? refused = Authenticate(connection, verdict, acceptsUnnamed, stream => stream.AuthenticateAsClient(tls));
-        return refused ?? JudgeNames(connection, options, peer);
+        Refusal? refused = Authenticate(connection, verdict, acceptsUnnamed, stream => stream.AuthenticateAsClient(tls));
+        return refused ?? Refusal.Of(JudgeNames(connection, options, peer));
     }
 
     /// <summary>
@@ -102,25 +98,25 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
             string cluster = TransportCertificates.UriOfCluster(clusterId);
             return names.Any(name => name.StartsWith(cluster, StringComparison.Ordinal))
                 ? null
-                : $"its certificate names {found}, nobody of {cluster}";
+                : $"its certificate names {found}, not a member of {cluster}";
         }
         return $"its certificate names {found}, not {TransportCertificates.UriOf(clusterId, member)}";
     }
 
     private static SslProtocols Protocols(TlsPolicy policy) => policy.Protocols == SslProtocols.None ? _protocols : policy.Protocols;
 
-    private static string? Authenticate(Connection connection, Verdict verdict, bool acceptsUnnamed, Action<SslStream> authenticate)
+    private static Refusal? Authenticate(Connection connection, Verdict verdict, bool acceptsUnnamed, Action<SslStream> authenticate)
     {
         SslStream stream = connection.BeginTls();
-        string? failure = Attempt(() => authenticate(stream));
-        if ((failure ?? verdict.Reason) is { } refused)
+        Refusal? failure = Attempt(() => authenticate(stream));
+        if ((failure ?? Refusal.Of(verdict.Reason)) is { } refused)
             return refused;
         List<string> names = NamesOf(stream.RemoteCertificate);
         connection.PeerNames = names.Count == 0 && acceptsUnnamed ? null : names;
         return null;
     }
 
-    private static string? Attempt(Action handshake)
+    private static Refusal? Attempt(Action handshake)
     {
         try
         {
@@ -129,7 +125,7 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
         }
         catch (AuthenticationException e)
         {
-            return $"{Failed}: {e.InnerException?.Message ?? e.Message}";
+            return new Refusal($"the TLS handshake failed: {e.InnerException?.Message ?? e.Message}", RefusalCode.TlsFailed);
         }
     }
 
@@ -149,7 +145,7 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
         }
         catch (Exception e)
         {
-            reason = $"this member has no certificate to show: {e.Message}";
+            reason = $"this member has no usable certificate: {e.Message}";
             return null;
         }
     }
@@ -184,7 +180,7 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
     // What the check of the other side's certificate came to. Host names matter only to a policy.
     private sealed class Verdict(ICertificateSource source, EndPoint? address, bool wasDialed)
     {
-        public string? Reason { get; private set; } = "its certificate was not examined";
+        public string? Reason { get; private set; } = "its certificate was not verified";
 
         public bool Judge(object sender, X509Certificate? certificate, X509Chain? chain, SslPolicyErrors errors)
         {

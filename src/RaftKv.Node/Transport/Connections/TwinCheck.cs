@@ -60,9 +60,9 @@ internal sealed class TwinCheck(TcpTransportOptions options, Connector connector
     /// <summary>Waits for what another member found when it asked who is here: nothing, if it was only this process that came anew.</summary>
     public void Listen(Connection connection, Handshake hello)
     {
-        using Deadline patience = new Deadline(options.Clock, connection, options.HandshakeTimeout, "nothing was found in time").Start();
+        using Deadline patience = new Deadline(options.Clock, connection, options.HandshakeTimeout, "the duplicate check timed out").Start();
         FrameStatus status = FrameReader.Read(connection, connection.Format, Handshake.BytesMax, out FrameKind kind, out _);
         if ((status, kind) == (FrameStatus.Done, FrameKind.Statement))
-            options.Journal.SameNodeId($"as member {hello.From} found: it connects from {ConnectionJournal.HostOf(hello.Address)}");
+            options.Register?.ReportDuplicate($"the other one connects to member {hello.From} from {ConnectionJournal.HostOf(hello.Address)}");
     }
 }

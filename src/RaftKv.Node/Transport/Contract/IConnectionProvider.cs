@@ -3,18 +3,20 @@ using System.Net;
 namespace RaftKv.Node.Transport;
 
 /// <summary>
-/// Gives a member duplex streams to the others, in place of TCP (<see cref="RaftNodeOptions.Connections"/>). The member does all the rest over
-/// them: authentication, TLS, joining, discovery, repair and state transfer.
+/// Provides duplex streams between members instead of TCP (<see cref="RaftNodeOptions.Connections"/>). The member handles everything else over them:
+/// authentication, TLS, joining, discovery, repair and snapshots.
 /// </summary>
 /// <remarks>
-/// Both methods and the streams are called on the thread pool. What they throw ends one connection and is logged; what hangs is given up. The
-/// member then connects anew.
+/// Both methods and the streams are called on the thread pool. An exception closes one connection and is logged, and a call that hangs is abandoned.
+/// The member then reconnects.
 /// </remarks>
 public interface IConnectionProvider
 {
-    /// <summary>Opens a stream whose other end <see cref="AcceptAsync"/> returns at an address. Called for several addresses at once.</summary>
-    /// <param name="address">A member's address from the options or the cluster. Its meaning is the provider's.</param>
-    /// <param name="cancellationToken">Gives the attempt up. It does not concern a stream that was returned.</param>
+    /// <summary>
+    /// Opens a stream to an address, where <see cref="AcceptAsync"/> returns the other end. Called concurrently for different addresses.
+    /// </summary>
+    /// <param name="address">A member's address from the options or the cluster. The provider defines its meaning.</param>
+    /// <param name="cancellationToken">Cancels the attempt. It does not affect a stream that was already returned.</param>
     ValueTask<MemberConnection> DialAsync(EndPoint address, CancellationToken cancellationToken);
 
     /// <summary>Waits for the next stream that another member has dialed. Called again as soon as it returns.</summary>

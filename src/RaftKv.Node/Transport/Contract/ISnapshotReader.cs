@@ -1,18 +1,18 @@
 namespace RaftKv.Node.Transport;
 
-/// <summary>One opened state, which does not change while it is open. Used by one thread at a time.</summary>
+/// <summary>A snapshot that does not change while it is open. Used by one thread at a time.</summary>
 /// <remarks>
-/// Whoever sends it keeps it open for a bounded time after a connection broke, so that the other side can go on where it was. What
-/// it pins (pages, files) stays pinned until it is disposed of.
+/// After a connection breaks, the sender keeps the snapshot open for a limited time, so that the transfer can resume. Its pages and files stay pinned
+/// until it is disposed.
 /// </remarks>
 public interface ISnapshotReader : IDisposable
 {
-    /// <summary>What it is.</summary>
+    /// <summary>The snapshot's metadata.</summary>
     SnapshotDescription Description { get; }
 
-    /// <summary>Reads from an offset, which is where the last call ended, or where an earlier one began.</summary>
+    /// <summary>Reads at an offset, which is where the last read ended or an earlier one began.</summary>
     /// <param name="offset">Bytes from the beginning.</param>
-    /// <param name="destination">Filled whole, unless the end comes first.</param>
-    /// <returns>How many bytes were read; fewer than asked for, down to 0, only at the end.</returns>
+    /// <param name="destination">The buffer. Fill it completely, unless the snapshot ends first.</param>
+    /// <returns>The number of bytes read. It is less than requested only at the end.</returns>
     int Read(long offset, Span<byte> destination);
 }

@@ -1,36 +1,35 @@
 namespace RaftKv.Node.Transport;
 
 /// <summary>
-/// Takes a state that is fetched from another member. One task at a time calls it; the calls may block on the disk. An exception
-/// from any of them ends the fetch with <see cref="Abort"/>.
+/// Receives a snapshot from another member. Called by one task at a time, and may block on the disk. If a method throws, the fetch ends with
+/// <see cref="Abort"/>.
 /// </summary>
 public interface ISnapshotSink
 {
-    /// <summary>What is still there of an earlier fetch; null when there is nothing. Asked once, before anything else.</summary>
+    /// <summary>The part that remains of an earlier fetch, or null. Read once, before any other call.</summary>
     SnapshotHolding? Held { get; }
 
-    /// <summary>Reads held bytes back, to check them against the sender's. Called in ascending order before the first <see cref="Begin"/>.</summary>
+    /// <summary>Reads held bytes, to verify them against the sender's. Called in ascending order before the first <see cref="Begin"/>.</summary>
     /// <param name="offset">Bytes from the beginning.</param>
-    /// <param name="destination">To be filled whole; lies within what is held.</param>
+    /// <param name="destination">The buffer to fill completely. The range lies within the held bytes.</param>
     void ReadBack(long offset, Span<byte> destination);
 
-    /// <summary>A connection begins to deliver a state. Called again for each connection that takes the place of a broken one.</summary>
-    /// <param name="description">What is coming.</param>
+    /// <summary>Starts or resumes a snapshot. Called again after each reconnection.</summary>
+    /// <param name="description">The snapshot's metadata.</param>
     /// <param name="offset">
-    /// Where it begins, in bytes: 0, and all that was taken before is void; or a place within what is held, which has the same
-    /// identity: what lies beyond it is void.
+    /// Where the transfer starts, in bytes. Discard everything from this offset on. It is above 0 only if the held bytes belong to the same snapshot.
     /// </param>
     void Begin(SnapshotDescription description, long offset);
 
-    /// <summary>Takes the next bytes. Their checksum has been verified.</summary>
-    /// <param name="offset">Bytes from the beginning; always the end of what is held.</param>
-    /// <param name="bytes">Valid until the call returns. At most half a mebibyte; a good moment to report progress.</param>
+    /// <summary>Receives the next bytes, whose checksum has been verified.</summary>
+    /// <param name="offset">The offset in the snapshot, which is always the end of the held bytes.</param>
+    /// <param name="bytes">At most 512 KiB. Valid until the call returns.</param>
     void Write(long offset, ReadOnlySpan<byte> bytes);
 
-    /// <summary>Everything has arrived, and its length and checksum are those of the sender's state. Nothing follows.</summary>
+    /// <summary>The whole snapshot has arrived, and its length and checksum are verified. No call follows.</summary>
     void Complete();
 
-    /// <summary>The fetch has ended without success. What was taken may be kept for the next one. Nothing follows.</summary>
-    /// <param name="reason">Why, in words.</param>
+    /// <summary>The fetch has failed. The received bytes may be kept for the next one. No call follows.</summary>
+    /// <param name="reason">The reason, for the log.</param>
     void Abort(string reason);
 }

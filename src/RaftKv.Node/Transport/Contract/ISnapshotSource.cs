@@ -2,13 +2,13 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>Opens this node's state for members that fall too far behind. Called from connections' tasks, several at a time.</summary>
+/// <summary>Opens snapshots of this node for members that are far behind. Called concurrently.</summary>
 public interface ISnapshotSource
 {
-    /// <summary>Opens the newest state of a group.</summary>
-    /// <param name="group">The group; it may be one that this node does not carry.</param>
-    /// <param name="atLeast">The state must include this position.</param>
-    /// <returns>The opened state, which the caller disposes of; null when this node has none that includes the position.</returns>
-    /// <remarks>An exception refuses the one who asked, with its message; nothing else comes of it.</remarks>
+    /// <summary>Opens the newest snapshot of a group.</summary>
+    /// <param name="group">The group, which may not be running on this node.</param>
+    /// <param name="atLeast">The position that the snapshot must include.</param>
+    /// <returns>The snapshot, or null if this node has none that includes the position. The caller disposes of it.</returns>
+    /// <remarks>An exception only rejects the request, with the exception's message.</remarks>
     ISnapshotReader? Open(GroupId group, LogPosition atLeast);
 }

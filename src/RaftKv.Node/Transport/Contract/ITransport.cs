@@ -7,63 +7,58 @@ using RaftKv.Raft.Messages;
 namespace RaftKv.Node.Transport;
 
 /// <summary>
-/// Carries messages to the other members. It may drop, delay, duplicate or reorder, and never blocks: the protocol repeats what
-/// is lost. What arrives goes to an <see cref="ITransportReceiver"/>. Every call may come from any thread.
+/// Sends messages to the other members. It may drop, delay, duplicate or reorder them, because Raft resends what is lost. It must never block, and
+/// must be thread-safe. Incoming messages go to an <see cref="ITransportReceiver"/>.
 /// </summary>
 /// <remarks>One transport serves all groups of a process: there is one connection for each peer, and each message names its group.</remarks>
 public interface ITransport
 {
-    /// <summary>Whether messages, their entries and payloads may be read here after <see cref="Send"/> has returned.</summary>
-    /// <value>Default true. When false, whoever made them may use their memory again.</value>
+    /// <summary>Whether the transport reads messages, their entries or their payloads after <see cref="Send"/> has returned.</summary>
+    /// <value>Default true. If false, the caller may reuse their memory.</value>
     bool KeepsMessages => true;
 
-    /// <summary>Sends one message to the member it names; it may wait for <see cref="Flush"/>. To anyone but a peer it is dropped.</summary>
-    /// <param name="message">The message; immutable, and may be kept until it is sent where <see cref="KeepsMessages"/> says so.</param>
+    /// <summary>Sends a message to its recipient, at the latest on <see cref="Flush"/>. A message to a node that is not a peer is dropped.</summary>
+    /// <param name="message">The message, which is immutable. It may be kept only if <see cref="KeepsMessages"/> is true.</param>
     void Send(Message message);
 
-    /// <summary>Tells every peer how far this node has applied a group's log durably. Only the latest value matters.</summary>
+    /// <summary>Notifies every peer of how far this node has durably applied a group's log. Only the latest value matters.</summary>
     /// <param name="group">The group.</param>
     /// <param name="applied">Entries up to here are committed, durable and applied on this node.</param>
     void Announce(GroupId group, LogIndex applied);
 
-    /// <summary>
-    /// The log formats that peers speak, each by its own word on a connection that stands. Whoever is not named is not connected, or has
-    /// not said it.
-    /// </summary>
-    /// <value>Another object whenever it changes, and one that is not changed any more. Default empty.</value>
+    /// <summary>The log formats that each connected peer has reported. Other peers are not included.</summary>
+    /// <value>An immutable dictionary, which is replaced on each change. Default empty.</value>
     IReadOnlyDictionary<NodeId, LogFormatRange> PeerFormats => FrozenDictionary<NodeId, LogFormatRange>.Empty;
 
-    /// <summary>Lets everything sent so far leave. Called after each round of work, by whoever sent.</summary>
+    /// <summary>Sends everything that is queued. Called after each round of work.</summary>
     void Flush();
 
     /// <summary>
-    /// Replaces the peers. Connections with members that are no longer among them close, both ways, and what waits for them is
-    /// dropped; a member with another address is connected anew; the others notice nothing.
+    /// Replaces the list of peers. Connections to and from removed peers are closed, and their queued messages are dropped. A peer with a new address
+    /// is reconnected. Other connections are not affected.
     /// </summary>
-    /// <param name="peers">The other members with their addresses, and this node's own, which it tells those it connects to.</param>
+    /// <param name="peers">The addresses of the other members, and the address that this node advertises.</param>
     void UpdatePeers(IReadOnlyDictionary<NodeId, EndPoint> peers);
 
-    /// <summary>Tells one peer who belongs to a group; it may be lost. Only the latest notice about a group matters.</summary>
+    /// <summary>Sends a group's membership to one peer. It may be lost. Only the latest notice for a group matters.</summary>
     /// <param name="to">The peer.</param>
-    /// <param name="notice">What it is told.</param>
+    /// <param name="notice">The notice.</param>
     void SendMembers(NodeId to, MemberNotice notice);
 
-    /// <summary>
-    /// Tells one peer something about the mending of a damaged log; it may be lost. Of each kind only the latest about a group matters.
-    /// </summary>
+    /// <summary>Sends a notice about a log repair to one peer. It may be lost. Only the latest notice of each kind for a group matters.</summary>
     /// <param name="to">The peer.</param>
-    /// <param name="notice">What it is told.</param>
+    /// <param name="notice">The notice.</param>
     void SendRepair(NodeId to, RepairNotice notice);
 
     /// <summary>
-    /// Tells one peer what this member, or the majority, holds of a slice of the state; it may be lost. Of each kind only the latest about a
-    /// group matters.
+    /// Sends the digest of a slice, or the majority's verdict on it, to one peer. It may be lost. Only the latest notice of each kind for a group
+    /// matters.
     /// </summary>
     /// <param name="to">The peer.</param>
-    /// <param name="notice">What it is told.</param>
+    /// <param name="notice">The notice.</param>
     void SendAttestation(NodeId to, AttestationNotice notice);
 
-    /// <summary>Sends one peer what the layer above the node has for it; it may be lost.</summary>
+    /// <summary>Sends a datagram to one peer. It may be lost.</summary>
     /// <param name="to">The peer.</param>
     /// <param name="group">The group.</param>
     /// <param name="datagram">The bytes, at most <see cref="IRaftNode.DatagramBytesMax"/>; kept until they are sent.</param>
@@ -73,19 +68,19 @@ public interface ITransport
     }
 
     /// <summary>
-    /// Begins to fetch a group's state from another member, on a connection of its own. The sink hears how it goes, from other
-    /// threads: it ends with <see cref="ISnapshotSink.Complete"/> or <see cref="ISnapshotSink.Abort"/>.
+    /// Starts to fetch a group's snapshot from another member, on a separate connection. The sink is called from other threads, and last with
+    /// <see cref="ISnapshotSink.Complete"/> or <see cref="ISnapshotSink.Abort"/>.
     /// </summary>
-    /// <param name="group">The group. A fetch for it that is under way is given up first.</param>
-    /// <param name="order">Whom to fetch from, and what the state must include.</param>
-    /// <param name="sink">Takes the state.</param>
+    /// <param name="group">The group. A fetch that is in flight for it is cancelled first.</param>
+    /// <param name="order">The member to fetch from, and the position that the snapshot must include.</param>
+    /// <param name="sink">Receives the snapshot.</param>
     /// <remarks>
-    /// A connection that breaks is opened again and goes on where the last one ended. The fetch is given up when no byte has come for
-    /// the transport's time-out, when the other member refuses, or when the sink throws.
+    /// A broken connection is reopened, and the transfer resumes. The fetch fails if nothing arrives within the transport's timeout, the other member
+    /// rejects it, or the sink throws.
     /// </remarks>
     void FetchSnapshot(GroupId group, SnapshotOrder order, ISnapshotSink sink);
 
-    /// <summary>Gives up the fetch for a group, if one is under way; its sink hears of it before long.</summary>
+    /// <summary>Cancels a group's fetch, if one is in flight. Its sink is notified shortly afterwards.</summary>
     /// <param name="group">The group.</param>
     void StopFetching(GroupId group);
 }

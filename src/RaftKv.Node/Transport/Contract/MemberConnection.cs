@@ -2,18 +2,18 @@ using System.Net;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>One end of a connection between two members, as an <see cref="IConnectionProvider"/> gives it.</summary>
-/// <param name="stream">The bytes.</param>
+/// <summary>One end of a connection between two members, from an <see cref="IConnectionProvider"/>.</summary>
+/// <param name="stream">The duplex stream.</param>
 public sealed class MemberConnection(Stream stream)
 {
-    /// <summary>Carries bytes in order, both ways at once. The member reads, writes and flushes asynchronously, and disposes of it.</summary>
+    /// <summary>The ordered, full-duplex stream. The member reads, writes and flushes it asynchronously, and disposes of it.</summary>
     public Stream Stream { get; } = stream ?? throw new ArgumentNullException(nameof(stream));
 
-    /// <summary>Where the other side is, for the log.</summary>
+    /// <summary>The address of the other side, for the log.</summary>
     /// <value>Default null: unknown, or the address that was dialed.</value>
     public EndPoint? RemoteAddress { get; init; }
 
-    /// <summary>At which address the other side can dial this member.</summary>
+    /// <summary>The address at which the other side can dial this member.</summary>
     /// <value>Default null. Needed with <see cref="RaftNodeOptions.Peers"/> unless <see cref="RaftNodeOptions.Address"/> is set.</value>
     public EndPoint? OwnAddress { get; init; }
 }

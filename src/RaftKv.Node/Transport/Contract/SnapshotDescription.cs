@@ -3,20 +3,20 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>What a state is that one member sends and another takes.</summary>
+/// <summary>The metadata of a snapshot that one member sends to another.</summary>
 public sealed class SnapshotDescription
 {
-    /// <summary>Tells states apart: two that have the same identity are equal byte for byte, whoever sends them.</summary>
-    /// <value>Any number; one drawn at random when the state is opened will do.</value>
+    /// <summary>Identifies the snapshot. Snapshots with the same ID must be identical byte for byte, even from different senders.</summary>
+    /// <value>Any number, such as a random one that is chosen when the snapshot is opened.</value>
     public required long Id { get; init; }
 
-    /// <summary>The last entry of the log that the state includes.</summary>
+    /// <summary>The last log entry that the snapshot includes.</summary>
     public required LogPosition Position { get; init; }
 
-    /// <summary>The configuration that was in effect there.</summary>
+    /// <summary>The configuration that was in effect at that entry.</summary>
     public required Configuration Configuration { get; init; }
 
-    /// <summary>How long the state is.</summary>
-    /// <value>Bytes; null when that is not known before its end.</value>
+    /// <summary>The snapshot's size.</summary>
+    /// <value>Bytes; null if the size is unknown until the end.</value>
     public long? Length { get; init; }
 }

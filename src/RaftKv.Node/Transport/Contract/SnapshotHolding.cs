@@ -1,6 +1,6 @@
 namespace RaftKv.Node.Transport;
 
-/// <summary>The beginning of a state, left by a fetch that did not end.</summary>
-/// <param name="Id">The state's <see cref="SnapshotDescription.Id"/>.</param>
-/// <param name="Bytes">How many bytes of it are there; 0 or more.</param>
+/// <summary>The part of a snapshot that an incomplete fetch has left.</summary>
+/// <param name="Id">The snapshot's <see cref="SnapshotDescription.Id"/>.</param>
+/// <param name="Bytes">How many bytes are held; 0 or more.</param>
 public readonly record struct SnapshotHolding(long Id, long Bytes);

@@ -3,29 +3,27 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>What a transport of one's own is opened with (<see cref="RaftNodeOptions.OpenTransport"/>).</summary>
+/// <summary>The arguments for opening a custom transport (<see cref="RaftNodeOptions.OpenTransport"/>).</summary>
 public sealed class TransportSetup
 {
-    /// <summary>This member.</summary>
+    /// <summary>This member's ID.</summary>
     public required NodeId NodeId { get; init; }
 
-    /// <summary>The cluster. What comes from another one must not reach the <see cref="Receiver"/>.</summary>
+    /// <summary>The cluster's name. Messages from other clusters must not reach the <see cref="Receiver"/>.</summary>
     public required string ClusterId { get; init; }
 
-    /// <summary>The log formats that this build speaks; the others are to be told, for <see cref="ITransport.PeerFormats"/>.</summary>
+    /// <summary>The log formats that this build supports. Report them to the peers, for their <see cref="ITransport.PeerFormats"/>.</summary>
     public required LogFormatRange Formats { get; init; }
 
-    /// <summary>
-    /// The members with their addresses, as the options name them. <see cref="ITransport.UpdatePeers"/> tells who belongs to the cluster later.
-    /// </summary>
+    /// <summary>The members from the options, with their addresses. <see cref="ITransport.UpdatePeers"/> reports later changes.</summary>
     public required IReadOnlyDictionary<NodeId, EndPoint> Members { get; init; }
 
-    /// <summary>Takes what arrives, from now on.</summary>
+    /// <summary>Receives incoming messages. It is ready for use immediately.</summary>
     public required ITransportReceiver Receiver { get; init; }
 
-    /// <summary>Gives this member's state, for others that ask for it by <see cref="ITransport.FetchSnapshot"/>.</summary>
+    /// <summary>Opens this member's snapshots, for peers that call <see cref="ITransport.FetchSnapshot"/>.</summary>
     public required ISnapshotSource Snapshots { get; init; }
 
-    /// <summary>The clock that the node goes by.</summary>
+    /// <summary>The node's clock.</summary>
     public required TimeProvider Time { get; init; }
 }

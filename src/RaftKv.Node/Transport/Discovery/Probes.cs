@@ -8,7 +8,7 @@ namespace RaftKv.Node.Transport;
 /// <summary>Both sides of a probe: one connection, on which each side says what it is. Neither need know the other.</summary>
 internal sealed class Probes(TcpTransportOptions options, Connector connector)
 {
-    private const string Silent = "it did not answer in time";
+    private const string Silent = "it did not respond in time";
 
     /// <summary>Asks whoever is at an address; never throws for what the network or the other side does.</summary>
     /// <returns>The answer with this node's address on that connection; or no answer, and why in words.</returns>
@@ -66,5 +66,5 @@ internal sealed class Probes(TcpTransportOptions options, Connector connector)
 
     private string OwnAddress(Connection connection) => options.Address.Length > 0 ? options.Address
         : connection.Own is { } own && MemberEndPoint.IsValid(own) ? MemberEndPoint.Format(own)
-        : throw new IOException("this replica does not know where it is reached: set Address, or OwnAddress of its connections");
+        : throw new IOException("this replica does not know its own address: set Address, or OwnAddress on its connections");
 }

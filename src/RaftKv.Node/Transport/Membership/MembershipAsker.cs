@@ -7,7 +7,7 @@ namespace RaftKv.Node.Transport;
 /// <summary>Asks another member for a change of membership, on a connection of its own.</summary>
 internal sealed class MembershipAsker(Connector connector)
 {
-    private const string Silent = "it did not answer in time";
+    private const string Silent = "it did not respond in time";
 
     /// <summary>Asks; never throws for what the network or the other side does.</summary>
     /// <param name="member">Whom to ask; nobody for whoever is there.</param>
@@ -19,9 +19,9 @@ internal sealed class MembershipAsker(Connector connector)
         bool wasSent = false;
         try
         {
-            (Connection? connection, string reason) = connector.Connect(member, address, ConnectionPurpose.Membership, token);
+            (Connection? connection, Refusal? refusal) = connector.TryConnect(member, address, ConnectionPurpose.Membership, token);
             if (connection is null)
-                return new MembershipReply(null, WasSent: false, reason);
+                return new MembershipReply(null, WasSent: false, refusal!.Text) { Code = refusal.Code };
             using Connection owned = connection;
             using CancellationTokenRegistration end = token.UnsafeRegister(static late => ((Connection)late!).Close(Silent), connection);
             FrameBuffer frames = new(connection.Format);

@@ -23,7 +23,7 @@ internal sealed class MembershipServer(TcpTransportOptions options)
         try
         {
             return Interlocked.Increment(ref _atOnce) > AtOnceMax
-                ? Refuse(connection, "too many ask for changes of membership at a time")
+                ? Refuse(connection, "too many membership requests are in flight")
                 : Answer(connection, from, isPeer, stopping);
         }
         finally
@@ -37,16 +37,16 @@ internal sealed class MembershipServer(TcpTransportOptions options)
         FrameStatus status;
         FrameKind kind;
         byte[] body;
-        using (new Deadline(options.Clock, connection, options.HandshakeTimeout, "it asked nothing in time").Start())
+        using (new Deadline(options.Clock, connection, options.HandshakeTimeout, "it sent no request in time").Start())
             status = FrameReader.Read(connection, connection.Format, MembershipRequest.BytesMax, out kind, out body);
         if (status != FrameStatus.Done)
             return FrameReader.Describe(status);
         if (kind != FrameKind.MembershipRequest || MembershipRequest.Decode(body) is not { } request)
             return FrameReader.Describe(FrameStatus.Malformed);
         if (!isPeer && !request.Change.IsLookup && !request.Change.IsAdditionOf(from))
-            return Refuse(connection, "it is no member and may ask for its own addition only");
+            return Refuse(connection, "it is not a member, and may only request to be added itself");
         if (options.Membership is not { } desk)
-            return Refuse(connection, "no group is carried here");
+            return Refuse(connection, "no group runs here");
         NodeLog.ChangeAsked(options.Logger, options.Self, request.Group, from, request.Change.ToString());
         Task<MembershipAnswer> answering = desk.ChangeAsync(request);
         answering.Wait(stopping);

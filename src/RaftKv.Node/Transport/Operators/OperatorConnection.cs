@@ -1,4 +1,5 @@
 using System.Net.Sockets;
+using RaftKv.Raft;
 
 namespace RaftKv.Node.Transport;
 
@@ -16,16 +17,19 @@ internal sealed class OperatorConnection : IOperatorConnection
     public OperatorConnection(Connection connection, string remote, TimeProvider time, TimeSpan patience, CancellationToken cancellationToken)
     {
         (_connection, Remote, _frames) = (connection, remote, new FrameBuffer(connection.Format));
-        _deadline = new Deadline(time, connection, patience, "it did not answer in time");
-        _cancellation = cancellationToken.UnsafeRegister(static open => ((Connection)open!).Close("it was given up"), connection);
+        _deadline = new Deadline(time, connection, patience, "it did not respond in time");
+        _cancellation = cancellationToken.UnsafeRegister(static open => ((Connection)open!).Close("the request was cancelled"), connection);
     }
 
     public string Remote { get; }
 
+    /// <summary>Why the other side refused this one; null until <see cref="Receive"/> has thrown for that reason.</summary>
+    public Refusal? Refusal { get; private set; }
+
     public void Send(ReadOnlySpan<byte> message)
     {
         if (message.Length > MessageBytesMax)
-            throw new IOException($"a message has at most {MessageBytesMax} bytes");
+            throw new IOException($"the message exceeds the limit of {MessageBytesMax} bytes");
         _frames.Clear();
         _frames.Add(FrameKind.Operation, message);
         InTime(() =>
@@ -39,7 +43,8 @@ internal sealed class OperatorConnection : IOperatorConnection
         (FrameReader.Read(_connection, _connection.Format, MessageBytesMax, out FrameKind kind, out byte[] body), kind) switch
         {
             (FrameStatus.Done, FrameKind.Operation) => body,
-            (FrameStatus.Done, FrameKind.Refusal) => throw new IOException(Refusal.Read(body)),
+            (FrameStatus.Done, FrameKind.Refusal) =>
+                throw new IOException((Refusal = Refusal.Receive(_connection, _connection.Format, body, NodeId.None, NodeId.None)).Text),
             (FrameStatus.Done, _) => throw new IOException(FrameReader.Describe(FrameStatus.Malformed)),
             (var status, _) => throw new IOException(FrameReader.Describe(status)),
         });

@@ -3,9 +3,6 @@ namespace RaftKv.Node.Transport;
 /// <summary>Lets in operators who have shown what a member shows, and hands them to the layer above the node.</summary>
 internal sealed class OperatorServer(TcpTransportOptions options)
 {
-    public const string NotServed = "it serves no operators on this port";
-    public const string Unsecured = "its cluster has neither a shared secret nor certificates, so it serves no operators";
-
     // Each takes a thread.
     private const int AtOnceMax = 16;
 
@@ -20,13 +17,13 @@ internal sealed class OperatorServer(TcpTransportOptions options)
         try
         {
             OperatorHandler? handler = options.Operators?.Invoke();
-            string? refused = Interlocked.Increment(ref _atOnce) > AtOnceMax ? "it serves too many operators at a time"
-                : handler is null ? NotServed
+            Refusal? refused = Interlocked.Increment(ref _atOnce) > AtOnceMax ? new("too many operators are connected")
+                : handler is null ? new("it serves no operators on this port", RefusalCode.OperatorsNotServed)
                 : Distrust(connection);
             if (refused is not null)
             {
-                Refusal.Send(connection, connection.Format, refused);
-                return refused;
+                Refusal.Send(connection, connection.Format, refused.Text, refused.Code);
+                return refused.Text;
             }
             using OperatorConnection admitted = new(connection, remote, options.Clock, Patience, stopping);
             admitted.Send([]);
@@ -42,8 +39,9 @@ internal sealed class OperatorServer(TcpTransportOptions options)
 
     // The handshakes have checked the secret if there is one, and the certificate if there is TLS. Without TLS the proof of the secret
     // would not cover the requests that follow it.
-    private string? Distrust(Connection connection) =>
-        options.SharedSecret is null && options.Certificates is not { TrustsAnybody: false } ? Unsecured
+    private Refusal? Distrust(Connection connection) =>
+        options.SharedSecret is null && options.Certificates is not { TrustsAnybody: false }
+            ? new("its cluster has neither a shared secret nor certificates, so it serves no operators", RefusalCode.Unsecured)
         : connection.HasTls ? null
-        : "it serves operators over TLS only";
+        : new("it serves operators over TLS only");
 }

@@ -19,7 +19,7 @@ internal sealed class Keepalive(Connection connection, TimeSpan silenceMax, Acti
     public void Check()
     {
         if (connection.Silence >= silenceMax)
-            connection.Close(string.Create(CultureInfo.InvariantCulture, $"nothing has come from it for {silenceMax.TotalSeconds:0.#} s"));
+            connection.Close(string.Create(CultureInfo.InvariantCulture, $"nothing was received from it for {silenceMax.TotalSeconds:0.#} s"));
         else
             SendIfDue();
     }

@@ -20,7 +20,7 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Con
     public FrameStatus Run(CancellationToken stopping)
     {
         // A frame whose length was damaged on the way, or which lost bytes, would take everything after it for its rest.
-        using Deadline deadline = new(options.Clock, connection, options.FrameTimeout, "a frame did not become whole in time");
+        using Deadline deadline = new(options.Clock, connection, options.FrameTimeout, "a frame did not arrive completely in time");
         Keepalive? keepalive = connection.Format.HasKeepalive ? new Keepalive(connection, options.SilenceTimeout, SendKeepalive) : null;
         if (keepalive is not null)
             connection.WhileReceiving(keepalive.Check);
@@ -76,7 +76,7 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Con
         Frame.Seal(frame, FrameKind.Keepalive, connection.Format);
         // The peer reads all the time, so a socket that is full has been left by it.
         if (connection.TrySend(frame) < frame.Length)
-            connection.Close("it reads nothing");
+            connection.Close("it does not read from the connection");
     }
 
     // Reads all whole frames; ends with NeedMore, or with what was wrong.

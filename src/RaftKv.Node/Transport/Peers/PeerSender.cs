@@ -21,7 +21,7 @@ internal sealed class PeerSender : IPoolWork, IDisposable
     // Longer queues are left to a thread that may wait, so that whoever flushes is not held up.
     private const int InlineBytesMax = 64 * 1024;
 
-    private const string Unneeded = "it is needed no more";
+    private const string Unneeded = "it is no longer needed";
 
     private readonly TcpTransportOptions _options;
     private readonly NodeId _peer;

@@ -15,7 +15,7 @@ internal sealed class SnapshotFetch(
     TcpTransportOptions options, Connector connector, GroupId group, SnapshotOrder order, ISnapshotSink sink,
     Func<NodeId, EndPoint?> addressOf)
 {
-    private const string Frozen = "it sends nothing and answers nobody";
+    private const string Frozen = "it sends nothing and does not respond to a new connection";
 
     private readonly Backoff _backoff = new(options.Seed ^ (ulong)group.Value);
 
@@ -38,7 +38,7 @@ internal sealed class SnapshotFetch(
         }
         catch (OperationCanceledException)
         {
-            reason = "the fetch was given up";
+            reason = "the fetch was cancelled";
         }
         catch (Exception e)
         {
@@ -60,7 +60,7 @@ internal sealed class SnapshotFetch(
                 return reason;
             stopping.ThrowIfCancellationRequested();
             if (options.Clock.GetElapsedTime(_progressAt) >= options.SnapshotStallTimeout)
-                return $"nothing has come for {options.SnapshotStallTimeout}: {reason}";
+                return $"nothing was received for {options.SnapshotStallTimeout}: {reason}";
             // Another member's state begins anew, so this one is waited for as long as it took to get what is here.
             TimeSpan away = options.Clock.GetElapsedTime(_heardAt);
             if (isUnreachable && away >= options.SilenceTimeout && away >= options.Clock.GetElapsedTime(begunAt, _progressAt))
@@ -72,7 +72,7 @@ internal sealed class SnapshotFetch(
     private Outcome Attempt(CancellationToken stopping)
     {
         if (addressOf(order.From) is not { } address)
-            return new Outcome(IsOver: true, $"member {order.From} is no peer");
+            return new Outcome(IsOver: true, $"member {order.From} is not a peer");
         try
         {
             (Connection? connection, string reason) = connector.Connect(order.From, address, ConnectionPurpose.Snapshot, stopping);
@@ -80,7 +80,7 @@ internal sealed class SnapshotFetch(
                 return new Outcome(IsOver: false, reason, IsUnreachable: true);
             using Connection owned = connection;
             using CancellationTokenRegistration end =
-                stopping.UnsafeRegister(static ended => ((Connection)ended!).Close("the fetch was given up"), connection);
+                stopping.UnsafeRegister(static ended => ((Connection)ended!).Close("the fetch was cancelled"), connection);
             _heardAt = options.Clock.GetTimestamp();
             connection.WhileReceiving(CheckSilence(connection, address, stopping));
             return Take(connection);
@@ -187,7 +187,7 @@ internal sealed class SnapshotFetch(
     private Outcome End(SnapshotEnd end)
     {
         if (end.Length != _held.Bytes || end.Checksum != _checksum)
-            return new Outcome(IsOver: true, $"what arrived is not the state of member {order.From}: its checksum does not hold");
+            return new Outcome(IsOver: true, $"the checksum of the state from member {order.From} does not match");
         sink.Complete();
         return Outcome.Success;
     }

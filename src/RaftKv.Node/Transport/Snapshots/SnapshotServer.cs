@@ -24,7 +24,7 @@ internal sealed class SnapshotServer : IDisposable
     /// <summary>Serves one connection; returns why it was closed, in words, empty when it ended well.</summary>
     public string Serve(Connection connection, NodeId peer, CancellationToken stopping)
     {
-        using Deadline patience = new(_options.Clock, connection, _options.SnapshotStallTimeout, "it did not take the state it asked for");
+        using Deadline patience = new(_options.Clock, connection, _options.SnapshotStallTimeout, "it did not read the state that it requested");
         patience.Start();
         FrameStatus status = FrameReader.Read(connection, connection.Format, Handshake.BytesMax, out FrameKind kind, out byte[] body);
         if (status != FrameStatus.Done)
@@ -111,7 +111,7 @@ internal sealed class SnapshotServer : IDisposable
         {
             throw new SnapshotRefusedException($"its state cannot be read: {e.Message}");
         }
-        return count ?? throw new SnapshotRefusedException("another connection took this one's place");
+        return count ?? throw new SnapshotRefusedException("another connection replaced this one");
     }
 
     private static string Refuse(Connection connection, string reason)

@@ -95,7 +95,7 @@ internal sealed class SnapshotShelf(ISnapshotSource source, int openMax, TimeSpa
                 return;
             }
         }
-        throw new SnapshotRefusedException($"{openMax} states are being sent already");
+        throw new SnapshotRefusedException($"{openMax} snapshots are already being sent");
     }
 
     private void Remove((NodeId Peer, GroupId Group) key, Place place)

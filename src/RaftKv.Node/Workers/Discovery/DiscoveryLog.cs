@@ -11,7 +11,4 @@ internal static partial class DiscoveryLog
 
     [LoggerMessage(131, LogLevel.Warning, "Node {Node} has no leader. {Reason}")]
     public static partial void Waits(ILogger logger, NodeId node, string reason);
-
-    [LoggerMessage(132, LogLevel.Error, "Node {Node}: {Conflict}")]
-    public static partial void Conflict(ILogger logger, NodeId node, string conflict);
 }

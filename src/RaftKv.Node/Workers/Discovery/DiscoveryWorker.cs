@@ -18,6 +18,7 @@ internal sealed class DiscoveryWorker : IPeerPort, IProbeReceiver
     private readonly RaftNodeOptions _options;
     private readonly IStorageDirectory _directory;
     private readonly HostServices _host;
+    private readonly ClusterConflicts _conflicts;
     private readonly PeerLookUp _lookUp;
     private readonly PeerReport? _bound;
 
@@ -30,9 +31,9 @@ internal sealed class DiscoveryWorker : IPeerPort, IProbeReceiver
     private int _isTicking;
 
     /// <exception cref="Storage.StorageCorruptException">The node's binding to a founding is damaged.</exception>
-    public DiscoveryWorker(RaftNodeOptions options, IStorageDirectory directory, Socket? listener, HostServices host)
+    public DiscoveryWorker(RaftNodeOptions options, IStorageDirectory directory, Socket? listener, HostServices host, ClusterConflicts conflicts)
     {
-        (_options, _directory, _host) = (options, directory, host);
+        (_options, _directory, _host, _conflicts) = (options, directory, host, conflicts);
         IPEndPoint? listens = (IPEndPoint?)listener?.LocalEndPoint;
         bool isDual = listener is { AddressFamily: AddressFamily.InterNetworkV6, DualMode: true } && listens!.Address.Equals(IPAddress.IPv6Any);
         EndPoint? own = options.Address ?? (listens is null || PeerList.IsAny(listens.Address) ? null : listens);
@@ -47,9 +48,6 @@ internal sealed class DiscoveryWorker : IPeerPort, IProbeReceiver
 
     /// <inheritdoc cref="PeerFinder.Waiting"/>
     public string Waiting => _finder?.Waiting ?? "";
-
-    /// <inheritdoc cref="PeerFinder.Conflict"/>
-    public string Conflict => _finder?.Conflict ?? "";
 
     RaftStatus IPeerPort.Status => Group.Status.Raft;
 
@@ -153,14 +151,16 @@ internal sealed class DiscoveryWorker : IPeerPort, IProbeReceiver
     {
         if (happening == DiscoveryEvent.Decided)
             DiscoveryLog.Decided(_host.Logger, _options.NodeId, sentence);
-        else if (happening == DiscoveryEvent.Waits)
-            DiscoveryLog.Waits(_host.Logger, _options.NodeId, sentence);
         else
-            DiscoveryLog.Conflict(_host.Logger, _options.NodeId, sentence);
+            DiscoveryLog.Waits(_host.Logger, _options.NodeId, sentence);
     }
 
+    void IPeerPort.ReportClusters(PeerReport one, PeerReport other) => _conflicts.ReportClusters(one, other);
+
+    void IPeerPort.ReportDuplicate(PeerReport other) => _conflicts.ReportDuplicate($"the other one is at {other.Address}", isProbed: true);
+
     private static EndPoint EndPointOf(string address) =>
-        MemberEndPoint.TryParse(address, out EndPoint? parsed) ? parsed : throw new FormatException($"'{address}' is no address of a member.");
+        MemberEndPoint.TryParse(address, out EndPoint? parsed) ? parsed : throw new FormatException($"'{address}' is not a valid member address.");
 
     // A binding that could not be written, or a bug: the node stops, the process lives.
     private void Use(Action<PeerFinder> act)

@@ -33,15 +33,15 @@ internal sealed class PeerLookUp(IPeerSource source, AddressFamily? family, Time
                 }
                 catch (SocketException e)
                 {
-                    failure = $"the name {((DnsEndPoint)entry).Host} is not found ({e.Message})";
+                    failure = $"the name {((DnsEndPoint)entry).Host} cannot be resolved ({e.Message})";
                 }
             }
         }
         catch (Exception e)
         {
             // The source is the application's code.
-            string reason = e is OperationCanceledException ? "it did not answer in time" : e.GetBaseException().Message;
-            failure = $"the source of peers failed ({reason})";
+            string reason = e is OperationCanceledException ? "it did not respond in time" : e.GetBaseException().Message;
+            failure = $"PeerSource failed ({reason})";
         }
 
         return (addresses, failure.Length > FailureLengthMax ? failure[..FailureLengthMax] : failure);

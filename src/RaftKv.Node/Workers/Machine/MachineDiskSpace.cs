@@ -100,7 +100,7 @@ internal sealed class MachineDiskSpace(
             Tell(null);
             return;
         }
-        Tell("the machine's file cannot grow as far as what is under way may need");
+        Tell("the state machine's file cannot grow enough for the writes in flight");
         lock (_gate)
         {
             _timer?.Dispose();

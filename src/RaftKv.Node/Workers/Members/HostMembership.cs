@@ -10,7 +10,7 @@ internal sealed class HostMembership(Func<GroupId, ICarriedGroup?> find) : IMemb
     public async Task<MembershipAnswer> ChangeAsync(MembershipRequest request)
     {
         if (find(request.Group) is not { } group)
-            return new MembershipAnswer(MembershipVerdict.NotLeader, NodeId.None, "", $"group {request.Group} is not carried here");
+            return new MembershipAnswer(MembershipVerdict.NotLeader, NodeId.None, "", $"group {request.Group} does not run here");
         if (request.Change.IsLookup)
             return Find(group, request.Change.Address!);
         try
@@ -41,7 +41,7 @@ internal sealed class HostMembership(Func<GroupId, ICarriedGroup?> find) : IMemb
             if (configuration.AddressOf(member) == address)
                 return new MembershipAnswer(MembershipVerdict.Done, member, address, "");
         }
-        return new MembershipAnswer(MembershipVerdict.NotDone, NodeId.None, "", $"no member is reached at {address}");
+        return new MembershipAnswer(MembershipVerdict.NotDone, NodeId.None, "", $"no member has the address {address}");
     }
 
     private static MembershipAnswer Answer(ICarriedGroup group, MembershipVerdict verdict, NodeId leader, string reason)

@@ -25,6 +25,9 @@ internal sealed class MemberRegister(NodeId self, string clusterId, long run, Cl
     // Members that have answered that they have a group, until its driver takes them.
     private readonly Dictionary<GroupId, HashSet<NodeId>> _holders = [];
 
+    // Initial members whose process is there and has not said yet whether it has a group.
+    private readonly HashSet<NodeId> _due = [];
+
     public string? Holding
     {
         get
@@ -103,6 +106,26 @@ internal sealed class MemberRegister(NodeId self, string clusterId, long run, Cl
         }
     }
 
+    /// <inheritdoc cref="Driver.NodeDriverOptions.IsResponseDue"/>
+    public bool IsResponseDue(NodeId member)
+    {
+        lock (_lock)
+            return _due.Contains(member);
+    }
+
+    public void SetResponseDue(NodeId member, bool isDue)
+    {
+        lock (_lock)
+        {
+            if (isDue && _groups.Values.Any(own => own.Disk == 0 && own.Has(member)))
+                _due.Add(member);
+            else
+                _due.Remove(member);
+        }
+    }
+
+    public void ReportDuplicate(string where) => conflicts?.ReportDuplicate(where, isProbed: false);
+
     public MemberStatement StatementTo(NodeId to)
     {
         lock (_lock)
@@ -135,12 +158,12 @@ internal sealed class MemberRegister(NodeId self, string clusterId, long run, Cl
                 if (stated.Identity == own.Identity)
                     return null;
                 if (Belonging.AreTwoClusters(stated.Identity, own.Identity))
-                    foreign ??= Different(member, stated, own.Identity);
+                    foreign ??= Belonging.TwoClusters(clusterId, (member, stated.Identity), (self, own.Identity));
                 else if (!IsOnRecord(own, member, stated))
                     foreign ??= Unknown(member, stated.Group);
             }
         }
-        return foreign is null || conflicts is null ? foreign : conflicts.Report(member, foreign, MemberHistory.Of(statement));
+        return foreign is null || conflicts is null ? foreign : conflicts.ReportClusters(member, foreign, MemberHistory.Of(statement));
     }
 
     // Whoever is about to be added is on record without a disk.
@@ -163,16 +186,7 @@ internal sealed class MemberRegister(NodeId self, string clusterId, long run, Cl
 
     private string New(NodeId member) =>
         $"member {member} {NotOfThisCluster} {clusterId} of member {self}; "
-        + "add it with ClusterMembers.AddAsync, or start it with JoinThrough in place of Members";
-
-    private string Different(NodeId member, GroupStatement stated, long identity)
-    {
-        // The same words on both sides, whoever speaks.
-        (NodeId first, long its) = member < self ? (member, stated.Identity) : (self, identity);
-        (NodeId second, long other) = member < self ? (self, identity) : (member, stated.Identity);
-        return $"the data directories of members {first} and {second} belong to two different clusters with the name {clusterId} "
-            + $"({its:x16} and {other:x16})";
-    }
+        + "add it with ClusterMembers.AddAsync, or start it with JoinThrough instead of Members";
 
     private string Unknown(NodeId member, GroupId group) =>
         $"the data directory of member {member} holds a history of group {group} that is not known in the cluster {clusterId} of member {self}";

@@ -71,7 +71,7 @@ internal sealed class MembershipRoute(ICarriedGroup group, ITransport transport,
         }
         catch (OperationCanceledException)
         {
-            string undone = change.IsHandOver ? "Leadership was not handed over" : "The membership was not changed";
+            string undone = change.IsHandOver ? "Leadership was not transferred" : "The membership was not changed";
             return Failure(RaftKvError.Timeout, $"{undone} before the deadline.", WriteOutcome.Unknown, null);
         }
         catch (RaftKvException e)
@@ -90,10 +90,10 @@ internal sealed class MembershipRoute(ICarriedGroup group, ITransport transport,
             await tcp.AskMembershipAsync(leader, address, new MembershipRequest(group.Id, change), token).InPlace();
         if (reply.Answer is not { } answer)
         {
-            string words = reply.WasSent ? "was asked, but there is no answer" : "leads and cannot be asked";
+            string words = reply.WasSent ? "received the request but did not respond" : "is the leader but is unreachable";
             string message = $"Member {leader} {words}: {reply.Reason}.";
             if (change.IsHandOver && reply.WasSent)
-                message += " A leader of an older release hands over only when it is asked itself, or is restarted.";
+                message += " A leader of an older release transfers leadership only on a direct request, or when it is restarted.";
             return reply.WasSent
                 ? Failure(RaftKvError.Timeout, message, WriteOutcome.Unknown, leader)
                 : Failure(RaftKvError.NotLeader, message, WriteOutcome.NotApplied, leader);

@@ -24,7 +24,7 @@ internal sealed class MemorySnapshotFetch(
         }
         catch (OperationCanceledException)
         {
-            reason = "the fetch was given up";
+            reason = "the fetch was cancelled";
         }
         catch (Exception e)
         {

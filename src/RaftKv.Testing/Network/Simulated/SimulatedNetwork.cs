@@ -146,7 +146,7 @@ public sealed class SimulatedNetwork
     internal void StopFetching(NodeId to, GroupId group)
     {
         if (_fetches.Remove((to, group), out SimulatedSnapshotFetch? fetch))
-            fetch.Abort("the fetch was given up");
+            fetch.Abort("the fetch was cancelled");
     }
 
     /// <summary>A fetch has ended in the hands of who takes it.</summary>
