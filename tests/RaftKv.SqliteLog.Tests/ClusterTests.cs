@@ -49,7 +49,7 @@ public sealed class ClusterTests
 
         await Until.True(() => cluster.Said("Node 3, group 0 discarded its damaged log"), "it begins a new log");
         await Until.True(
-            () => cluster.Said("Node 3, group 0 installed a snapshot") || cluster.Said("Node 3, group 0 was rebuilt"), "it has another member's state");
+            () => cluster.Said("Node 3, group 0 installed a snapshot") || cluster.Said("Node 3, group 0 was rebuilt"), "it has the state");
         await cluster.UntilAllVoteAsync();
         await AgreeAsync(cluster, (await cluster[1].PutAsync("k", "v")).Revision);
         await cluster.StopAsync(1);

@@ -38,7 +38,7 @@ internal sealed class SqliteCluster : IAsyncDisposable
         SqliteCluster cluster = await StartAsync(founders: 2);
         await cluster.WriteUntilReleasedAsync();
         await cluster.OpenAsync(3);
-        await Until.True(() => cluster[3].Status.Revision > 1 && cluster.Said("Node 3, group 0 installed a snapshot"), "the third member has the state");
+        await Until.True(() => cluster[3].Status.Revision > 1 && cluster.Said("Node 3, group 0 installed a snapshot"), "it has the state");
         await cluster.UntilAllVoteAsync();
         return cluster;
     }
