@@ -15,195 +15,117 @@ using RaftKv.Objects;
 using RaftKv.Operations;
 using RaftKv.Raft;
 using RaftKv.Records;
-using RaftKv.Storage.Mvcc;
 using RaftKv.Transactions;
 using RaftKv.Watch;
 
 namespace RaftKv;
 
 /// <summary>
-/// One member of a replicated, linearizable key-value store, inside this process. Every member takes every request. All members
-/// of the class may be called from any thread.
+/// A replicated, linearizable key-value store that runs as a cluster member inside this process. Every member accepts every request. The class is
+/// thread-safe.
 /// </summary>
 /// <remarks>
-/// A write returns once it is on the disks of a majority and applied here. What fails in passing is tried again until
-/// <see cref="KeyValueStoreOptions.RequestTimeout"/>, and a write is applied once all the same. What the calls throw:
-/// <see cref="InvalidRequestException"/> for a request that can never succeed, <see cref="RaftKvException"/> when it failed, with the answer to
-/// whether a write happened, <see cref="CompactedException"/> and <see cref="FutureRevisionException"/> for revisions that are not there.
-/// Cancelling a write ends the wait; the write may still happen.
+/// A write returns after a quorum has it on disk and this member has applied it. Transient failures are retried until
+/// <see cref="KeyValueStoreOptions.RequestTimeout"/>, and a retried write is never applied twice. <see cref="IKeyValueStore"/> lists the exceptions.
+/// Canceling a write only cancels the wait, so the write may still be applied.
 /// </remarks>
 public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
 {
-    private readonly IRaftNode _node;
+    private readonly StoreParts _parts;
+    private readonly OpeningNode _node;
     private readonly KeyValueStateMachine _machine;
     private readonly RequestRules _rules;
     private readonly StoreReader _reader;
-    private readonly TimeProvider _time;
-    private readonly TimeSpan _stopTimeout;
-    private long _closingSince;
     private readonly StoreProposer _proposer;
     private readonly CacheDeclarations _caches = new(TimeProvider.System);
-    private readonly StoreLeases _leases;
-    private readonly StoreKeeper _keeper;
-    private readonly BackupKeeper? _backups;
     private readonly LeaderEvents _leaderEvents;
-    private readonly ObjectHub _objects;
 
-    private KeyValueStore(IRaftNode node, KeyValueStateMachine machine, KeyValueStoreOptions options)
+    private KeyValueStore(StoreParts parts, KeyValueStoreOptions options)
     {
-        _node = node;
-        _machine = machine;
-        _rules = new RequestRules(options.KeyBytesMax, options.RequestBytesMax, options.TransactionOperationsMax);
-        _reader = new StoreReader(machine, node);
-        (_time, _stopTimeout) = (options.MemberTime, options.StopTimeout);
-        machine.IsGivenUp = IsClosingTooLong;
-        Memory = options.DivideMemory();
-        // An answer is there twice: as pairs, and encoded.
-        machine.AnswerBytesMax = Memory.AnswerBytes / 2;
-        StoreGuard guard = new(machine, options.StoreBytesMax);
-        _proposer = new StoreProposer(node, _rules, guard, options.RequestTimeout, Memory.RequestBytes);
-        Alarms = new StoreAlarms(node, machine, _proposer);
-        History = new HistorySize(node, _reader, options);
-        Records = new StoreRecords(_reader, _proposer);
-        if (options.Backup is { } backup)
-            _backups = new BackupKeeper(node, machine, _reader, Records, new BackupSettings(options, backup));
-        _keeper = new StoreKeeper(node, machine, guard, _proposer, History, options)
-        {
-            AllowCompaction = _backups is null ? null : _backups.AllowCompaction,
-        };
-        GivenLeaseTime = options.LeaseTimeProvider ?? (options.TimeProvider == TimeProvider.System || HasOneThread ? null : options.TimeProvider);
-        _leases = new StoreLeases(node, machine, _reader, _proposer, options.RequestTimeout, GivenLeaseTime);
-        Watches = new WatchHub(_reader, machine.Signal, Memory, node.Time, machine.Waiting);
-        (machine.Signal.Restarted, machine.Signal.Closed) = (Watches.Restart, Watches.End);
-        (machine.Compacting, _keeper.FoundWitness) = (Watches.ReadBeforeCompaction, Watches.Interrupt);
-        MemberInspector inspector = new(node, machine, _reader, options, AddFacts, () => BackupStatus);
-        Diagnostics = new StoreDiagnostics(node, options.ClusterId, inspector);
-        _objects = new ObjectHub(HostObjects(options));
-        ReplicatedObjects = new ObjectOperations(_objects);
-        node.ReceiveDatagrams(Hear);
+        (_parts, _node, _machine, _rules, _reader, _proposer) = (parts, parts.Node, parts.Machine, parts.Rules, parts.Reader, parts.Proposer);
         _leaderEvents = new LeaderEvents(this);
-        Operations = new StoreOperations(options.ClusterId, () => Status, () => Members, Alarms);
         if (options.ServesOperators)
-            node.ServeOperators(new OperatorService(this, () => StoreCopy.Begin(machine, _reader), StoreLog.Of(options)).Serve);
-        Completion = FollowNodeAsync();
-        // Observed here, so that a failure that nobody awaits raises no UnobservedTaskException.
-        _ = Completion.ContinueWith(
-            static ended => ended.Exception, default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+            _node.ServeOperators(new OperatorService(this, () => StoreCopy.Begin(_machine, _reader), StoreLog.Of(options)).Serve);
     }
 
-    /// <summary>Completes when the store has been closed; fails with the reason when the member could not go on.</summary>
-    public Task Completion { get; }
+    /// <summary>Completes when the store is closed. If a fatal error stops the member, the task fails with that error.</summary>
+    public Task Completion => _parts.Completion;
 
-    // A simulated member is closed as well when its process is killed.
-    private bool KeepsStateAtEnd { get; init; }
-
-    private StoreMetrics? Metrics { get; set; }
-
-    internal WatchHub Watches { get; }
-
-    internal HistorySize History { get; }
-
-    internal BackupKeeper? Backups => _backups;
-
-    internal ObjectHost Objects => _objects.Host;
-
-    /// <summary>The clock that the member goes by.</summary>
-    internal TimeProvider Time => _node.Time;
-
-    /// <summary>The application's clock for leases, which a test may advance; null when they go by <see cref="Time"/>.</summary>
-    internal TimeProvider? GivenLeaseTime { get; }
-
-    /// <summary>Whether all runs on one thread, as in a simulation.</summary>
-    internal bool HasOneThread => _machine.Waiting == TaskCreationOptions.None;
-
-    /// <summary>Lists up to so many leases of this process's locks and their like; null before the first.</summary>
-    internal Func<int, long[]>? HeldLeases { get; set; }
-
-    /// <summary>Draws a number that nobody else has drawn or will.</summary>
-    internal long DrawNumber() => _node.DrawNumber();
-
-    /// <summary>The longest key that this store takes, in bytes.</summary>
+    /// <summary>The maximum key size, in bytes.</summary>
     /// <value><see cref="KeyValueStoreOptions.KeyBytesMax"/>.</value>
     public int KeyBytesMax => _rules.KeyBytesMax;
 
-    /// <summary>How this member divides its memory.</summary>
-    public StoreMemory Memory { get; }
+    /// <summary>How this member divides its memory budget.</summary>
+    public StoreMemory Memory => _parts.Memory;
 
-    /// <summary>Leases, with which keys end.</summary>
-    public ILeases Leases => _leases;
+    /// <inheritdoc/>
+    public ILeases Leases => _parts.Leases;
 
-    /// <summary>The cluster's alarms, which forbid puts while they are on.</summary>
-    public StoreAlarms Alarms { get; }
+    /// <summary>The cluster's alarms. An active alarm blocks puts.</summary>
+    public StoreAlarms Alarms => _parts.Alarms;
 
-    /// <summary>Small named values beside the keys, for layers above the store.</summary>
-    public StoreRecords Records { get; }
+    /// <summary>Small named values that are stored outside the key space, for libraries that build on the store.</summary>
+    public StoreRecords Records => _parts.Records;
 
-    /// <summary>How the cluster's backups are, from this member's own state; null without <see cref="KeyValueStoreOptions.Backup"/>.</summary>
-    public BackupStatus? BackupStatus => _backups?.Status;
+    /// <summary>The status of the cluster's backups, as known on this member. Null without <see cref="KeyValueStoreOptions.Backup"/>.</summary>
+    public BackupStatus? BackupStatus => _parts.Backups?.Status;
 
-    /// <summary>What operators ask of this member, by whichever tool.</summary>
-    public StoreOperations Operations { get; }
+    /// <summary>The administrative operations that <c>raftkv</c> and the console use.</summary>
+    public StoreOperations Operations => _parts.Operations;
 
-    /// <summary>Shows the state and the log of replicated objects to operators, and skips a command that stops one.</summary>
-    public ObjectOperations ReplicatedObjects { get; }
+    /// <summary>Lets operators read the state and the log of a replicated object, and skip a command that blocks it.</summary>
+    public ObjectOperations ReplicatedObjects => _parts.ObjectOperations;
 
-    /// <summary>Facts about all members, for <c>raftkv doctor</c> and the console.</summary>
-    public StoreDiagnostics Diagnostics { get; }
+    /// <summary>Collects diagnostic data from all members, for <c>raftkv doctor</c> and the console.</summary>
+    public StoreDiagnostics Diagnostics => _parts.Diagnostics;
 
-    /// <summary>The leader known here, or null.</summary>
+    /// <summary>The current leader, or null if this member knows of none.</summary>
     public NodeId? Leader => _node.Leader;
 
-    /// <summary>Who belongs to the cluster, and changing that.</summary>
+    /// <summary>Lists and changes the members of the cluster.</summary>
     public ClusterMembers Members => _node.Members;
 
-    /// <summary>This member's view of itself and of its cluster, at most a tick old.</summary>
-    public KeyValueStoreStatus Status
-    {
-        get
-        {
-            RaftNodeStatus status = _node.Status;
-            MvccStore? store = _machine.Store;
-            return new KeyValueStoreStatus
-            {
-                NodeId = status.NodeId,
-                Role = status.Raft.Role,
-                Term = status.Raft.Term,
-                Leader = _node.Leader,
-                Committed = status.Raft.Commit,
-                Applied = status.Applied,
-                Revision = _machine.Signal.Revision,
-                CompactedRevision = store?.CompactedRevision ?? 0,
-                StoreBytes = store?.FileBytes ?? 0,
-                StoreBytesUsed = store?.UsedBytes ?? 0,
-                HistoryWarning = History.Warning,
-                IsRebuilding = status.IsRebuilding,
-                NotReadyReason = status.NotReadyReason,
-                Health = status.Health,
-                Conflict = (_node as OpeningNode)?.Conflict ?? (_node as RaftNode)?.Conflict,
-                Fault = status.StopReason,
-            };
-        }
-    }
+    /// <summary>This member's view of itself and of its cluster. It is at most one tick old.</summary>
+    public KeyValueStoreStatus Status => _parts.Status;
 
-    /// <summary>Opens a member's directory and starts it. A directory alone makes a store of one member.</summary>
-    /// <param name="options">How the store is set up.</param>
-    /// <param name="cancellationToken">Gives up opening.</param>
+    internal WatchHub Watches => _parts.Watches;
+
+    internal HistorySize History => _parts.History;
+
+    internal BackupKeeper? Backups => _parts.Backups;
+
+    internal ObjectHost Objects => _parts.Objects.Host;
+
+    /// <summary>The member's clock.</summary>
+    internal TimeProvider Time => _node.Time;
+
+    /// <inheritdoc cref="StoreParts.GivenLeaseTime"/>
+    internal TimeProvider? GivenLeaseTime => _parts.GivenLeaseTime;
+
+    /// <inheritdoc cref="StoreParts.HasOneThread"/>
+    internal bool HasOneThread => _parts.HasOneThread;
+
+    /// <inheritdoc cref="StoreParts.HeldLeases"/>
+    internal Func<int, long[]>? HeldLeases { get => _parts.HeldLeases; set => _parts.HeldLeases = value; }
+
+    /// <summary>Returns a random number that is unique in practice.</summary>
+    internal long DrawNumber() => _node.DrawNumber();
+
+    /// <summary>Opens a data directory and starts its member. If only the directory is set, the store is a cluster with one member.</summary>
+    /// <param name="options">The settings of the store.</param>
+    /// <param name="cancellationToken">Cancels opening.</param>
     /// <remarks>
-    /// The store then holds what this member had when it was closed, whether or not others run: reads that are
-    /// <see cref="ReadOptions.Serializable"/> find it, and a watch without a revision begins after it. After a crash the last writes may be
-    /// missing there until a leader is heard of; a sole member has them all.
+    /// When the call returns, the store contains what this member had when it was closed, even if no other member is running.
+    /// <see cref="ReadOptions.Serializable"/> reads see that data, and a watch without a start revision begins after it. After a crash, a member of
+    /// a multi-member cluster may lack the last writes until it is in contact with a leader.
     /// </remarks>
-    /// <exception cref="RaftKvException">The store cannot be opened; the message says why, one sentence for each mistake.</exception>
+    /// <exception cref="RaftKvException">The options are invalid, or the store cannot be opened. The message gives the reason.</exception>
     public static async Task<KeyValueStore> OpenAsync(KeyValueStoreOptions options, CancellationToken cancellationToken = default)
     {
-        Require(options);
-        // A store that is only prepared does nothing of its own, such as ending leases, while it is being restored.
-        KeyValueStore store = options.Restore is null ? await StartAsync(options, cancellationToken).InPlace() : Prepare(options);
+        KeyValueStore store = Prepare(options);
         try
         {
-            await (store._node is RaftNode node
-                ? Recovery.CompleteAsync(node, store._machine, options, cancellationToken)
-                : store.StartAsync(cancellationToken)).InPlace();
+            await store.StartAsync(cancellationToken).InPlace();
             return store;
         }
         catch
@@ -214,119 +136,45 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     }
 
     /// <summary>
-    /// Makes a store that is yet to be opened, by <see cref="StartAsync(CancellationToken)"/>, and can be handed out before. What is asked of it
-    /// meanwhile waits until it is open.
+    /// Creates a store without opening it, for example to register it with dependency injection. Call <see cref="StartAsync"/> to open it.
     /// </summary>
-    /// <param name="options">How the store is set up.</param>
+    /// <param name="options">The settings of the store.</param>
     /// <remarks>
-    /// A request waits for <see cref="KeyValueStoreOptions.RequestTimeout"/> at most and then fails with <see cref="RaftKvError.NotOpen"/> and the
-    /// reason; a watch waits for as long as it takes. <see cref="Status"/> shows the reason as <see cref="KeyValueStoreStatus.Fault"/>.
+    /// A request waits for the store to open. After <see cref="KeyValueStoreOptions.RequestTimeout"/>, it fails with
+    /// <see cref="RaftKvError.NotOpen"/> and the reason, which is also in <see cref="KeyValueStoreStatus.Fault"/>. A watch waits without a timeout.
     /// </remarks>
-    /// <exception cref="RaftKvException">The options are wrong; the message has one sentence for each mistake.</exception>
+    /// <exception cref="RaftKvException">The options are invalid. The message lists each error.</exception>
     public static KeyValueStore Prepare(KeyValueStoreOptions options) => Prepare(options, opensOnDemand: false);
 
     /// <inheritdoc cref="Prepare(KeyValueStoreOptions)"/>
-    /// <param name="options">How the store is set up.</param>
-    /// <param name="opensOnDemand">Whether the first request begins to open it, if nobody has before.</param>
+    /// <param name="options">The settings of the store.</param>
+    /// <param name="opensOnDemand">Whether the first request opens the store if <see cref="StartAsync"/> has not been called.</param>
     public static KeyValueStore Prepare(KeyValueStoreOptions options, bool opensOnDemand)
-    {
-        Require(options);
-        KeyValueStateMachine machine = new(KeyValueStateMachine.StoreOptions(options));
-        OpeningNode node = new(options, machine, opensOnDemand);
-        KeyValueStore store = new(node, machine, options) { KeepsStateAtEnd = true };
-        node.Opened = () => store.Measure(options, node.Status.NodeId);
-        return store;
-    }
-
-    /// <summary>Opens a store that was prepared, as <see cref="OpenAsync"/> does. On one that is open it does nothing.</summary>
-    /// <param name="cancellationToken">Gives up opening.</param>
-    /// <exception cref="RaftKvException">The store cannot be opened; the message says why. It may be tried again.</exception>
-    public async Task StartAsync(CancellationToken cancellationToken = default)
-    {
-        if (_node is OpeningNode opening)
-            await opening.OpenAsync(cancellationToken).InPlace();
-    }
-
-    private void Measure(KeyValueStoreOptions options, NodeId self) =>
-        Metrics = new StoreMetrics(_machine, Watches, () => _leases.Expired, () => BackupStatus, options, self);
-
-    private ObjectHost HostObjects(KeyValueStoreOptions options) => new()
-    {
-        Node = _node,
-        Reader = _reader,
-        Proposer = _proposer,
-        Signal = _machine.Signal,
-        Waiting = _machine.Waiting,
-        RequestTimeout = options.RequestTimeout,
-        Logger = StoreLog.Of(options),
-        KeepsOldValues = options.Backup is not null,
-        UntilOpenAsync = () => (_node as OpeningNode)?.DemandAsync() ?? Task.CompletedTask,
-        StoreBytesUsed = () => _machine.Store.UsedBytes,
-        QuotaBytes = StoreGuard.QuotaOf(options.StoreBytesMax),
-        LimitHistoryAsync = LimitHistoryOfObjectsAsync,
-    };
-
-    private async ValueTask<PutResult> DeclareCacheAndPutAsync(
-        ReadOnlyMemory<byte> prefix, ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options, CancellationToken token)
-    {
-        try
-        {
-            await DropOldValuesAsync(prefix, CacheDeclarations.Mark, token).InPlace();
-            _caches.Declared(prefix);
-        }
-        catch (RaftKvException upgrading) when (upgrading.Error == RaftKvError.FormatNotActive)
-        {
-            // The next entry tries again.
-        }
-        return await _proposer.RunAsync(PutCommand.Of(key, value, options), token).InPlace();
-    }
-
-    private async Task LimitHistoryOfObjectsAsync(long usedBytes)
-    {
-        await DropOldValuesAsync(KeyRange.Bytes(ObjectKeys.Root), ObjectValue.Transient).InPlace();
-        if (History.BoundForObjects(usedBytes) is { } bound)
-            await Records.ChangeAsync([bound]).InPlace();
-    }
-
-    private static void Require(KeyValueStoreOptions options)
     {
         ArgumentNullException.ThrowIfNull(options);
         string mistakes = string.Join(' ', options.Mistakes());
         if (mistakes.Length > 0)
             throw new RaftKvException(mistakes, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
+        KeyValueStateMachine machine = new(KeyValueStateMachine.StoreOptions(options));
+        OpeningNode node = new(options, machine, opensOnDemand);
+        return new KeyValueStore(new StoreParts(node, machine, options) { CheckpointsOnClose = true }, options);
     }
 
-    private static async Task<KeyValueStore> StartAsync(KeyValueStoreOptions options, CancellationToken cancellationToken)
-    {
-        KeyValueStateMachine? machine = null;
-        MvccOptions storeOptions = KeyValueStateMachine.StoreOptions(options);
-        try
-        {
-            RaftNode node = await RaftNode.StartAsync(
-                options.ForNode(),
-                directory => machine = new KeyValueStateMachine(directory, storeOptions),
-                cancellationToken).InPlace();
-            KeyValueStore store = new(node, machine!, options) { KeepsStateAtEnd = true };
-            store.Measure(options, node.NodeId);
-            return store;
-        }
-        catch
-        {
-            machine?.Dispose();
-            throw;
-        }
-    }
+    /// <summary>Opens a store that <see cref="Prepare(KeyValueStoreOptions)"/> created. Does nothing if the store is already open.</summary>
+    /// <param name="cancellationToken">Cancels opening.</param>
+    /// <exception cref="RaftKvException">The store cannot be opened. The message gives the reason, and you can call the method again.</exception>
+    public async Task StartAsync(CancellationToken cancellationToken = default) => await _node.OpenAsync(cancellationToken).InPlace();
 
-    /// <summary>Makes a store of a node that runs already, a simulated one for example, and of the machine that the node feeds.</summary>
-    /// <param name="node">The node; disposing of the store stops it.</param>
-    /// <param name="machine">The machine; closed with the store.</param>
-    /// <param name="options">Only the limits of requests, their time and what bounds the store and its history count; the rest is the node's.</param>
+    /// <summary>Creates a store on a node that is already running, such as a simulated node.</summary>
+    /// <param name="node">The node. Disposing the store stops it.</param>
+    /// <param name="machine">The node's state machine. Disposing the store closes it.</param>
+    /// <param name="options">The store's limits, timeouts and history retention. The settings that configure a node are ignored.</param>
     public static KeyValueStore Over(IRaftNode node, KeyValueStateMachine machine, KeyValueStoreOptions options)
     {
         ArgumentNullException.ThrowIfNull(node);
         ArgumentNullException.ThrowIfNull(machine);
         ArgumentNullException.ThrowIfNull(options);
-        return new KeyValueStore(node, machine, options);
+        return new KeyValueStore(new StoreParts(new OpeningNode(options, machine, node), machine, options), options);
     }
 
     /// <summary>Stores a value under a key.</summary>
@@ -341,10 +189,12 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         string key, string value, PutOptions? options = null, CancellationToken cancellationToken = default) =>
         PutAsync(KeyRange.Bytes(key), KeyRange.Bytes(value), options, cancellationToken);
 
-    /// <summary>Waits until this member has every write that was acknowledged before the call. Serializable reads after it see them all.</summary>
-    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <summary>
+    /// Waits until this member has applied every write that was acknowledged before the call. Later serializable reads see those writes.
+    /// </summary>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>The revision that this member has reached.</returns>
-    /// <exception cref="RaftKvException">No leader confirmed it in time, or the member has stopped.</exception>
+    /// <exception cref="RaftKvException">No leader responded in time, or the member has stopped.</exception>
     [AsyncMethodBuilder(typeof(ReplyBuilder<>))]
     public async ValueTask<long> ReadBarrierAsync(CancellationToken cancellationToken = default)
     {
@@ -352,7 +202,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         return _machine.Signal.Revision;
     }
 
-    /// <summary>Reads one key; null when it is not there.</summary>
+    /// <summary>Reads one key. Returns null if the key does not exist.</summary>
     [AsyncMethodBuilder(typeof(ReplyBuilder<>))]
     public async ValueTask<KeyValue?> GetAsync(
         ReadOnlyMemory<byte> key, ReadOptions? options = null, CancellationToken cancellationToken = default)
@@ -380,11 +230,11 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         return length > ShortKey.BytesMax ? _reader.Get(key.Span) : _reader.Get(kept[..length]);
     }
 
-    /// <summary>Reads one key, in UTF-8; null when it is not there.</summary>
+    /// <summary>Reads one key, in UTF-8. Returns null if the key does not exist.</summary>
     public ValueTask<KeyValue?> GetAsync(string key, ReadOptions? options = null, CancellationToken cancellationToken = default) =>
         GetAsync(KeyRange.Bytes(key), options, cancellationToken);
 
-    /// <summary>Reads a range at once, up to the limit. For ranges that may be large see <see cref="EnumerateAsync"/>.</summary>
+    /// <summary>Reads a range in one response, up to the limit in the options. For large ranges, use <see cref="EnumerateAsync"/>.</summary>
     public async ValueTask<RangeResult> RangeAsync(
         KeyRange range, RangeOptions? options = null, CancellationToken cancellationToken = default)
     {
@@ -397,23 +247,24 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         return _reader.Range(range, read);
     }
 
-    /// <summary>Opens a range for reading in parts of a given size, all of one moment, whatever is written or compacted meanwhile.</summary>
+    /// <summary>Opens a snapshot of a range, to read in parts of a given size. Later writes and compactions do not affect it.</summary>
     /// <param name="range">The keys.</param>
-    /// <param name="options">What of them; in the order of keys.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
-    /// <exception cref="InvalidRequestException">Another order was asked for.</exception>
+    /// <param name="options">The filters and the limit. The order must be ascending by key.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <exception cref="InvalidRequestException">The options request a different order.</exception>
     public async ValueTask<RangeReader> OpenRangeAsync(KeyRange range, RangeOptions? options = null, CancellationToken cancellationToken = default)
     {
         RangeOptions read = options ?? RangeOptions.Default;
         _rules.CheckRange(range);
         RequestRules.CheckOptions(read);
         if (read.IsSorted)
-            throw new InvalidRequestException(RequestError.Contradiction, "A range is read in parts in the order of its keys only.");
+            throw new InvalidRequestException(RequestError.Contradiction,
+                "OpenRangeAsync reads only in ascending key order. Use RangeAsync for other orders.");
         await FreshenAsync(read, cancellationToken).InPlace();
         return _reader.Use(store => new RangeReader(_reader, store, range, read));
     }
 
-    /// <summary>Reads a range page by page. All pages show one revision, the one that was newest at the first.</summary>
+    /// <summary>Reads a range page by page. All pages are read at the same revision as the first.</summary>
     /// <exception cref="CompactedException">That revision was compacted while pages were being read.</exception>
     public async IAsyncEnumerable<KeyValue> EnumerateAsync(
         KeyRange range, RangeOptions? options = null, [EnumeratorCancellation] CancellationToken cancellationToken = default)
@@ -452,10 +303,10 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         return _reader.Count(range, read.Revision);
     }
 
-    /// <summary>Deletes every key of a range, at one revision.</summary>
+    /// <summary>Deletes all keys in a range, at one revision.</summary>
     /// <remarks>
-    /// Nobody ever sees a part of it. Writes that come later, and reads that ask the leader, wait until it is applied, which takes time for each
-    /// key: where they should not, delete hundreds of thousands of keys in several ranges.
+    /// The delete is atomic. Later writes and linearizable reads wait for it, and its duration grows with the number of keys. To avoid a long pause,
+    /// delete hundreds of thousands of keys in several ranges.
     /// </remarks>
     public async ValueTask<DeleteResult> DeleteAsync(
         KeyRange range, DeleteOptions? options = null, CancellationToken cancellationToken = default)
@@ -469,62 +320,74 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     public ValueTask<DeleteResult> DeleteAsync(string key, DeleteOptions? options = null, CancellationToken cancellationToken = default) =>
         DeleteAsync(KeyRange.Single(key), options, cancellationToken);
 
-    /// <summary>Runs a transaction: conditions and the operations of one branch, atomically. One that only reads is not logged.</summary>
+    /// <summary>
+    /// Atomically evaluates a transaction's conditions and runs one of its two branches. A read-only transaction is not written to the log.
+    /// </summary>
     public ValueTask<TransactionResult> TransactAsync(Transaction transaction, CancellationToken cancellationToken = default) =>
         transaction is null or { IsReadOnly: true }
             ? ReadAsync(transaction!, serializable: false, cancellationToken)
             : _proposer.RunAsync<TransactionResult>(Operation.Nested(transaction), cancellationToken);
 
-    /// <summary>For servers in front of the store: opens a session for a remote caller, for <see cref="WriteOnceAsync"/> at any member.</summary>
-    /// <returns>Its number, which nobody can guess. There is no closing: the session that has not written for longest is forgotten.</returns>
-    /// <exception cref="RaftKvException">It was not opened in time.</exception>
+    /// <summary>
+    /// Opens a session for a remote client, to use with <see cref="WriteOnceAsync"/> on any member. This is for servers that expose the store.
+    /// </summary>
+    /// <returns>The session ID, which cannot be guessed. Sessions are not closed; the least recently used session is evicted.</returns>
+    /// <exception cref="RaftKvException">The session was not opened in time.</exception>
     [EditorBrowsable(EditorBrowsableState.Advanced)]
     public ValueTask<long> OpenWriteSessionAsync(CancellationToken cancellationToken = default) => _proposer.OpenSessionAsync(cancellationToken);
 
-    /// <summary>For servers in front of the store: runs a remote caller's write once, however often and at whichever members it is given.</summary>
-    /// <param name="operation">A put, a deletion or a transaction; the same each time.</param>
-    /// <param name="id">Tells it from all other writes.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <summary>
+    /// Runs a remote client's write exactly once, even if it is sent repeatedly or to different members. This is for servers that expose the store.
+    /// </summary>
+    /// <param name="operation">A put, a delete or a transaction. It must be the same in every attempt.</param>
+    /// <param name="id">The unique ID of the write.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>
-    /// What it did when it ran. Null when it was not run now, because the session was forgotten or the write is so large that it has no room for
-    /// its id. Whether it ran earlier is then unknown.
+    /// The result of the write. Null if this attempt did not run it, because the session was evicted or the write is too large to carry an ID. In
+    /// that case, it is unknown whether an earlier attempt ran it.
     /// </returns>
-    /// <exception cref="InvalidRequestException">It breaks a limit; nothing was done.</exception>
-    /// <exception cref="RaftKvException">As for any write, of this attempt; or a later write has had its slot.</exception>
+    /// <exception cref="InvalidRequestException">The write exceeds a limit. Nothing was changed.</exception>
+    /// <exception cref="RaftKvException">This attempt failed, or a later write has reused the slot.</exception>
     [EditorBrowsable(EditorBrowsableState.Advanced)]
     public ValueTask<OperationResult?> WriteOnceAsync(Operation operation, WriteId id, CancellationToken cancellationToken = default) =>
         _proposer.RunOnceAsync(operation, id, cancellationToken);
 
-    /// <summary>For servers in front of the store: revokes a lease as <see cref="ILeases.RevokeAsync"/> does.</summary>
+    /// <summary>
+    /// Revokes a lease like <see cref="ILeases.RevokeAsync"/>, and returns the revision. This is for servers that expose the store.
+    /// </summary>
     /// <param name="id">The lease.</param>
-    /// <param name="cancellationToken">Ends the wait; the lease may still be revoked.</param>
-    /// <returns>The revision that deleted the lease's keys, or the store's revision at that moment if it had none.</returns>
+    /// <param name="cancellationToken">Cancels the wait. The lease may still be revoked.</param>
+    /// <returns>The revision that deleted the lease's keys, or the store's current revision if the lease had no keys.</returns>
     [EditorBrowsable(EditorBrowsableState.Advanced)]
     public async ValueTask<long> RevokeLeaseAsync(long id, CancellationToken cancellationToken = default) =>
         (await _proposer.RunAsync(new RevokeLeaseCommand(id), cancellationToken).InPlace()).Revision;
 
-    /// <summary>Runs a transaction that only reads, all of it at one revision.</summary>
+    /// <summary>Runs a read-only transaction at one revision.</summary>
     /// <param name="transaction">The transaction.</param>
-    /// <param name="serializable">Whether this member answers from what it has, possibly stale, and also without a leader.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
-    /// <exception cref="InvalidRequestException">It could write, or breaks a limit; nothing was done.</exception>
+    /// <param name="serializable">
+    /// Whether to read the local copy without contacting the leader. This works without a quorum, but may return stale data.
+    /// </param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <exception cref="InvalidRequestException">The transaction contains a write, or exceeds a limit. Nothing was changed.</exception>
     public async ValueTask<TransactionResult> ReadAsync(Transaction transaction, bool serializable, CancellationToken cancellationToken = default) =>
         (await TryReadAsync(transaction, serializable, long.MaxValue, cancellationToken).InPlace())!;
 
-    /// <summary>Runs a transaction that only reads, unless its answer would take more than some memory.</summary>
+    /// <summary>Runs a read-only transaction, unless its response would exceed a given size.</summary>
     /// <param name="transaction">The transaction.</param>
-    /// <param name="serializable">Whether this member answers from what it has, possibly stale, and also without a leader.</param>
-    /// <param name="answerBytesMax">The most for keys and values, and 64 bytes for each pair.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
-    /// <returns>The answer; null when it is larger.</returns>
-    /// <exception cref="InvalidRequestException">It could write, or breaks a limit; nothing was done.</exception>
+    /// <param name="serializable">
+    /// Whether to read the local copy without contacting the leader. This works without a quorum, but may return stale data.
+    /// </param>
+    /// <param name="answerBytesMax">The maximum size of the response, counting keys, values and 64 bytes per pair.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>The result, or null if it is too large.</returns>
+    /// <exception cref="InvalidRequestException">The transaction contains a write, or exceeds a limit. Nothing was changed.</exception>
     public async ValueTask<TransactionResult?> TryReadAsync(
         Transaction transaction, bool serializable, long answerBytesMax, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(answerBytesMax);
         _rules.CheckTransaction(transaction);
         if (!transaction.IsReadOnly)
-            throw new InvalidRequestException(RequestError.Contradiction, "The transaction could write: run it with TransactAsync.");
+            throw new InvalidRequestException(RequestError.Contradiction, "The transaction contains a write. Run it with TransactAsync.");
         if (serializable)
             await FreshenAsync(new ReadOptions { Serializable = true }, cancellationToken).InPlace();
         else
@@ -536,17 +399,15 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <inheritdoc cref="StoreProposer.CommitAsync"/>
     internal ValueTask CommitAsync(Transaction transaction) => _proposer.CommitAsync(new OperationCommand(Operation.Nested(transaction)));
 
-    /// <summary>
-    /// Delivers every change of a range from a revision on, in order, each exactly once, for as long as the caller enumerates.
-    /// </summary>
+    /// <summary>Yields every change to a range, in order and exactly once, until the caller stops enumerating.</summary>
     /// <remarks>
-    /// The changes are read from this member's own history, which may be behind the leader's, once for all watches that are up to date. A
-    /// watch goes on by itself when another member leads, and when this member's state was replaced or rebuilt. After an exception or a restart
-    /// it is resumed, here or on any member, from the last <see cref="WatchBatch.Revision"/> plus one.
+    /// The watch reads this member's own history, which may lag behind the leader's. It continues automatically after a failover, and after this
+    /// member's store is rebuilt. To resume after an exception or a restart, watch from the last <see cref="WatchBatch.Revision"/> plus one, on any
+    /// member.
     /// </remarks>
     /// <exception cref="CompactedException">
-    /// The history does not reach back to the next revision: read the range at <see cref="CompactedException.CompactedRevision"/> or newer, and watch
-    /// from the revision after that.
+    /// The next revision to deliver has been compacted. Read the range at <see cref="CompactedException.CompactedRevision"/> or later, and watch from
+    /// the revision after that.
     /// </exception>
     public IAsyncEnumerable<WatchBatch> WatchAsync(
         KeyRange range, WatchOptions? options = null, CancellationToken cancellationToken = default)
@@ -554,104 +415,95 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         WatchOptions watch = options ?? WatchOptions.Default;
         _rules.CheckRange(range);
         RequestRules.CheckBatchBytes(watch.BatchBytesMax);
-        return _node is OpeningNode { IsOpen: false } opening
-            ? WatchOnceOpenAsync(opening, range, watch, cancellationToken)
-            : new ChangeFeed(Watches, _machine.Signal, _node.Time, range, watch).FollowAsync(cancellationToken);
+        return _node.IsOpen
+            ? new ChangeFeed(Watches, _machine.Signal, _node.Time, range, watch).FollowAsync(cancellationToken)
+            : WatchOnceOpenAsync(range, watch, cancellationToken);
     }
 
-    // What follows an await in an iterator is the caller's code, which must not run on the library's threads.
-    private async IAsyncEnumerable<WatchBatch> WatchOnceOpenAsync(
-        OpeningNode opening, KeyRange range, WatchOptions watch, [EnumeratorCancellation] CancellationToken cancellationToken)
-    {
-        await opening.DemandAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
-        // Others who waited may have written meanwhile.
-        WatchOptions since = watch.Since(opening.FirstRevision + 1);
-        await foreach (WatchBatch batch in WatchAsync(range, since, cancellationToken).ConfigureAwait(false))
-            yield return batch;
-    }
-
-    /// <summary>Opens a set of watches for a consumer of many, who would need a task for each with <see cref="WatchAsync"/>.</summary>
+    /// <summary>Opens a set of watches that one task can follow together. With <see cref="WatchAsync"/>, each watch needs its own task.</summary>
     /// <exception cref="RaftKvException">The store is not open yet (<see cref="Prepare(KeyValueStoreOptions)"/>).</exception>
-    public WatchSet OpenWatches() => _node is OpeningNode { IsOpen: false }
-        ? throw _node.Status.StopReason!
-        : new WatchSet(Watches, _rules, _machine.Signal, _node.Time, _machine.Waiting);
+    public WatchSet OpenWatches() => _node.IsOpen
+        ? new WatchSet(Watches, _rules, _machine.Signal, _node.Time, _machine.Waiting)
+        : throw _node.Status.StopReason!;
 
-    /// <summary>Starts this member's replica of an object whose state and commands are JSON. Calls wait until it has loaded the state.</summary>
-    /// <typeparam name="TState">The state.</typeparam>
+    /// <summary>
+    /// Starts this member's replica of an object whose state and commands are stored as JSON. Calls wait until the state is loaded.
+    /// </summary>
+    /// <typeparam name="TState">The type of the object's state.</typeparam>
     /// <typeparam name="TContext">
-    /// A generated context with the state and all commands. A command is stored under its name there, which
-    /// <see cref="JsonSerializableAttribute.TypeInfoPropertyName"/> keeps when its type is renamed.
+    /// A source-generated JSON context that lists the state and all commands. A command is stored under its name in the context. If you rename its
+    /// type, keep the old name with <see cref="JsonSerializableAttribute.TypeInfoPropertyName"/>.
     /// </typeparam>
-    /// <param name="name">What all replicas know the object by: up to 64 letters of ASCII, digits, '-', '_' and '.'.</param>
-    /// <exception cref="ArgumentException">The name is none, or JSON would leave out a member of the state or of a command.</exception>
+    /// <param name="name">The object's name, the same on all replicas: up to 64 ASCII letters, digits, '-', '_' and '.'.</param>
+    /// <exception cref="ArgumentException">
+    /// <paramref name="name"/> is empty, longer than 64 characters, or contains an invalid character. Or the state or a command has a member that
+    /// JSON would not store.
+    /// </exception>
     public ReplicatedObject<TState> OpenObject<TState, [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] TContext>(
         string name)
         where TState : class, new()
-        where TContext : JsonSerializerContext => new(_objects, name, new JsonCodec<TState>(JsonContract<TState>.Of(typeof(TContext))));
+        where TContext : JsonSerializerContext => new(_parts.Objects, name, new JsonCodec<TState>(JsonContract<TState>.Of(typeof(TContext))));
 
-    /// <summary>Starts this member's replica of an object with a serializer of its own. Calls wait until it has loaded the state.</summary>
-    /// <typeparam name="TState">The state.</typeparam>
-    /// <param name="name">What all replicas know the object by: up to 64 letters of ASCII, digits, '-', '_' and '.'.</param>
+    /// <summary>Starts this member's replica of an object that has a custom serializer. Calls wait until the state is loaded.</summary>
+    /// <typeparam name="TState">The type of the object's state.</typeparam>
+    /// <param name="name">The object's name, the same on all replicas: up to 64 ASCII letters, digits, '-', '_' and '.'.</param>
     /// <param name="serializer">Writes and reads the state and the commands.</param>
-    /// <exception cref="ArgumentException">The name is none.</exception>
+    /// <exception cref="ArgumentException"><paramref name="name"/> is empty, longer than 64 characters, or contains an invalid character.</exception>
     public ReplicatedObject<TState> OpenObject<TState>(string name, IObjectSerializer<TState> serializer)
         where TState : class, new()
     {
         ArgumentNullException.ThrowIfNull(serializer);
-        return new ReplicatedObject<TState>(_objects, name, new CustomCodec<TState>(serializer));
+        return new ReplicatedObject<TState>(_parts.Objects, name, new CustomCodec<TState>(serializer));
     }
 
-    /// <summary>Gives up the history before a revision, on all members. The revision itself stays readable.</summary>
-    /// <exception cref="CompactedException">That much was compacted before.</exception>
+    /// <summary>Discards the history before a revision, on all members. The revision itself stays readable.</summary>
+    /// <exception cref="CompactedException">The history is already compacted up to this revision.</exception>
     public async ValueTask CompactAsync(long revision, CancellationToken cancellationToken = default) =>
         await _proposer.RunAsync(new CompactCommand(revision), cancellationToken).InPlace();
 
     /// <summary>
-    /// Declares for the whole cluster, and for good, that some values are of no use once they were replaced or deleted, as in a cache. They take no
-    /// space in the history then. All other values stay there.
+    /// Stops keeping the old values of certain keys in the history, which saves space for data such as a cache. The declaration is permanent, and
+    /// applies to the whole cluster.
     /// </summary>
-    /// <param name="keyPrefix">What their keys begin with; not empty.</param>
-    /// <param name="valuePrefix">What they begin with themselves; default empty, for all values of those keys.</param>
-    /// <param name="cancellationToken">Ends the wait; it may still happen.</param>
+    /// <param name="keyPrefix">The prefix of the keys. It must not be empty.</param>
+    /// <param name="valuePrefix">Limits the declaration to values with this prefix. Default empty, for all values of those keys.</param>
+    /// <param name="cancellationToken">Cancels the wait. The declaration may still take effect.</param>
     /// <remarks>
-    /// Revisions, leases and transactions work as for any key, and each change leaves its key and some thirty bytes in the history. But such a
-    /// version is empty once it was replaced or deleted: in reads of the past, and for watches that come to it after that. It takes effect once all
-    /// members run a version that knows it.
+    /// Revisions, leases and transactions work as for any key, and each change leaves its key and about 30 bytes in the history. After a value is
+    /// replaced or deleted, reads at a past revision and lagging watches see it as empty. The declaration takes effect when all members run a release
+    /// that supports it.
     /// </remarks>
     public async ValueTask DropOldValuesAsync(
-        ReadOnlyMemory<byte> keyPrefix, ReadOnlyMemory<byte> valuePrefix = default, CancellationToken cancellationToken = default)
-    {
-        _rules.CheckKey(keyPrefix);
-        RecordChange declaration = TransientRecords.Add(keyPrefix, valuePrefix);
-        if (await Records.GetAsync(declaration.Name, serializable: false, cancellationToken).InPlace() is null)
-            await Records.ChangeAsync([declaration], cancellationToken).InPlace();
-    }
+        ReadOnlyMemory<byte> keyPrefix, ReadOnlyMemory<byte> valuePrefix = default, CancellationToken cancellationToken = default) =>
+        await _parts.DropOldValuesAsync(keyPrefix, valuePrefix, cancellationToken).InPlace();
 
-    /// <summary>Hands leadership to another member; see <see cref="RaftNode.TransferLeadershipAsync"/>. Only the leader can.</summary>
-    /// <param name="target">The member that is to lead; null, the default, for the one that holds most of the log.</param>
-    /// <param name="cancellationToken">Ends the wait with <see cref="OperationCanceledException"/>; it may still happen.</param>
-    /// <returns>The member that leads now.</returns>
+    /// <summary>Transfers leadership to another member. Call it on the leader. See <see cref="RaftNode.TransferLeadershipAsync"/>.</summary>
+    /// <param name="target">The new leader. Default null, for the voter with the most up-to-date log.</param>
+    /// <param name="cancellationToken">Cancels the wait. Leadership may still be transferred.</param>
+    /// <returns>The new leader.</returns>
     public Task<NodeId> TransferLeadershipAsync(NodeId? target = null, CancellationToken cancellationToken = default) =>
         _node.TransferLeadershipAsync(target, cancellationToken);
 
-    /// <summary>A fingerprint of the history up to a revision; equal on all members that have reached it.</summary>
-    /// <param name="revision">The revision; 0 for the newest one here.</param>
+    /// <summary>Computes a hash of the history up to a revision. It is identical on all members that have reached that revision.</summary>
+    /// <param name="revision">The revision. Default 0, for this member's latest revision.</param>
     public uint Hash(long revision = 0) => _reader.Hash(revision, Memory.AnswerBytes);
 
     /// <summary>
-    /// Writes a backup of the whole store, history included, beside reads and writes; <see cref="StoreRecovery.Restore"/> makes a
-    /// cluster of it.
+    /// Writes a backup of the whole store, including its history, while reads and writes continue. To restore it, call
+    /// <see cref="StoreRecovery.Restore"/>.
     /// </summary>
-    /// <param name="destination">Receives the backup; written forward only. What was written before an exception is no backup.</param>
-    /// <param name="serializable">
-    /// Whether the backup is of what this member has, possibly stale, even without a leader; default false: it includes everything that was
-    /// acknowledged anywhere before the call.
+    /// <param name="destination">
+    /// The stream to write to. It need not be seekable. If the call throws, the stream's content is not a valid backup.
     /// </param>
-    /// <param name="cancellationToken">Gives up.</param>
-    /// <returns>What the backup holds.</returns>
-    /// <remarks>It begins with a checkpoint of the member's store; space that is freed meanwhile is given back after the backup.</remarks>
+    /// <param name="serializable">
+    /// Whether to back up the local copy without contacting the leader. This works without a quorum, but the backup may be stale. Default false: the
+    /// backup includes every write that was acknowledged before the call.
+    /// </param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    /// <returns>The revision and the size of the backup.</returns>
+    /// <remarks>The backup begins with a checkpoint. Space that is freed during the backup is reclaimed after it.</remarks>
     /// <exception cref="RaftKvException">
-    /// <see cref="RaftKvError.Busy"/>: the store was replaced by another member's meanwhile; take the backup anew.
+    /// With <see cref="RaftKvError.Busy"/>, the store was replaced by another member's snapshot during the backup. Take the backup again.
     /// </exception>
     public async Task<BackupResult> BackupAsync(
         Stream destination, bool serializable = false, CancellationToken cancellationToken = default)
@@ -663,25 +515,27 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         return new BackupResult { Revision = copy.Revision, Bytes = copy.Length };
     }
 
-    /// <summary>Opens all that the store holds, for writing it in another system's form.</summary>
-    /// <param name="serializable">Whether it is what this member has, possibly stale, even without a leader; default false.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <summary>Opens a snapshot of the whole store, for export to another system.</summary>
+    /// <param name="serializable">
+    /// Whether to read the local copy without contacting the leader. This works without a quorum, but may return stale data.
+    /// </param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     public async ValueTask<StoreImage> OpenImageAsync(bool serializable = false, CancellationToken cancellationToken = default)
     {
         await FreshenAsync(new ReadOptions { Serializable = serializable }, cancellationToken).InPlace();
         return _reader.OpenImage();
     }
 
-    /// <summary>Completes with the leader once one is known here.</summary>
-    /// <param name="cancellationToken">Ends the wait with <see cref="OperationCanceledException"/>.</param>
+    /// <summary>Waits until this member knows the leader, and returns it.</summary>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     /// <exception cref="RaftKvException">
-    /// <see cref="RaftKvError.NoLeader"/>: none was known within <see cref="KeyValueStoreOptions.RequestTimeout"/>; or the member stopped.
+    /// No leader was known within <see cref="KeyValueStoreOptions.RequestTimeout"/> (<see cref="RaftKvError.NoLeader"/>), or the member has stopped.
     /// </exception>
     public Task<NodeId> WaitForLeaderAsync(CancellationToken cancellationToken = default) => _node.WaitForLeaderAsync(cancellationToken);
 
-    /// <summary>Who leads, then each change of that with its reason; the newest one if several followed each other quickly.</summary>
-    /// <param name="cancellationToken">Ends it with <see cref="OperationCanceledException"/>.</param>
-    /// <remarks>It ends after <see cref="LeaderChangeReason.MemberStopped"/>.</remarks>
+    /// <summary>Yields the current leader, and then each leader change with its reason. Changes in quick succession may be combined.</summary>
+    /// <param name="cancellationToken">Ends the enumeration with <see cref="OperationCanceledException"/>.</param>
+    /// <remarks>The enumeration ends after <see cref="LeaderChangeReason.MemberStopped"/>.</remarks>
     public async IAsyncEnumerable<LeaderChange> WatchLeaderAsync([EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
         LeaderChange? last = null;
@@ -693,8 +547,8 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     }
 
     /// <summary>
-    /// Raised when another member leads, or none, with the reason, and once for what is so when the first handler is added; one after the other, in
-    /// the process's thread pool. Handlers that take long miss what is outdated meanwhile. An exception of a handler ends it for all.
+    /// Raised when the leader changes or is lost, and once with the current leader when the first handler is added. Handlers run one at a time, on
+    /// the thread pool. A slow handler may miss intermediate changes. If a handler throws, the event is not raised again.
     /// </summary>
     public event EventHandler<LeaderChange> LeaderChanged
     {
@@ -704,90 +558,50 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
 
     /// <inheritdoc cref="RaftNode.PrepareStopAsync"/>
     /// <remarks>A store that was added with <c>AddRaftKv</c> calls this automatically. It does nothing while the store is not open.</remarks>
-    public Task PrepareStopAsync(TimeSpan gracePeriod) =>
-        ((_node as OpeningNode)?.Member ?? _node as RaftNode)?.PrepareStopAsync(gracePeriod) ?? Task.CompletedTask;
+    public Task PrepareStopAsync(TimeSpan gracePeriod) => _node.Member?.PrepareStopAsync(gracePeriod) ?? Task.CompletedTask;
 
     /// <summary>
-    /// Stops the member: new requests are refused, those under way end, a leader hands over to another member, watches end, what is
-    /// queued for the disk is written, files are closed. Then the directory can be opened again.
+    /// Stops the member. It rejects new requests, drains those in flight, transfers leadership, flushes and closes its files. The directory can then
+    /// be opened again.
     /// </summary>
     /// <remarks>
     /// A leader with <see cref="KeyValueStoreOptions.Backup"/> first saves a last backup, for at most half of the stop timeout.
     /// Every request, whether or not it asks the leader, then fails with <see cref="RaftKvError.Stopped"/>. Watches end with
     /// <see cref="ObjectDisposedException"/>.
     /// </remarks>
-    public ValueTask DisposeAsync()
-    {
-        Interlocked.CompareExchange(ref _closingSince, Math.Max(1, _time.GetTimestamp()), 0);
-        return new ValueTask(_backups is null || HasOneThread ? _node.StopAsync(CloseMachineAsync) : SaveAndStopAsync(_backups));
-    }
-
-    private async Task SaveAndStopAsync(BackupKeeper backups)
-    {
-        try
-        {
-            await backups.SaveLastAsync(_stopTimeout / 2).InPlace();
-        }
-        finally
-        {
-            await _node.StopAsync(CloseMachineAsync).InPlace();
-        }
-    }
-
-    // Only once the node has stopped: until then somebody may wait for an answer.
-    private bool IsClosingTooLong() => Volatile.Read(ref _closingSince) is not 0 and var since
-        && _time.GetElapsedTime(since) >= _stopTimeout && _node.Status.StopReason is not null;
-
-    private async ValueTask CloseMachineAsync()
-    {
-        _machine.Signal.Close(new ObjectDisposedException(nameof(KeyValueStore)));
-        _leases.Dispose();
-        _keeper.Dispose();
-        _backups?.Dispose();
-        Metrics?.Dispose();
-        await _machine.Readers.CloseAsync().InPlace();
-        _machine.Close(writesState: KeepsStateAtEnd && _node.Status.StopReason is not { Error: not RaftKvError.Stopped });
-    }
+    public ValueTask DisposeAsync() => new(_parts.CloseAsync());
 
     private ValueTask FreshenAsync(ReadOptions read, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
         if (!read.Serializable)
             return _node.ReadBarrierAsync(cancellationToken);
-        return _node is OpeningNode { IsOpen: false } opening ? opening.UntilOpenAsync(cancellationToken) : ValueTask.CompletedTask;
+        return _node.IsOpen ? ValueTask.CompletedTask : _node.UntilOpenAsync(cancellationToken);
     }
 
-    private void Hear(NodeId from, ReadOnlyMemory<byte> datagram)
+    // What follows an await in an iterator is the caller's code, which must not run on the library's threads.
+    private async IAsyncEnumerable<WatchBatch> WatchOnceOpenAsync(
+        KeyRange range, WatchOptions watch, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        if (FactsMessage.Is(datagram.Span))
-            Diagnostics.Exchange.Hear(from, datagram);
-        else if (MemberProbe.Is(datagram.Span))
-            _objects.Probe.Hear(from, datagram);
-        else
-            _leases.Hear(from, datagram);
+        await _node.DemandAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
+        // Other callers that waited for the store may have written already.
+        WatchOptions since = watch.Since(_node.FirstRevision + 1);
+        await foreach (WatchBatch batch in WatchAsync(range, since, cancellationToken).ConfigureAwait(false))
+            yield return batch;
     }
 
-    private void AddFacts(MemberFacts facts)
+    private async ValueTask<PutResult> DeclareCacheAndPutAsync(
+        ReadOnlyMemory<byte> prefix, ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options, CancellationToken token)
     {
-        KeyValueStoreStatus status = Status;
-        (facts.Revision, facts.CompactedRevision) = (status.Revision, status.CompactedRevision);
-        (facts.StoreBytes, facts.StoreBytesUsed) = (status.StoreBytes, status.StoreBytesUsed);
-        (facts.HistoryWarning, facts.Conflict) = (status.HistoryWarning, status.Conflict);
-        (facts.Objects, facts.ObjectCount) = ReplicatedObjects.Describe();
-        facts.Leases = HeldLeases?.Invoke(MemberInspector.ItemsMax) ?? [];
-        if (((_node as OpeningNode)?.Member ?? _node as RaftNode)?.GetDiskStatus() is { } disk)
+        try
         {
-            (facts.Flushes, facts.FlushMilliseconds) = (disk.Flushes, disk.MedianFlushTime.TotalMilliseconds);
-            facts.IsShortOfSpace = disk.IsShortOfSpace;
+            await DropOldValuesAsync(prefix, CacheDeclarations.Mark, token).InPlace();
+            _caches.Declared(prefix);
         }
-    }
-
-    private async Task FollowNodeAsync()
-    {
-        if (await _node.Stopped.InPlace() is not { } fault)
-            return;
-        _machine.Signal.Close(fault);
-        _leases.Close(fault);
-        throw fault;
+        catch (RaftKvException upgrading) when (upgrading.Error == RaftKvError.FormatNotActive)
+        {
+            // The next entry tries again.
+        }
+        return await _proposer.RunAsync(PutCommand.Of(key, value, options), token).InPlace();
     }
 }

@@ -1,4 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Runtime.ExceptionServices;
+using System.Security.Cryptography;
+using RaftKv.Housekeeping;
 using RaftKv.Node;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
@@ -7,44 +10,59 @@ using RaftKv.Raft.Membership;
 namespace RaftKv;
 
 /// <summary>
-/// A member that is yet to be opened, and then that member. Whoever asks it for something before waits until it is open, no longer than a request
-/// may take, and is then told what is in the way.
+/// The node of a store, before and after it is opened. A request waits for the node to open, at most for the request timeout, and then fails with
+/// the reason why the node is not open.
 /// </summary>
-/// <param name="options">How the member is set up.</param>
-/// <param name="machine">Its machine, which is opened with it.</param>
-/// <param name="opensOnDemand">Whether the first who asks has it opened.</param>
-[SuppressMessage("Design", "CA1001", Justification = "What is cancelled has neither a timer nor a handle to give back.")]
-internal sealed class OpeningNode(KeyValueStoreOptions options, KeyValueStateMachine machine, bool opensOnDemand) : IRaftNode
+[SuppressMessage("Design", "CA1001", Justification = "The cancellation source has neither a timer nor a handle to release.")]
+internal sealed class OpeningNode : IRaftNode
 {
+    private readonly KeyValueStoreOptions _options;
+    private readonly KeyValueStateMachine _machine;
+    private readonly bool _opensOnDemand;
     private readonly Lock _lock = new();
     private readonly CancellationTokenSource _leaving = new();
 
-    // Whoever waits goes on in the pool, not on the thread that opened the member.
+    // Waiting requests continue on the thread pool, not on the thread that opened the node.
     private readonly TaskCompletionSource _opened = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly TaskCompletionSource<RaftKvException?> _leftUnopened = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private volatile RaftNode? _node;
-    private volatile RaftNodeStatus _status = Unopened(options.NodeId, Failure("The store is not open yet."));
+
+    // The open node, or null if it was closed first. It continues inline, so that a fault is noticed even while the thread pool is blocked.
+    private readonly TaskCompletionSource<IRaftNode?> _settled = new();
+    private volatile IRaftNode? _node;
+    private volatile RaftNodeStatus _status;
     private Action<NodeId, ReadOnlyMemory<byte>>? _receiver;
     private OperatorHandler? _operators;
     private Task? _attempt;
+
+    /// <summary>Creates a node that is opened, together with its state machine, by <see cref="OpenAsync"/> or on demand.</summary>
+    public OpeningNode(KeyValueStoreOptions options, KeyValueStateMachine machine, bool opensOnDemand)
+    {
+        (_options, _machine, _opensOnDemand) = (options, machine, opensOnDemand);
+        _status = Unopened(options.NodeId, Failure("The store is not open yet."));
+        Time = new GuardedTime(options.ForNode().GetClock(), ReportTimerFailure);
+    }
+
+    /// <summary>Wraps a node that is already running.</summary>
+    public OpeningNode(KeyValueStoreOptions options, KeyValueStateMachine machine, IRaftNode running)
+    {
+        (_options, _machine, _node, Time, _attempt) = (options, machine, running, running.Time, Task.CompletedTask);
+        _status = Unopened(options.NodeId, Closed());
+        _opened.SetResult();
+    }
 
     public bool IsOpen => _node is not null;
 
     /// <summary>The store's revision when it was opened, before anything was written to it.</summary>
     public long FirstRevision { get; private set; }
 
-    /// <summary>Called when the member is open, before anybody who waits goes on.</summary>
+    /// <summary>Called when <see cref="OpenAsync"/> has opened the node, before waiting requests continue.</summary>
     public Action? Opened { get; set; }
 
-    public TimeProvider Time { get; } = new GuardedTime(
-        options.ForNode().GetClock(), unexpected => Housekeeping.StoreLog.TimerFailed(Housekeeping.StoreLog.Of(options), unexpected));
+    public TimeProvider Time { get; }
 
     public RaftNodeStatus Status => _node?.Status ?? _status;
 
-    public string? Conflict => _node?.Conflict;
-
-    /// <summary>The member; null until it is open.</summary>
-    public RaftNode? Member => _node;
+    /// <summary>The node, for what <see cref="IRaftNode"/> lacks. Null until it is open, and in a simulation.</summary>
+    public RaftNode? Member => _node as RaftNode;
 
     public NodeId? Leader => _node?.Leader;
 
@@ -53,8 +71,8 @@ internal sealed class OpeningNode(KeyValueStoreOptions options, KeyValueStateMac
     public ClusterMembers Members =>
         _node?.Members ?? new ClusterMembers(() => _status.Raft, _ => throw _status.StopReason!);
 
-    /// <summary>Opens the member, unless it is open. Failing changes nothing: it may be tried again.</summary>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <summary>Opens the node, unless it is open. A failed attempt changes nothing and can be repeated.</summary>
+    /// <param name="cancellationToken">Cancels opening.</param>
     /// <exception cref="RaftKvException">It cannot be opened, or was closed.</exception>
     public Task OpenAsync(CancellationToken cancellationToken)
     {
@@ -66,15 +84,15 @@ internal sealed class OpeningNode(KeyValueStoreOptions options, KeyValueStateMac
         }
     }
 
-    /// <summary>For somebody who needs the member: completes when it is open, and fails when it was closed before.</summary>
+    /// <summary>Opens the node if it opens on demand. Completes when it is open, and fails if it is closed first.</summary>
     public Task DemandAsync()
     {
         lock (_lock)
         {
-            if (_attempt is null && opensOnDemand && !_leaving.IsCancellationRequested)
+            if (_attempt is null && _opensOnDemand && !_leaving.IsCancellationRequested)
             {
                 _attempt = TryOpenAsync(CancellationToken.None);
-                // Those who wait learn of a failure from the status.
+                // Waiting requests find the failure in the status.
                 _ = _attempt.ContinueWith(
                     static failed => failed.Exception, default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
             }
@@ -83,12 +101,12 @@ internal sealed class OpeningNode(KeyValueStoreOptions options, KeyValueStateMac
     }
 
     /// <summary>Waits until the member is open.</summary>
-    /// <exception cref="RaftKvException">It was not before the deadline of a request, or was closed.</exception>
+    /// <exception cref="RaftKvException">It did not open within the request timeout, or was closed.</exception>
     public async ValueTask UntilOpenAsync(CancellationToken cancellationToken)
     {
         try
         {
-            await DemandAsync().WaitAsync(options.RequestTimeout, Time, cancellationToken).InPlace();
+            await DemandAsync().WaitAsync(_options.RequestTimeout, Time, cancellationToken).InPlace();
         }
         catch (TimeoutException)
         {
@@ -99,10 +117,15 @@ internal sealed class OpeningNode(KeyValueStoreOptions options, KeyValueStateMac
     public ValueTask<CommandResult> ProposeAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken = default) =>
         _node is { } node ? node.ProposeAsync(payload, cancellationToken) : ProposeLaterAsync(payload.ToArray(), cancellationToken);
 
+    public ValueTask CommitAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken = default) =>
+        _node is { } node ? node.CommitAsync(payload, cancellationToken) : new(ProposeAsync(payload, cancellationToken).AsTask());
+
     public ValueTask ReadBarrierAsync(CancellationToken cancellationToken = default) =>
         _node is { } node ? node.ReadBarrierAsync(cancellationToken) : ReadLaterAsync(cancellationToken);
 
-    public void ContinueRead(Action continuation) => ((IRaftNode)_node!).ContinueRead(continuation);
+    public void ContinueRead(Action continuation) => _node!.ContinueRead(continuation);
+
+    public long DrawNumber() => _node?.DrawNumber() ?? BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long)));
 
     public async Task<NodeId> TransferLeadershipAsync(NodeId? target = null, CancellationToken cancellationToken = default)
     {
@@ -126,9 +149,17 @@ internal sealed class OpeningNode(KeyValueStoreOptions options, KeyValueStateMac
 
     public void SendDatagram(NodeId to, ReadOnlyMemory<byte> datagram) => _node?.SendDatagram(to, datagram);
 
-    public void ReceiveDatagrams(Action<NodeId, ReadOnlyMemory<byte>> receiver) => _receiver = receiver;
+    public void ReceiveDatagrams(Action<NodeId, ReadOnlyMemory<byte>> receiver)
+    {
+        _receiver = receiver;
+        _node?.ReceiveDatagrams(receiver);
+    }
 
-    public void ServeOperators(OperatorHandler handler) => _operators = handler;
+    public void ServeOperators(OperatorHandler handler)
+    {
+        _operators = handler;
+        _node?.ServeOperators(handler);
+    }
 
     public async Task StopAsync(Func<ValueTask> closeMachine)
     {
@@ -145,10 +176,10 @@ internal sealed class OpeningNode(KeyValueStoreOptions options, KeyValueStateMac
             return;
         }
         RaftKvException closed = Closed();
-        _status = Unopened(options.NodeId, closed);
+        _status = Unopened(_options.NodeId, closed);
         if (_opened.TrySetException(closed))
             _ = _opened.Task.Exception;
-        _leftUnopened.TrySetResult(null);
+        _settled.TrySetResult(null);
         await closeMachine().InPlace();
     }
 
@@ -159,16 +190,17 @@ internal sealed class OpeningNode(KeyValueStoreOptions options, KeyValueStateMac
         {
             RaftNode node = await StartAsync(either.Token).InPlace();
             node.ReceiveDatagrams(_receiver!);
-            FirstRevision = machine.Signal.Revision;
+            FirstRevision = _machine.Signal.Revision;
             _node = node;
             if (_operators is { } operators)
                 node.ServeOperators(operators);
             Opened?.Invoke();
+            _settled.TrySetResult(node);
             _opened.TrySetResult();
         }
         catch (RaftKvException failure)
         {
-            _status = Unopened(options.NodeId, Failure(failure.Message));
+            _status = Unopened(_options.NodeId, Failure(failure.Message));
             throw;
         }
         catch (OperationCanceledException) when (_leaving.IsCancellationRequested)
@@ -183,29 +215,34 @@ internal sealed class OpeningNode(KeyValueStoreOptions options, KeyValueStateMac
         try
         {
             node = await RaftNode.StartAsync(
-                options.ForNode(),
+                _options.ForNode(),
                 directory =>
                 {
-                    machine.Open(directory);
-                    return machine;
+                    _machine.Open(directory);
+                    return _machine;
                 },
                 cancellationToken).InPlace();
-            await Recovery.CompleteAsync(node, machine, options, cancellationToken).InPlace();
+            await Recovery.CompleteAsync(node, _machine, _options, cancellationToken).InPlace();
             return node;
         }
         catch
         {
             if (node is not null)
                 await node.DisposeAsync().InPlace();
-            machine.Dispose();
+            _machine.Dispose();
             throw;
         }
     }
 
-    private async Task<RaftKvException?> StoppedLaterAsync()
+    private async Task<RaftKvException?> StoppedLaterAsync() => await _settled.Task.InPlace() is { } node ? await node.Stopped.InPlace() : null;
+
+    // An exception on one of the node's own timers stops the member with that reason.
+    private void ReportTimerFailure(Exception unexpected)
     {
-        await Task.WhenAny(_opened.Task, _leftUnopened.Task).InPlace();
-        return _node is { } node ? await node.Stopped.InPlace() : null;
+        if (_node is { } node)
+            _ = node.Time.CreateTimer(_ => ExceptionDispatchInfo.Throw(unexpected), null, TimeSpan.Zero, Timeout.InfiniteTimeSpan);
+        else
+            StoreLog.TimerFailed(StoreLog.Of(_options), unexpected);
     }
 
     private async ValueTask<CommandResult> ProposeLaterAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken)
@@ -221,7 +258,7 @@ internal sealed class OpeningNode(KeyValueStoreOptions options, KeyValueStateMac
     }
 
     private static RaftKvException Closed() =>
-        new("The store was closed before it was open.", WriteOutcome.NotApplied) { Error = RaftKvError.Stopped };
+        new("The store was closed before it was opened.", WriteOutcome.NotApplied) { Error = RaftKvError.Stopped };
 
     private static RaftKvException Failure(string message) => new(message, WriteOutcome.NotApplied) { Error = RaftKvError.NotOpen };
 

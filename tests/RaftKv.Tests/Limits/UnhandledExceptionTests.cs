@@ -29,6 +29,21 @@ public sealed class UnhandledExceptionTests
         Assert.Same(Broken, reason.GetBaseException());
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task An_exception_on_a_timer_of_the_store_stops_the_member_however_it_was_opened(bool isPrepared)
+    {
+        KeyValueStoreOptions options = new() { Storage = new SimulatedDisk(new SplittableRandom(1)).Root };
+        await using KeyValueStore store = isPrepared ? KeyValueStore.Prepare(options) : await KeyValueStore.OpenAsync(options);
+        await store.StartAsync();
+
+        using ITimer timer = store.Time.CreateTimer(_ => throw Broken, null, TimeSpan.Zero, Timeout.InfiniteTimeSpan);
+
+        RaftKvException reason = await Assert.ThrowsAsync<RaftKvException>(() => store.Completion);
+        Assert.Same(Broken, reason.GetBaseException());
+    }
+
     [Fact]
     public async Task A_timer_of_a_store_that_is_not_open_yet_is_logged()
     {

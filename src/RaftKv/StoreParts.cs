@@ -1,0 +1,239 @@
+using RaftKv.Backups;
+using RaftKv.Calls;
+using RaftKv.Diagnostics;
+using RaftKv.Housekeeping;
+using RaftKv.Leases;
+using RaftKv.Machine;
+using RaftKv.Node;
+using RaftKv.Objects;
+using RaftKv.Operations;
+using RaftKv.Raft;
+using RaftKv.Records;
+using RaftKv.Storage.Mvcc;
+using RaftKv.Transactions;
+using RaftKv.Watch;
+
+namespace RaftKv;
+
+/// <summary>Creates the components behind a <see cref="KeyValueStore"/>, connects them to each other, and closes them.</summary>
+internal sealed class StoreParts
+{
+    private readonly KeyValueStoreOptions _options;
+    private readonly StoreKeeper _keeper;
+    private StoreMetrics? _metrics;
+    private long _closingSince;
+
+    public StoreParts(OpeningNode node, KeyValueStateMachine machine, KeyValueStoreOptions options)
+    {
+        (Node, Machine, _options) = (node, machine, options);
+        Rules = new RequestRules(options.KeyBytesMax, options.RequestBytesMax, options.TransactionOperationsMax);
+        Reader = new StoreReader(machine, node);
+        machine.IsGivenUp = IsClosingTooLong;
+        Memory = options.DivideMemory();
+        // A response is in memory twice: as pairs, and encoded.
+        machine.AnswerBytesMax = Memory.AnswerBytes / 2;
+        StoreGuard guard = new(machine, options.StoreBytesMax);
+        Proposer = new StoreProposer(node, Rules, guard, options.RequestTimeout, Memory.RequestBytes);
+        Alarms = new StoreAlarms(node, machine, Proposer);
+        History = new HistorySize(node, Reader, options);
+        Records = new StoreRecords(Reader, Proposer);
+        if (options.Backup is { } backup)
+            Backups = new BackupKeeper(node, machine, Reader, Records, new BackupSettings(options, backup));
+        _keeper = new StoreKeeper(node, machine, guard, Proposer, History, options)
+        {
+            AllowCompaction = Backups is null ? null : Backups.AllowCompaction,
+        };
+        GivenLeaseTime = options.LeaseTimeProvider ?? (options.TimeProvider == TimeProvider.System || HasOneThread ? null : options.TimeProvider);
+        Leases = new StoreLeases(node, machine, Reader, Proposer, options.RequestTimeout, GivenLeaseTime);
+        Watches = new WatchHub(Reader, machine.Signal, Memory, node.Time, machine.Waiting);
+        (machine.Signal.Restarted, machine.Signal.Closed) = (Watches.Restart, Watches.End);
+        (machine.Compacting, _keeper.FoundWitness) = (Watches.ReadBeforeCompaction, Watches.Interrupt);
+        MemberInspector inspector = new(node, machine, Reader, options, AddFacts, () => Backups?.Status);
+        Diagnostics = new StoreDiagnostics(node, options.ClusterId, inspector);
+        Objects = new ObjectHub(HostObjects());
+        ObjectOperations = new ObjectOperations(Objects);
+        Operations = new StoreOperations(options.ClusterId, () => Status, () => node.Members, Alarms);
+        node.ReceiveDatagrams(RouteDatagram);
+        node.Opened = () => _metrics = new StoreMetrics(machine, Watches, () => Leases.Expired, () => Backups?.Status, options, node.Status.NodeId);
+        Completion = FollowNodeAsync();
+        // Observed here, so that a failure that nobody awaits raises no UnobservedTaskException.
+        _ = Completion.ContinueWith(
+            static ended => ended.Exception, default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+    }
+
+    public OpeningNode Node { get; }
+
+    public KeyValueStateMachine Machine { get; }
+
+    public RequestRules Rules { get; }
+
+    public StoreReader Reader { get; }
+
+    public StoreProposer Proposer { get; }
+
+    public StoreMemory Memory { get; }
+
+    public StoreAlarms Alarms { get; }
+
+    public HistorySize History { get; }
+
+    public StoreRecords Records { get; }
+
+    public BackupKeeper? Backups { get; }
+
+    public StoreLeases Leases { get; }
+
+    public WatchHub Watches { get; }
+
+    public StoreDiagnostics Diagnostics { get; }
+
+    public ObjectHub Objects { get; }
+
+    public ObjectOperations ObjectOperations { get; }
+
+    public StoreOperations Operations { get; }
+
+    /// <inheritdoc cref="KeyValueStore.Completion"/>
+    public Task Completion { get; }
+
+    /// <summary>Whether closing writes a checkpoint. A simulated member does not, because it is also closed when its process is killed.</summary>
+    public bool CheckpointsOnClose { get; init; }
+
+    /// <summary>The application's clock for leases, which a test may advance; null when leases use the member's clock.</summary>
+    public TimeProvider? GivenLeaseTime { get; }
+
+    /// <summary>Whether everything runs on one thread, as in a simulation.</summary>
+    public bool HasOneThread => Machine.Waiting == TaskCreationOptions.None;
+
+    /// <summary>Lists at most the given number of leases that this process holds for locks and elections; null before the first.</summary>
+    public Func<int, long[]>? HeldLeases { get; set; }
+
+    /// <inheritdoc cref="KeyValueStore.Status"/>
+    public KeyValueStoreStatus Status
+    {
+        get
+        {
+            RaftNodeStatus status = Node.Status;
+            MvccStore? store = Machine.Store;
+            return new KeyValueStoreStatus
+            {
+                NodeId = status.NodeId,
+                Role = status.Raft.Role,
+                Term = status.Raft.Term,
+                Leader = Node.Leader,
+                Committed = status.Raft.Commit,
+                Applied = status.Applied,
+                Revision = Machine.Signal.Revision,
+                CompactedRevision = store?.CompactedRevision ?? 0,
+                StoreBytes = store?.FileBytes ?? 0,
+                StoreBytesUsed = store?.UsedBytes ?? 0,
+                HistoryWarning = History.Warning,
+                IsRebuilding = status.IsRebuilding,
+                NotReadyReason = status.NotReadyReason,
+                Health = status.Health,
+                Conflict = Node.Member?.Conflict,
+                Fault = status.StopReason,
+            };
+        }
+    }
+
+    /// <inheritdoc cref="KeyValueStore.DropOldValuesAsync"/>
+    public async ValueTask DropOldValuesAsync(ReadOnlyMemory<byte> keyPrefix, ReadOnlyMemory<byte> valuePrefix, CancellationToken cancellationToken)
+    {
+        Rules.CheckKey(keyPrefix);
+        RecordChange declaration = TransientRecords.Add(keyPrefix, valuePrefix);
+        if (await Records.GetAsync(declaration.Name, serializable: false, cancellationToken).InPlace() is null)
+            await Records.ChangeAsync([declaration], cancellationToken).InPlace();
+    }
+
+    /// <inheritdoc cref="KeyValueStore.DisposeAsync"/>
+    public Task CloseAsync()
+    {
+        Interlocked.CompareExchange(ref _closingSince, Math.Max(1, _options.MemberTime.GetTimestamp()), 0);
+        return Backups is null || HasOneThread ? Node.StopAsync(CloseMachineAsync) : SaveAndStopAsync(Backups);
+    }
+
+    private ObjectHost HostObjects() => new()
+    {
+        Node = Node,
+        Reader = Reader,
+        Proposer = Proposer,
+        Signal = Machine.Signal,
+        Waiting = Machine.Waiting,
+        RequestTimeout = _options.RequestTimeout,
+        Logger = StoreLog.Of(_options),
+        KeepsOldValues = _options.Backup is not null,
+        UntilOpenAsync = Node.DemandAsync,
+        StoreBytesUsed = () => Machine.Store.UsedBytes,
+        QuotaBytes = StoreGuard.QuotaOf(_options.StoreBytesMax),
+        LimitHistoryAsync = LimitHistoryOfObjectsAsync,
+    };
+
+    private async Task LimitHistoryOfObjectsAsync(long usedBytes)
+    {
+        await DropOldValuesAsync(KeyRange.Bytes(ObjectKeys.Root), ObjectValue.Transient, CancellationToken.None).InPlace();
+        if (History.BoundForObjects(usedBytes) is { } bound)
+            await Records.ChangeAsync([bound]).InPlace();
+    }
+
+    private void RouteDatagram(NodeId from, ReadOnlyMemory<byte> datagram)
+    {
+        if (FactsMessage.Is(datagram.Span))
+            Diagnostics.Exchange.Hear(from, datagram);
+        else if (MemberProbe.Is(datagram.Span))
+            Objects.Probe.Hear(from, datagram);
+        else
+            Leases.Hear(from, datagram);
+    }
+
+    private void AddFacts(MemberFacts facts)
+    {
+        KeyValueStoreStatus status = Status;
+        (facts.Revision, facts.CompactedRevision) = (status.Revision, status.CompactedRevision);
+        (facts.StoreBytes, facts.StoreBytesUsed) = (status.StoreBytes, status.StoreBytesUsed);
+        (facts.HistoryWarning, facts.Conflict) = (status.HistoryWarning, status.Conflict);
+        (facts.Objects, facts.ObjectCount) = ObjectOperations.Describe();
+        facts.Leases = HeldLeases?.Invoke(MemberInspector.ItemsMax) ?? [];
+        if (Node.Member?.GetDiskStatus() is { } disk)
+        {
+            (facts.Flushes, facts.FlushMilliseconds) = (disk.Flushes, disk.MedianFlushTime.TotalMilliseconds);
+            facts.IsShortOfSpace = disk.IsShortOfSpace;
+        }
+    }
+
+    private async Task FollowNodeAsync()
+    {
+        if (await Node.Stopped.InPlace() is not { } fault)
+            return;
+        Machine.Signal.Close(fault);
+        Leases.Close(fault);
+        throw fault;
+    }
+
+    private async Task SaveAndStopAsync(BackupKeeper backups)
+    {
+        try
+        {
+            await backups.SaveLastAsync(_options.StopTimeout / 2).InPlace();
+        }
+        finally
+        {
+            await Node.StopAsync(CloseMachineAsync).InPlace();
+        }
+    }
+
+    // Only after the node has stopped: until then, a caller may be waiting for a result.
+    private bool IsClosingTooLong() => Volatile.Read(ref _closingSince) is not 0 and var since
+        && _options.MemberTime.GetElapsedTime(since) >= _options.StopTimeout && Node.Status.StopReason is not null;
+
+    private async ValueTask CloseMachineAsync()
+    {
+        Machine.Signal.Close(new ObjectDisposedException(nameof(KeyValueStore)));
+        Leases.Dispose();
+        _keeper.Dispose();
+        Backups?.Dispose();
+        _metrics?.Dispose();
+        await Machine.Readers.CloseAsync().InPlace();
+        Machine.Close(writesState: CheckpointsOnClose && Node.Status.StopReason is not { Error: not RaftKvError.Stopped });
+    }
+}
