@@ -3,7 +3,7 @@ using Xunit.v3;
 
 namespace RaftKv;
 
-/// <summary>Keeps tests that take long out of a plain <c>dotnet test</c>, which is to end within ten minutes on two processors.</summary>
+/// <summary>Keeps a test that takes seconds out of a plain <c>dotnet test</c>. RAFTKV_LONG=1 and .ci/run include it.</summary>
 [AttributeUsage(AttributeTargets.Class | AttributeTargets.Method)]
 internal sealed class LongAttribute : BeforeAfterTestAttribute
 {

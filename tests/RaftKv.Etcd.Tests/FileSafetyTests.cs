@@ -7,6 +7,7 @@ namespace RaftKv.Etcd.Tests;
 /// <summary>What the program writes is durable when it says so, and nobody else can read it.</summary>
 public sealed class FileSafetyTests
 {
+    [Long]
     [Fact]
     public async Task A_snapshot_is_not_called_saved_when_any_of_its_flushes_fails()
     {
@@ -20,6 +21,7 @@ public sealed class FileSafetyTests
         await RequireFailureAsync("fsync", 1, command);
     }
 
+    [Long]
     [Theory]
     [InlineData("fdatasync", 2)]
     [InlineData("fsync", 7)]

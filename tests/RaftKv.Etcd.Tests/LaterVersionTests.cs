@@ -106,6 +106,7 @@ public sealed class LaterVersionTests : IDisposable
         Assert.Equal(60, count);
     }
 
+    [Long]
     [Fact]
     public async Task Calls_that_a_client_traces_reach_the_collector_within_its_trace()
     {

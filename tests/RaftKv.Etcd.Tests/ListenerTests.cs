@@ -59,6 +59,7 @@ public sealed class ListenerTests
         Assert.Contains("404", await PutAsync(port), StringComparison.Ordinal);
     }
 
+    [Long]
     [Theory]
     [InlineData("0.0.0.0")]
     [InlineData("[::]")]
@@ -132,6 +133,7 @@ public sealed class ListenerTests
         Assert.Equal(1, await third.SettleAsync());
     }
 
+    [Long]
     [Fact]
     public async Task Idle_connections_leave_descriptors_for_the_log_and_room_for_clients_that_speak()
     {

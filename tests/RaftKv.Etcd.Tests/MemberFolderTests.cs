@@ -225,6 +225,7 @@ public sealed class MemberFolderTests : IDisposable
     }
 
     /// <summary>A flush follows every step that changes a name, so a kill at each flush of a directory is one after each step.</summary>
+    [Long]
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -290,7 +291,7 @@ public sealed class MemberFolderTests : IDisposable
     [Fact]
     public async Task A_store_of_the_first_layout_that_cannot_be_moved_is_served_where_it_is()
     {
-        Assert.SkipWhen(OperatingSystem.IsWindows(), "Links take a privilege on Windows.");
+        Requires.SymbolicLinks();
         await BeginAsync(Past.FoundedInFirstLayout);
         Directory.Move(Path.Combine(Data, "raftkv"), Named("volume"));
         Directory.CreateSymbolicLink(Path.Combine(Data, "raftkv"), "../volume");

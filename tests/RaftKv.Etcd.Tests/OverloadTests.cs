@@ -38,6 +38,7 @@ public sealed class OverloadTests
         Assert.Equal((true, 0), (throttle.Allows(out suppressed), suppressed));
     }
 
+    [Long]
     [Fact]
     public async Task A_deletion_whose_response_would_be_too_large_is_refused_with_a_code_that_clients_do_not_retry()
     {

@@ -44,6 +44,7 @@ public sealed class PeerTlsTests
     [Fact]
     public async Task A_member_that_has_tls_dials_a_plain_url_plainly_and_a_secure_one_securely()
     {
+        Requires.Tls();
         const byte TlsHandshake = 22;
         using TemporaryFolder folder = new();
         Seat seat = new(folder.Path, "a");

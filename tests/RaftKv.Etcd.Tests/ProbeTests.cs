@@ -37,6 +37,7 @@ public sealed class ProbeTests
     [Fact]
     public async Task A_member_that_waits_is_probed_over_TLS_and_stops_when_it_is_told_to()
     {
+        Requires.Tls();
         using TemporaryFolder folder = new();
         (Seat a, Seat b) = (new(folder.Path, "a"), new(folder.Path, "b"));
         string url = $"https://127.0.0.1:{a.ClientPort}";

@@ -39,6 +39,7 @@ public sealed class ServerLogTests : IDisposable
         Assert.Equal(0, await again.SettleAsync());
     }
 
+    [Long]
     [Fact]
     public async Task A_terminal_is_sent_no_escape_codes()
     {

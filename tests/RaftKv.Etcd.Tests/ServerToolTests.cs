@@ -32,6 +32,7 @@ public sealed partial class ServerToolTests
             Assert.NotNull(JsonNode.Parse(await facts));
     }
 
+    [Long]
     [Fact]
     public async Task One_endpoint_is_enough_to_see_all_members_move_the_leader_and_change_who_belongs()
     {
@@ -63,6 +64,7 @@ public sealed partial class ServerToolTests
         }
     }
 
+    [Long]
     [Fact]
     public async Task Users_and_their_rights_count_and_the_port_for_members_takes_no_operator()
     {

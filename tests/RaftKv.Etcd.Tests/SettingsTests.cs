@@ -96,6 +96,7 @@ public sealed class SettingsTests : IDisposable
         Assert.DoesNotContain("no effect", run.Log, StringComparison.Ordinal);
     }
 
+    [Long]
     [Fact]
     public async Task A_data_directory_that_is_null_or_empty_is_the_default_one_unless_data_lies_under_that_name()
     {

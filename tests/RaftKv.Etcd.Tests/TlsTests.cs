@@ -52,7 +52,7 @@ public sealed class TlsTests
     [Fact]
     public async Task A_certificate_is_renewed_behind_links_and_kept_while_only_half_of_it_is()
     {
-        Assert.SkipWhen(OperatingSystem.IsWindows(), "Links need a privilege there.");
+        Requires.SymbolicLinks();
         using CertificateFolder files = new();
         files.Issue("renewed");
         files.Issue("server", isExpired: true);

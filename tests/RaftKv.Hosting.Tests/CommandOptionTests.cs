@@ -50,7 +50,7 @@ public sealed class CommandOptionTests
     // With these variables a command that does run fails with exit code 1, before it connects.
     private static async Task<(int ExitCode, string Output)> RunAsync(string[] line)
     {
-        using StringWriter output = new();
+        using StringWriter output = new() { NewLine = "\n" };
         Dictionary<string, string> variables = new() { ["RAFTKV_ENDPOINTS"] = "none://", ["ETCD_PROXY"] = "on" };
         return (await CommandLine.RunAsync("raftkv", line, new Surroundings(output, output, variables, CancellationToken.None)), output.ToString());
     }

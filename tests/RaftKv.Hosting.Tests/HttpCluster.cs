@@ -60,6 +60,7 @@ internal sealed class HttpCluster(HttpProtocols protocols = HttpProtocols.Http1A
 
     public async Task StartAsync(int member, Action<RaftKvOptions> configure)
     {
+        Requires.Tls();
         WebApplicationBuilder builder = WebApplication.CreateSlimBuilder(new WebApplicationOptions { ContentRootPath = _folder.Path });
         builder.Services.AddSingleton<ILoggerFactory>(Log);
         // Signals are for the runner of the tests.

@@ -20,7 +20,7 @@ public sealed class HttpPortToolTests
             new() { ["RAFTKV_PEERS"] = $"{scheme}://{cluster.Addresses[0]}", ["RAFTKV_SECRET"] = HttpCluster.Secret };
         async Task<string> RunAsync(int exitCode, params string[] command)
         {
-            using StringWriter output = new();
+            using StringWriter output = new() { NewLine = "\n" };
             int ended = await CommandLine.RunAsync("raftkv", command, new Surroundings(output, output, variables, Cancel));
             Assert.True(ended == exitCode, $"raftkv {command[0]} ended with {ended}:\n{output}");
             return output.ToString().TrimEnd();

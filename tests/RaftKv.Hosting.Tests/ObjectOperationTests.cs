@@ -100,7 +100,8 @@ public sealed class ObjectOperationTests
 
     private static async Task<string> RunAsync(IPEndPoint peers, int exitCode, params string[] command)
     {
-        using StringWriter output = new();
+        Requires.Tls();
+        using StringWriter output = new() { NewLine = "\n" };
         Surroundings around = new(output, output, new Hashtable(), Token);
         int ended = await CommandLine.RunAsync("raftkv", [.. command, $"--peers={peers}", $"--secret={Secret}"], around);
         Assert.True(ended == exitCode, $"raftkv {string.Join(' ', command)} ended with {ended}:\n{output}");

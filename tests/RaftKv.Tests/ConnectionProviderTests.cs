@@ -60,6 +60,7 @@ public sealed class ConnectionProviderTests
         Assert.Single(cluster.Log.Lines, line => line.Contains("nobody answers the door", StringComparison.Ordinal));
     }
 
+    [Long]
     [Theory]
     [InlineData(Fault.ProviderHangs)]
     [InlineData(Fault.StreamHangs)]
@@ -98,6 +99,7 @@ public sealed class ConnectionProviderTests
 
         public static async Task<Cluster> StartAsync(Fault ofFirst = Fault.None)
         {
+            Requires.Tls();
             Cluster cluster = new();
             cluster.Providers.AddRange(Enumerable.Range(0, 3).Select(_ => new Provider(cluster.Providers)));
             cluster.Providers[0].Fault = ofFirst;

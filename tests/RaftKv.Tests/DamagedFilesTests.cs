@@ -14,6 +14,7 @@ public sealed class DamagedFilesTests
 
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
+    [Long]
     [Fact]
     public async Task A_flipped_bit_in_the_store_is_named_and_never_served() => await Rounds.RunAsync(25, async random =>
     {

@@ -11,6 +11,7 @@ public sealed class FullDiskTests
 {
     private const int ValueBytes = 20_000;
 
+    [Long]
     [Fact]
     public async Task On_a_full_disk_puts_are_refused_and_deletions_and_compaction_make_room_for_others()
     {
@@ -44,6 +45,7 @@ public sealed class FullDiskTests
         await UntilTakenAsync(member.Store);
     }
 
+    [Long]
     [Fact]
     public async Task A_real_file_system_of_200_MB_is_filled_emptied_and_filled_again()
     {

@@ -120,7 +120,7 @@ public sealed class LogDirectoryTests : IDisposable
     [Fact]
     public async Task A_link_from_the_data_directory_to_the_log_directory_does_no_harm()
     {
-        Assert.SkipWhen(OperatingSystem.IsWindows(), "Links need a privilege there.");
+        Requires.SymbolicLinks();
         Directory.CreateDirectory(At("log"));
         Directory.CreateDirectory(At("data"));
         Directory.CreateSymbolicLink(At("data/wal"), At("log"));

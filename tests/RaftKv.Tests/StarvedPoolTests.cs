@@ -40,6 +40,7 @@ public sealed class StarvedPoolTests
         });
     }
 
+    [Long]
     [Fact]
     public async Task Commands_queries_and_snapshots_of_an_object_need_no_thread_of_the_pool()
     {

@@ -27,6 +27,7 @@ internal sealed class ExaminedApplication(int size) : IExaminedCluster
 
     public async Task StartAsync(MemberSetup setup, params int[] members)
     {
+        Requires.Tls();
         _certificates = setup.Certificates;
         await Task.WhenAll(members.Select(async member => _stores[member] = await KeyValueStore.OpenAsync(Options(member, setup))));
         await Until.True(() => members.All(member => _stores[member]!.Status.IsReady), "the members are ready");

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
@@ -9,11 +10,17 @@ internal sealed class CertificateFolder : IDisposable
 {
     private static readonly OidCollection BothSides = [new Oid("1.3.6.1.5.5.7.3.1"), new Oid("1.3.6.1.5.5.7.3.2")];
 
-    private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("raftkv-pki-");
+    // Generating an RSA key is slow, so the nth certificates of all folders share one. Each folder has its own root.
+    private static readonly ConcurrentDictionary<int, string> Keys = [];
+
+    private readonly DirectoryInfo _folder;
     private readonly X509Certificate2 _root;
+    private int _issued;
 
     public CertificateFolder()
     {
+        Requires.Tls();
+        _folder = Directory.CreateTempSubdirectory("raftkv-pki-");
         using RSA rootKey = RSA.Create(2048);
         CertificateRequest request = new("CN=etcd-ca", rootKey, HashAlgorithmName.SHA256, RSASignaturePadding.Pkcs1);
         request.CertificateExtensions.Add(new X509BasicConstraintsExtension(true, false, 0, true));
@@ -48,8 +55,12 @@ internal sealed class CertificateFolder : IDisposable
         _folder.Delete(recursive: true);
     }
 
-    /// <summary>One of the certificates, with its key.</summary>
-    public X509Certificate2 Load(string name) => X509Certificate2.CreateFromPemFile(this[$"{name}.crt"], this[$"{name}.key"]);
+    /// <summary>One of the certificates, with its key. Windows can use the key for TLS only after an import.</summary>
+    public X509Certificate2 Load(string name)
+    {
+        using X509Certificate2 inMemory = X509Certificate2.CreateFromPemFile(this[$"{name}.crt"], this[$"{name}.key"]);
+        return X509CertificateLoader.LoadPkcs12(inMemory.Export(X509ContentType.Pkcs12), null, X509KeyStorageFlags.Exportable);
+    }
 
     /// <summary>Writes the list <c>revoked.crl</c> anew.</summary>
     public void Revoke(bool asPem, params string[] names)
@@ -67,7 +78,8 @@ internal sealed class CertificateFolder : IDisposable
     /// <summary>Writes <c>name.crt</c> and <c>name.key</c>; by default for this machine, and for servers and clients.</summary>
     public void Issue(string name, string? host = null, bool isExpired = false, bool onlyServes = false, DateTimeOffset? end = null)
     {
-        using RSA key = RSA.Create(2048);
+        using RSA key = RSA.Create();
+        key.ImportFromPem(Keys.GetOrAdd(_issued++, static _ => NewKey()));
         CertificateRequest request = new($"CN={name}", key, HashAlgorithmName.SHA256, RSASignaturePadding.Pkcs1);
         request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension(onlyServes ? [BothSides[0]] : BothSides, false));
         SubjectAlternativeNameBuilder names = new();
@@ -83,5 +95,11 @@ internal sealed class CertificateFolder : IDisposable
             request.Create(_root, Start.AddHours(1), isExpired ? Start.AddHours(2) : end ?? End.AddDays(-1), RandomNumberGenerator.GetBytes(8));
         File.WriteAllText(this[$"{name}.crt"], certificate.ExportCertificatePem());
         File.WriteAllText(this[$"{name}.key"], key.ExportRSAPrivateKeyPem());
+    }
+
+    private static string NewKey()
+    {
+        using RSA key = RSA.Create(2048);
+        return key.ExportRSAPrivateKeyPem();
     }
 }

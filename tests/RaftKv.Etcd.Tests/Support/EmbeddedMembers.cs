@@ -32,6 +32,8 @@ internal sealed class EmbeddedMembers : IAsyncDisposable
     /// <summary>Founds the cluster. The tool is told of the first member only.</summary>
     public async Task<EmbeddedMembers> StartAsync(int count)
     {
+        if (SharedSecret is not null)
+            Requires.Tls();
         for (int member = 1; member <= count; member++)
             _founders[new NodeId(member)] = new IPEndPoint(IPAddress.Loopback, TestServer.FreePort());
         Variables["RAFTKV_PEERS"] = AddressOf(1);
@@ -63,7 +65,7 @@ internal sealed class EmbeddedMembers : IAsyncDisposable
 
     public async Task<(int ExitCode, string Output)> RunAsync(params string[] arguments)
     {
-        using StringWriter output = new();
+        using StringWriter output = new() { NewLine = "\n" };
         int exitCode = await CommandLine.RunAsync("raftkv", arguments, new Surroundings(output, output, Variables, CancellationToken.None));
         return (exitCode, output.ToString().TrimEnd());
     }

@@ -7,7 +7,7 @@ internal static class Tool
 {
     public static async Task<(int ExitCode, string Output)> RunAsync(params string[] arguments)
     {
-        using StringWriter output = new();
+        using StringWriter output = new() { NewLine = "\n" };
         Surroundings around = new(output, output, new Dictionary<string, string>(), CancellationToken.None);
         int exitCode = await CommandLine.RunAsync("raftkv", arguments, around);
         return (exitCode, output.ToString());

@@ -12,6 +12,7 @@ namespace RaftKv.Node.Tests.Discovery;
 /// </summary>
 public sealed class FoundingScheduleTests
 {
+    [Long]
     [Fact]
     public void Of_rival_foundings_exactly_one_ends()
     {

@@ -10,9 +10,11 @@ public sealed class PeersSimulationTests
 {
     private const int Steps = PeersStory.Steps;
 
+    [Long]
     [Fact]
     public void Foundings_that_are_interrupted_or_have_rivals_end_in_one_cluster() => Run(1, Seeds.Rounds(50), steps: 0, threads: 1);
 
+    [Long]
     [Fact]
     public void Replicas_that_come_go_and_move_stay_one_cluster_and_lose_no_acknowledged_write() => Run(1, Seeds.Rounds(15), Steps, threads: 1);
 

@@ -64,6 +64,7 @@ public sealed class AwaitedTests
     }
 
     /// <summary>Cancelled at any moment, and answered by other threads meanwhile.</summary>
+    [Long]
     [Fact]
     public async Task Each_caller_gets_his_own_answer_or_none()
     {

@@ -13,6 +13,7 @@ public sealed class MemoryTests
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
+    [Long]
     [Fact]
     public async Task A_flood_on_groups_whose_machines_are_stuck_stays_within_the_budget_and_the_others_go_on()
     {
@@ -59,6 +60,7 @@ public sealed class MemoryTests
             "everything is given back");
     }
 
+    [Long]
     [Fact]
     public async Task A_member_whose_disk_hangs_stays_within_the_budget_and_holds_nobody_up_and_catches_up_when_it_has_room()
     {

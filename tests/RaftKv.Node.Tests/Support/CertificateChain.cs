@@ -7,7 +7,7 @@ namespace RaftKv.Node.Tests.Support;
 /// <summary>A certificate with its key and its issuer, for chains with intermediates. Each is for this machine.</summary>
 internal sealed class CertificateChain
 {
-    private readonly ECDsa _key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+    private readonly ECDsa _key;
     private readonly CertificateChain? _issuer;
 
     /// <param name="name">Its common name.</param>
@@ -20,7 +20,8 @@ internal sealed class CertificateChain
         string name, CertificateChain? issuer = null, bool isAuthority = false, bool isExpired = false, bool onlyServes = false,
         PublicKey? key = null)
     {
-        _issuer = issuer;
+        Requires.Tls();
+        (_key, _issuer) = (ECDsa.Create(ECCurve.NamedCurves.nistP256), issuer);
         CertificateRequest request = new(new X500DistinguishedName($"CN={name}"), key ?? new PublicKey(_key), HashAlgorithmName.SHA256);
         request.CertificateExtensions.Add(new X509BasicConstraintsExtension(isAuthority, false, 0, true));
         if (onlyServes)

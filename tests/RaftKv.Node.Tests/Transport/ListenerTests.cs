@@ -26,7 +26,7 @@ public sealed class ListenerTests
     {
         using TestDirectory directory = new();
         using ReservedPort reserved = new();
-        IPEndPoint second = new(IPAddress.Parse("127.0.0.2"), reserved.Address.Port);
+        IPEndPoint second = new(Requires.SecondLoopbackAddress(), reserved.Address.Port);
         RaftNodeOptions Options(params IPEndPoint[] more) =>
             new() { DataDirectory = directory.Path, Listen = new(IPAddress.Loopback, 0), AlsoListen = more };
         using Socket taken = Loopback.Bind();

@@ -119,6 +119,7 @@ public sealed class AutopilotTests
         cluster.RunUntil(() => cluster.Nodes.All(node => node.Driver!.Health is { FailuresTolerated: 2, IsDegraded: false }));
     }
 
+    [Long]
     [Fact]
     public void Through_stops_crashes_and_partitions_three_members_that_run_end_with_the_votes()
     {

@@ -10,6 +10,7 @@ namespace RaftKv.Node.Tests.World;
 /// </summary>
 public sealed class CommandMemoryTests
 {
+    [Long]
     [Theory]
     [InlineData(1)]
     [InlineData(2)]

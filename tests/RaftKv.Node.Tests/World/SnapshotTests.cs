@@ -120,6 +120,7 @@ public sealed class SnapshotTests
         }
     }
 
+    [Long]
     [Fact]
     public void No_acknowledged_write_is_lost_while_state_travels_and_members_crash()
     {

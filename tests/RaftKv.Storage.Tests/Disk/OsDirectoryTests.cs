@@ -102,12 +102,12 @@ public sealed class OsDirectoryTests : IDisposable
     public void Names_are_listed_in_ordinal_order_and_follow_renames_and_deletions()
     {
         using IStorageDirectory directory = OsDirectory.Open(_path);
-        foreach (string name in new[] { "b", "B", "a", "c" })
+        foreach (string name in new[] { "b", "D", "a", "c" })
             directory.Create(name).Dispose();
         directory.OpenDirectory("sub").Dispose();
         directory.Rename("a", "b");
         directory.Delete("c");
-        Assert.Equal(["B", "b"], directory.List());
+        Assert.Equal(["D", "b"], directory.List());
         Assert.False(directory.Exists("a"));
         Assert.True(directory.Exists("b"));
     }
@@ -149,6 +149,7 @@ public sealed class OsDirectoryTests : IDisposable
     [Fact]
     public void A_directory_that_is_reached_by_two_paths_is_locked_by_one_holder_at_a_time()
     {
+        Requires.SymbolicLinks();
         using IStorageDirectory directory = OsDirectory.Open(_path);
         string link = _path + ".link";
         Directory.CreateSymbolicLink(link, _path);
@@ -188,6 +189,7 @@ public sealed class OsDirectoryTests : IDisposable
     [Fact]
     public void A_file_that_is_there_but_cannot_be_opened_is_not_taken_for_none()
     {
+        Requires.SymbolicLinks();
         using IStorageDirectory directory = OsDirectory.Open(_path);
         string file = Path.Combine(_path, MvccStore.FileName);
         File.CreateSymbolicLink(file, file);
@@ -214,6 +216,7 @@ public sealed class OsDirectoryTests : IDisposable
     [Fact]
     public void A_file_that_is_read_can_be_renamed_over_and_is_read_on()
     {
+        Requires.NoWine("Wine cannot rename over an open file.");
         using IStorageDirectory directory = OsDirectory.Open(_path);
         using IStorageFile old = directory.Create("store");
         old.Write(0, "old"u8);

@@ -9,6 +9,7 @@ using RaftKv.Tests.Support;
 namespace RaftKv.Tests.Coordination;
 
 /// <summary>Each example on these pages of the manual runs to its end and prints what the page says.</summary>
+[Long]
 public sealed partial class GuideTests
 {
     private const string Directory = "\"data\"";

@@ -7,6 +7,7 @@ namespace RaftKv.Tests.Coordination;
 /// <summary>Optimistic transactions that fail, and those of several members at once.</summary>
 public sealed class OptimisticTests
 {
+    [Long]
     [Theory]
     [InlineData(1, 2)]
     [InlineData(3, 2)]

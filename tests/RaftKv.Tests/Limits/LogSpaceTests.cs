@@ -11,6 +11,7 @@ public sealed class LogSpaceTests
 {
     private const int Megabyte = 1024 * 1024;
 
+    [Long]
     [Fact]
     public async Task One_large_key_is_overwritten_and_compacted_for_as_long_as_one_likes()
     {

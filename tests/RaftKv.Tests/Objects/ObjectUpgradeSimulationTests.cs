@@ -7,6 +7,7 @@ namespace RaftKv.Tests.Objects;
 /// <summary>A bank is upgraded and rolled back through three builds, under all faults.</summary>
 public sealed class ObjectUpgradeSimulationTests
 {
+    [Long]
     [Fact]
     public void No_acknowledged_command_is_lost_no_failed_one_counts_and_the_migration_runs_once() => Run(1, 20);
 

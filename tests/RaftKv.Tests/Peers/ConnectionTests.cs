@@ -8,6 +8,7 @@ namespace RaftKv.Tests.Peers;
 /// <summary>The connections of replicas that found each other: encrypted by their secret, and few for a learner.</summary>
 public sealed class ConnectionTests
 {
+    [Long]
     [Fact]
     public async Task A_secret_brings_tls_and_is_changed_replica_by_replica()
     {

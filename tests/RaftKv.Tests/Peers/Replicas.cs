@@ -49,6 +49,8 @@ internal sealed class Replicas : IPeerSource, IAsyncDisposable
     /// <summary>Starts a replica on the directory of its name, at the address of a place.</summary>
     public async Task<KeyValueStore> StartAsync(string name, int place)
     {
+        if (Secret is not null)
+            Requires.Tls();
         KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions
         {
             DataDirectory = DirectoryOf(name),

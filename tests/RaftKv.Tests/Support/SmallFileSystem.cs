@@ -5,11 +5,12 @@ namespace RaftKv.Tests.Support;
 /// <summary>A file system in memory of a given size, mounted for one test. Only the administrator of a Linux machine may do that.</summary>
 internal sealed class SmallFileSystem : IDisposable
 {
-    private readonly TemporaryFolder _folder = new();
+    private readonly TemporaryFolder _folder;
 
     public SmallFileSystem(int megabytes)
     {
         Assert.SkipUnless(OperatingSystem.IsLinux() && Environment.IsPrivilegedProcess, "Only root on Linux can mount a small file system.");
+        _folder = new TemporaryFolder();
         string refusal = Run("mount", "-t", "tmpfs", "-o", $"size={megabytes}m", "tmpfs", Path);
         if (refusal.Length > 0)
             _folder.Dispose();

@@ -44,6 +44,7 @@ public sealed class WatchCostTests
         Assert.InRange(many, 1, Math.Min(2 * few, 30));
     }
 
+    [Long]
     [Fact]
     public async Task Every_watch_gets_exactly_its_changes_wherever_they_are_found()
     {

@@ -10,6 +10,7 @@ public sealed class WatchHubTests
 {
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
+    [Long]
     [Fact]
     public async Task A_hundred_thousand_watches_cost_one_reading_for_each_write()
     {

@@ -1,0 +1,34 @@
+using System.Net;
+using System.Net.Sockets;
+
+namespace RaftKv;
+
+/// <summary>Skips the running test, with the reason, on a platform that lacks what the test needs.</summary>
+internal static class Requires
+{
+    /// <summary>Whether eng/run-on emulates Windows.</summary>
+    public static bool IsWine { get; } = Environment.GetEnvironmentVariable("RAFTKV_EMULATOR") == "windows";
+
+    /// <summary>Skips under Wine only. On Windows, the test runs.</summary>
+    public static void NoWine(string reason) => Assert.SkipWhen(IsWine, reason);
+
+    public static void Tls() => NoWine("Wine creates no ECDSA keys and cannot turn off TLS session resumption.");
+
+    public static void SymbolicLinks() => Assert.SkipWhen(OperatingSystem.IsWindows(), "Symbolic links need a privilege on Windows.");
+
+    /// <summary>127.0.0.2, which macOS has only if somebody added it.</summary>
+    public static IPAddress SecondLoopbackAddress()
+    {
+        IPAddress address = IPAddress.Parse("127.0.0.2");
+        using Socket probe = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+        try
+        {
+            probe.Bind(new IPEndPoint(address, 0));
+        }
+        catch (SocketException e) when (e.SocketErrorCode == SocketError.AddressNotAvailable)
+        {
+            Assert.Skip($"This machine does not have the address {address}.");
+        }
+        return address;
+    }
+}
