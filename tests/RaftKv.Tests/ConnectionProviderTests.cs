@@ -26,8 +26,8 @@ public sealed class ConnectionProviderTests
 
     [Theory]
     [InlineData(Fault.StreamThrows, "its stream failed: the cable is cut")]
-    [InlineData(Fault.StreamHangs, "nothing has come from it")]
-    [InlineData(Fault.StreamBlocks, "nothing has come from it")]
+    [InlineData(Fault.StreamHangs, "nothing was received from it")]
+    [InlineData(Fault.StreamBlocks, "nothing was received from it")]
     [Long]
     public async Task A_leader_whose_streams_fail_says_why_and_nothing_acknowledged_is_lost(Fault fault, string words)
     {
@@ -60,6 +60,7 @@ public sealed class ConnectionProviderTests
         Assert.Single(cluster.Log.Lines, line => line.Contains("nobody answers the door", StringComparison.Ordinal));
     }
 
+    [Long]
     [Theory]
     [InlineData(Fault.ProviderHangs)]
     [InlineData(Fault.StreamHangs)]
@@ -98,6 +99,7 @@ public sealed class ConnectionProviderTests
 
         public static async Task<Cluster> StartAsync(Fault ofFirst = Fault.None)
         {
+            Requires.Tls();
             Cluster cluster = new();
             cluster.Providers.AddRange(Enumerable.Range(0, 3).Select(_ => new Provider(cluster.Providers)));
             cluster.Providers[0].Fault = ofFirst;
