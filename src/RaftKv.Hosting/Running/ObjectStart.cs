@@ -1,16 +1,20 @@
 using Microsoft.Extensions.Hosting;
+using RaftKv.Objects;
 
 namespace RaftKv.Hosting.Running;
 
-/// <summary>Opens a replicated object with the application, so that it follows the store and shows its mistakes before anybody asks for it.</summary>
-internal sealed class ObjectStart(Action open) : IHostedService
+/// <summary>Opens a replicated object with the application, so that it follows the store and reports its mistakes before the first call.</summary>
+internal sealed class ObjectStart<TState>(Func<ReplicatedObject<TState>> open) : IHostedService
+    where TState : class, new()
 {
+    private ReplicatedObject<TState>? _replica;
+
     public Task StartAsync(CancellationToken cancellationToken)
     {
-        open();
+        _replica = open();
         return Task.CompletedTask;
     }
 
     // The object ends with its store, after all services that may use it.
-    public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+    public Task StopAsync(CancellationToken cancellationToken) => _replica?.SnapshotIfLastAsync(cancellationToken) ?? Task.CompletedTask;
 }

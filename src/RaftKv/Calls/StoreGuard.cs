@@ -19,6 +19,9 @@ internal sealed class StoreGuard(KeyValueStateMachine machine, long bytesMax)
     /// <summary>Whether the store takes no more puts.</summary>
     public bool IsFull => bytesMax > 0 && machine.Store.UsedBytes >= bytesMax - _reserve;
 
+    /// <summary>Whether <see cref="Admit"/> refuses puts.</summary>
+    public bool RefusesPuts => machine.IsOpen && (machine.Alarms.Count > 0 || IsFull);
+
     /// <summary>Whether it is so far below its bound that it can take puts again for a while.</summary>
     public bool HasRoom => bytesMax == 0 || machine.Store.UsedBytes < bytesMax - _reserve - (_reserve / 2);
 

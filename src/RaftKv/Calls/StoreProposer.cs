@@ -34,6 +34,9 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
     /// <summary>The largest command.</summary>
     public int RequestBytesMax => rules.RequestBytesMax;
 
+    /// <inheritdoc cref="StoreGuard.RefusesPuts"/>
+    public bool RefusesPuts => guard.RefusesPuts;
+
     /// <summary>Runs an operation that may be sent, and throws what it was refused for.</summary>
     /// <exception cref="InvalidRequestException">It may not.</exception>
     public ValueTask<T> RunAsync<T>(Operation operation, CancellationToken cancellationToken)

@@ -3,13 +3,14 @@ using System.Runtime.CompilerServices;
 namespace RaftKv.Objects;
 
 /// <summary>
-/// A state of the application's own that every replica holds in memory, and that only commands change. It lives in a <see cref="KeyValueStore"/>,
-/// below <c>raftkv/objects/</c>, so it has that store's members, durability and backups. All calls may come from any thread, on any replica.
+/// An instance of your own class that every replica keeps in memory and that only commands change. It is stored in a <see cref="KeyValueStore"/>
+/// below <c>raftkv/objects/</c>, so it shares that store's members, durability and backups. You can call it from any thread, on any replica.
 /// </summary>
-/// <typeparam name="TState">The state. Its constructor makes the one before the first command.</typeparam>
+/// <typeparam name="TState">The state. Its constructor creates the initial state.</typeparam>
 /// <remarks>
-/// Calls that fail throw <see cref="RaftKvException"/>, which says whether a command counts. They wait for at most about twice
-/// <see cref="KeyValueStoreOptions.RequestTimeout"/>. Cancelling ends the wait; a command may still be applied.
+/// A call that fails throws <see cref="RaftKvException"/>, whose <see cref="RaftKvException.Outcome"/> says whether the command took effect. A call
+/// waits for at most about twice <see cref="KeyValueStoreOptions.RequestTimeout"/>, plus the time of its own <c>Apply</c>. A cancelled command may
+/// still be applied.
 /// </remarks>
 public sealed class ReplicatedObject<TState> : IDisposable
     where TState : class, new()
@@ -24,24 +25,24 @@ public sealed class ReplicatedObject<TState> : IDisposable
         _runner = new ObjectRunner<TState>(hub, new ObjectKeys(name), codec);
     }
 
-    /// <summary>What all replicas know the object by.</summary>
+    /// <summary>The name that identifies the object on all replicas.</summary>
     public string Name { get; }
 
-    /// <summary>Why this replica has stopped, such as a command of a newer build; null while it runs. All calls fail with it.</summary>
+    /// <summary>Why this replica has stopped, such as a state that a newer build has migrated; null while it runs. All calls throw it.</summary>
     /// <remarks>The replica resumes automatically when a later snapshot or a skipped command removes the cause.</remarks>
     public RaftKvException? Fault => _runner.Fault;
 
-    /// <summary>A problem that this replica continues with, and its fix; null if there is none.</summary>
+    /// <summary>A problem that does not stop this replica, with its fix; null if there is none.</summary>
     /// <remarks>
-    /// A snapshot would change the state or has no room, a migration has failed, or commands are not deterministic. The last two stay until a
-    /// restart.
+    /// A command does not return, a snapshot would change the state or does not fit the store, a migration has failed, or commands are not
+    /// deterministic. The last two warnings stay until a restart.
     /// </remarks>
     public string? Warning => _runner.Replica.Warning;
 
-    /// <summary>Applies a command on all replicas, exactly once. Returns when it is on the disks of a majority, and applied here.</summary>
-    /// <param name="command">The command. It is copied during the call; those of one replica are applied in the order of their calls.</param>
+    /// <summary>Applies a command on all replicas, exactly once. Returns when a quorum has it on disk and this replica has applied it.</summary>
+    /// <param name="command">The command. It is copied during the call. One replica's commands are applied in the order of the calls.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
-    /// <returns>What its <c>Apply</c> returned. What that threw is thrown here; the command then never takes effect, in any build.</returns>
+    /// <returns>The result of <c>Apply</c>. If <c>Apply</c> throws, this call throws that exception, and the command never takes effect.</returns>
     /// <exception cref="RaftKvException">
     /// <see cref="RaftKvError.FormatNotActive"/>: a running replica cannot read the command yet; nothing was sent.
     /// </exception>
@@ -56,8 +57,8 @@ public sealed class ReplicatedObject<TState> : IDisposable
         new(Send(command, ApplyWithoutResult, cancellationToken));
 
     /// <summary>Reads the state, with every command that was acknowledged anywhere before the call.</summary>
-    /// <param name="query">Reads it, while no command is applied. It must change nothing, and return nothing that commands change.</param>
-    /// <param name="serializable">Whether this replica answers from what it has, possibly stale, and also without a leader; default false.</param>
+    /// <param name="query">Reads the state while commands wait. It must not change the state, or return an object that commands change.</param>
+    /// <param name="serializable">Whether to read this replica's state, which may be stale but needs no quorum. The default is false.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     [AsyncMethodBuilder(typeof(ReplyBuilder<>))]
     public async ValueTask<TResult> QueryAsync<TResult>(
@@ -76,9 +77,9 @@ public sealed class ReplicatedObject<TState> : IDisposable
         return await call.Task.InPlace();
     }
 
-    /// <summary>Delivers what a query finds on this replica, and again after commands; the newest if several followed each other quickly.</summary>
+    /// <summary>Returns a query's result on this replica, and again after each change. A slow reader gets only the newest result.</summary>
     /// <param name="query">As for <see cref="QueryAsync"/>.</param>
-    /// <param name="cancellationToken">Ends it with <see cref="OperationCanceledException"/>.</param>
+    /// <param name="cancellationToken">Ends the sequence with <see cref="OperationCanceledException"/>.</param>
     public async IAsyncEnumerable<TResult> FollowAsync<TResult>(
         Func<TState, TResult> query, [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
@@ -107,15 +108,18 @@ public sealed class ReplicatedObject<TState> : IDisposable
         }
     }
 
-    /// <summary>Stores a snapshot now, as replicas do by themselves from time to time. No replica needs the commands before it again.</summary>
+    /// <summary>Stores a snapshot now, as replicas also do automatically. The commands before it are never applied again.</summary>
     /// <param name="cancellationToken">Ends the wait.</param>
-    /// <remarks>It also looks for the mistakes that <see cref="Warning"/> tells of.</remarks>
+    /// <remarks>The snapshot is checked for the problems that <see cref="Warning"/> reports.</remarks>
     /// <exception cref="InvalidOperationException">A snapshot would change the state, or drop what a later build stored; nothing is lost.</exception>
     public Task SnapshotAsync(CancellationToken cancellationToken = default) =>
         _runner.Replica.Snapshots.SnapshotAsync(ObjectEntry.AnyCheckpoint, cancellationToken);
 
-    /// <summary>Ends this replica, as closing its store does. The object stays in the store.</summary>
+    /// <summary>Closes this replica, as closing its store does. The object stays in the store.</summary>
     public void Dispose() => _runner.Dispose();
+
+    /// <summary>Stores a snapshot if this is the last replica of its build, so that the next build need not know this build's commands.</summary>
+    internal Task SnapshotIfLastAsync(CancellationToken cancellationToken) => _runner.SnapshotIfLastAsync(cancellationToken);
 
     private static bool ApplyWithoutResult(object? command, TState state)
     {
@@ -130,9 +134,9 @@ public sealed class ReplicatedObject<TState> : IDisposable
         if (bytes.Length > _host.PayloadBytesMax)
         {
             throw new InvalidRequestException(RequestError.RequestTooLarge, $"The command {command.GetType().Name} has {bytes.Length} bytes, "
-                + $"the limit is {_host.PayloadBytesMax} (by the option RequestBytesMax).");
+                + $"the limit is {_host.PayloadBytesMax}. Send smaller commands, or raise RequestBytesMax.");
         }
-        ObjectCall<TState, TResult> call = new(copy, apply, _host.Waiting) { Command = bytes, Copy = copy };
+        ObjectCall<TState, TResult> call = new(null, apply, _host.Waiting) { Command = bytes, Copy = copy };
         call.Observe(cancellationToken);
         _runner.Sender.Add(call);
         return call.Task;

@@ -27,6 +27,21 @@ public sealed partial class ObjectLimitTests
     }
 
     [Fact]
+    public async Task A_command_that_does_not_return_is_reported_with_its_position()
+    {
+        await using OneMember member = await OneMember.OpenAsync(requestTimeout: TimeSpan.FromSeconds(1));
+        using ReplicatedObject<Bank> bank = Open(member.Store);
+        await Until.True(() => bank.QueryAsync(_ => 0, serializable: true).IsCompletedSuccessfully, "the object is open");
+
+        _ = bank.ExecuteAsync(new Hang()).AsTask();
+        await Until.True(() => bank.Warning is not null, "the command is reported");
+
+        Assert.Contains("run `raftkv objects skip bank ", bank.Warning, StringComparison.Ordinal);
+        Hang.Release.Set();
+        await Until.True(() => bank.Warning is null, "the warning is cleared");
+    }
+
+    [Fact]
     public async Task A_command_that_its_validation_rejects_costs_no_copy_of_the_state()
     {
         await using OneMember member = await OneMember.OpenAsync();
@@ -86,6 +101,13 @@ public sealed partial class ObjectLimitTests
         }
     }
 
+    internal sealed record Hang : ICommand<Bank>
+    {
+        public static ManualResetEventSlim Release { get; } = new();
+
+        public void Apply(Bank state) => Release.Wait(TimeSpan.FromMinutes(1));
+    }
+
     internal sealed record Empty(string Account) : IValidatedCommand<Bank>
     {
         public void Validate(Bank state) => _ = state.Accounts[Account];
@@ -101,5 +123,6 @@ public sealed partial class ObjectLimitTests
     }
 
     [JsonSerializable(typeof(Bank)), JsonSerializable(typeof(Exhaust)), JsonSerializable(typeof(Empty)), JsonSerializable(typeof(Grow))]
+    [JsonSerializable(typeof(Hang))]
     internal sealed partial class LimitJson : JsonSerializerContext;
 }

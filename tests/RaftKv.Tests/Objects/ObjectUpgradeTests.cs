@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using RaftKv.Objects;
@@ -162,6 +163,75 @@ public sealed partial class ObjectUpgradeTests
         Assert.Throws<ArgumentOutOfRangeException>(() => Run(buggy.ExecuteAsync(new Pay("bad", "a", 0))));
 
         Assert.All([running, Open<Bank2, Bank2Json>(2)], bank => Assert.Equal(["good"], _world.Run(bank.QueryAsync(state => state.Notes.ToList()))));
+    }
+
+    [Fact]
+    public void A_command_that_only_the_new_build_can_apply_has_one_outcome_and_stops_no_old_replica()
+    {
+        (ReplicatedObject<Bank1> old, ReplicatedObject<Bank2> canary) = (Open<Bank1, Bank1Json>(0), Open<Bank2, Bank2Json>(1));
+        List<string> acknowledged = [];
+        for (int i = 0; i < 20; i++)
+        {
+            Task call = canary.ExecuteAsync(new Pay($"{i}", "a", 0)).AsTask();
+            _world.Cluster.RunUntil(() => call.IsCompleted || old.Fault is not null);
+            if (call.IsCompletedSuccessfully)
+                acknowledged.Add($"{i}");
+            else
+                Assert.Equal(WriteOutcome.NotApplied, Assert.IsType<RaftKvException>(call.Exception?.InnerException).Outcome);
+
+            Assert.Equal(acknowledged, _world.Run(old.QueryAsync(bank => bank.Notes.ToList())));
+            Assert.Equal(acknowledged, _world.Run(canary.QueryAsync(bank => bank.Notes.ToList())));
+        }
+        Assert.Equal((null, null, null), (old.Fault, old.Warning, canary.Warning));
+    }
+
+    [Fact]
+    public void A_rolled_back_replica_gets_a_snapshot_and_holds_back_the_commands_that_it_cannot_read()
+    {
+        ReplicatedObject<Shop2> newer = Open<Shop2, Json2>(1);
+        Run(newer.ExecuteAsync(new Sell2(2, "half")));
+
+        ReplicatedObject<Shop1> old = Open<Shop1, Json1>(0);
+
+        Assert.Equal(2, _world.Run(old.QueryAsync(shop => shop.Sold)));
+        Assert.Equal(RaftKvError.FormatNotActive, Assert.Throws<RaftKvException>(() => Run(newer.ExecuteAsync(new Sell2(1, "half")))).Error);
+    }
+
+    [Fact]
+    public void The_last_replica_of_a_build_leaves_a_snapshot_that_the_old_build_opens()
+    {
+        using (ReplicatedObject<Shop2> newer = Open<Shop2, Json2>(0))
+        {
+            Run(newer.ExecuteAsync(new Sell2(2, "half")));
+            Run(newer.SnapshotIfLastAsync(default));
+        }
+
+        Assert.Equal(2, _world.Run(Open<Shop1, Json1>(0).QueryAsync(shop => shop.Sold)));
+    }
+
+    [Fact]
+    public void A_command_that_throws_only_when_it_is_replayed_is_not_discarded_while_a_replica_has_applied_it()
+    {
+        ReplicatedObject<Shop1> first = Open<Shop1, Json1>(0);
+        Run(first.ExecuteAsync(new SellOnce(Guid.NewGuid())));
+
+        ReplicatedObject<Shop1> restarted = Open<Shop1, Json1>(1);
+
+        Assert.All([first, restarted], shop => Assert.Equal(1, _world.Run(shop.QueryAsync(state => state.Sold))));
+    }
+
+    [Fact]
+    public void A_throwing_command_whose_sender_ends_before_it_records_that_is_recorded_by_the_others()
+    {
+        ReplicatedObject<Bank1>[] banks = [.. Enumerable.Range(0, 3).Select(Open<Bank1, Bank1Json>)];
+        _world.Cluster.Run(Second);
+
+        _ = banks[0].ExecuteAsync(new Pay("bad", "a", 0)).AsTask();
+        banks[0].Dispose();
+        _world.Cluster.Run(Second / 2);
+
+        Assert.Equal(0, _world.Run(banks[1].ExecuteAsync<int>(new Pay("good", "a", 1))));
+        Assert.Equal(["good"], _world.Run(Open<Bank2, Bank2Json>(0).QueryAsync(bank => bank.Notes.ToList())));
     }
 
     [Fact]
@@ -335,6 +405,14 @@ public sealed partial class ObjectUpgradeTests
         public void Apply(Shop2 state) => (state.Sold, state.Last, state.Orders) = (state.Sold + Count, Status, [new(Count)]);
     }
 
+    // Stands for a command that compares a deadline with the clock.
+    internal sealed record SellOnce(Guid Id) : ICommand<Shop1>
+    {
+        private static readonly ConcurrentDictionary<Guid, bool> Seen = new();
+
+        public void Apply(Shop1 state) => state.Sold += Seen.TryAdd(Id, true) ? 1 : throw new TimeoutException();
+    }
+
     internal sealed record Configure(string Banner) : ICommand<Shop2>
     {
         public void Apply(Shop2 state) => state.Banner = Banner;
@@ -351,7 +429,7 @@ public sealed partial class ObjectUpgradeTests
         public void Apply(Broken state) => state.Sold++;
     }
 
-    [JsonSerializable(typeof(Shop1)), JsonSerializable(typeof(Sell1), TypeInfoPropertyName = "Sell")]
+    [JsonSerializable(typeof(Shop1)), JsonSerializable(typeof(Sell1), TypeInfoPropertyName = "Sell"), JsonSerializable(typeof(SellOnce))]
     internal sealed partial class Json1 : JsonSerializerContext;
 
     [JsonSerializable(typeof(Shop2)), JsonSerializable(typeof(Sell2), TypeInfoPropertyName = "Sell"), JsonSerializable(typeof(Configure))]

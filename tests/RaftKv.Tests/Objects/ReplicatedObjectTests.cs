@@ -103,17 +103,17 @@ public sealed class ReplicatedObjectTests
     }
 
     [Fact]
-    public async Task An_older_build_that_starts_after_a_new_command_stops_the_object_until_the_next_snapshot_and_the_store_goes_on()
+    public async Task An_older_build_that_starts_after_a_new_command_stops_the_object_until_a_newer_build_runs_and_the_store_still_works()
     {
         await using OneMember member = await OneMember.OpenAsync();
-        using ReplicatedObject<Bank> newer = Open(member.Store);
-        await newer.ExecuteAsync(new Close("a"));
+        using (ReplicatedObject<Bank> first = Open(member.Store))
+            await first.ExecuteAsync(new Close("a"));
 
         using ReplicatedObject<Bank> older = member.Store.OpenObject<Bank, OlderBankJson>("bank");
 
         RaftKvException stopped = await Assert.ThrowsAsync<RaftKvException>(async () => await older.QueryAsync(state => state.Sum()));
         Assert.Equal(
-            "The object 'bank' has stopped on this replica; the store goes on. This build cannot read one of its commands. OlderBankJson has no "
+            "The object 'bank' has stopped on this replica; the store still runs. This build cannot read one of its commands. OlderBankJson has no "
             + "command 'Close'. If the command was renamed, set TypeInfoPropertyName = \"Close\" in its [JsonSerializable]. Otherwise restore the "
             + "command, or deploy the build that has it.",
             stopped.Message);
@@ -122,8 +122,8 @@ public sealed class ReplicatedObjectTests
         Assert.Equal((RaftKvError.Faulted, WriteOutcome.NotApplied), (refused.Error, refused.Outcome));
         await Assert.ThrowsAsync<RaftKvException>(async () => await older.QueryAsync(state => state.Sum(), serializable: true));
         await member.PutAsync("key");
+        using ReplicatedObject<Bank> newer = Open(member.Store);
         Assert.Equal(1, await newer.ExecuteAsync(new Transfer("reserve", "a", 1)));
-        await newer.SnapshotAsync();
         await Until.True(() => older.Fault is null, "it resumes");
         Assert.Equal(2, await older.ExecuteAsync(new Transfer("reserve", "a", 1)));
     }

@@ -1,15 +1,15 @@
 namespace RaftKv.Objects;
 
-/// <summary>A change of a <see cref="ReplicatedObject{TState}"/>: its data, and what that does to the state.</summary>
+/// <summary>A change of a <see cref="ReplicatedObject{TState}"/>: its arguments, and the code that applies them.</summary>
 /// <typeparam name="TState">The state.</typeparam>
 public interface ICommand<TState>
 {
     /// <summary>Changes the state. Every replica calls it, one command at a time and in the same order.</summary>
-    /// <param name="state">The state; not to be kept.</param>
+    /// <param name="state">The state. Do not keep a reference to it.</param>
     /// <remarks>
-    /// It must depend on nothing but the command and the state, and change nothing else: no clock, no random numbers, no I/O. It is called again
-    /// after a restart, and for checks. If it throws, the state is as it was before and the caller gets the exception. That costs a copy of the
-    /// state, so tell of everyday refusals by a result.
+    /// The method may use only the command and the state: no clock, no random numbers, no I/O. It runs again after a restart, and when a snapshot is
+    /// checked. If it throws, the command has no effect and the caller gets the exception. Every replica then rebuilds its state, so report routine
+    /// rejections with a result or with <see cref="IValidatedCommand{TState}"/>.
     /// </remarks>
     void Apply(TState state);
 }

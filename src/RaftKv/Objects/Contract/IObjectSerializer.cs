@@ -3,8 +3,8 @@ namespace RaftKv.Objects;
 /// <summary>Turns the state and the commands of a <see cref="ReplicatedObject{TState}"/> into bytes and back, in place of JSON.</summary>
 /// <typeparam name="TState">The state.</typeparam>
 /// <remarks>
-/// It is called from several threads at a time. Reading must throw when the bytes hold something that this build does not know: a replica that
-/// passed over it would differ from the others.
+/// It is called from several threads at a time. Reading must throw when the bytes contain something that this build does not know, because a replica
+/// that ignored it would differ from the others.
 /// </remarks>
 public interface IObjectSerializer<TState>
 {
@@ -14,7 +14,7 @@ public interface IObjectSerializer<TState>
     /// <summary>Reads what <see cref="WriteState"/> wrote, in this build or an earlier one.</summary>
     TState ReadState(ReadOnlySpan<byte> bytes);
 
-    /// <summary>Writes a command with its kind.</summary>
+    /// <summary>Writes a command including its type.</summary>
     byte[] WriteCommand(ICommand<TState> command);
 
     /// <summary>Reads what <see cref="WriteCommand"/> wrote, in this build or an earlier one.</summary>

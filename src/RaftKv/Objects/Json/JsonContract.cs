@@ -21,7 +21,7 @@ internal sealed class JsonContract<TState>
     {
         Context = contextType;
         if (contextType.GetProperty("Default", BindingFlags.Public | BindingFlags.Static)?.GetValue(null) is not JsonSerializerContext context)
-            throw new ArgumentException($"{Context.Name} is no generated context: make it partial, and give it [JsonSerializable] for each type.");
+            throw new ArgumentException($"{Context.Name} is not a generated context. Make it partial, and add [JsonSerializable] for each type.");
         JsonDefaults defaults = new();
         JsonSerializerOptions whole = new(context.Options)
         {

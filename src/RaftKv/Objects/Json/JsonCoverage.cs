@@ -36,14 +36,14 @@ internal static class JsonCoverage
     {
         string[] lost =
         [
-            .. Reach(roots).Select(static one => one.Info).Where(static info => info.Kind == JsonTypeInfoKind.Object && !info.Type.IsAbstract)
-                .SelectMany(static info => LostMembers(info).Select(member => $"{info.Type.Name}.{member}")),
+            .. Reach(roots).Where(static one => one.Info is { Kind: JsonTypeInfoKind.Object, Type.IsAbstract: false })
+                .SelectMany(static one => LostMembers(one.Info).Select(member => $"{(one.Info.Type.IsGenericType ? one.Path : one.Info.Type.Name)}.{member}")),
         ];
         if (lost.Length > 0)
         {
             throw new ArgumentException($"JSON would not bring back {string.Join(", ", lost)}. "
                 + "Make each a public property with get and set, or mark it [JsonIgnore] if nothing is lost with it. "
-                + "For a tuple or another type that is not yours, take a record or a list.");
+                + "Replace a tuple, or another type that you cannot change, with a record or a list.");
         }
     }
 

@@ -5,21 +5,22 @@ namespace RaftKv.Objects;
 /// <param name="name">The object's name.</param>
 /// <param name="action">What the work does, for the log: "store a snapshot".</param>
 /// <param name="pause">The least time between two starts.</param>
-internal sealed class Chore(ObjectHost host, string name, string action, TimeSpan pause)
+/// <param name="succeeded">If given, it is called when the work has succeeded, and only a failure is followed by the pause.</param>
+internal sealed class Chore(ObjectHost host, string name, string action, TimeSpan pause, Action? succeeded = null)
 {
-    private Task _running = Task.CompletedTask;
+    private volatile bool _isRunning;
     private long? _startedAt;
     private string? _lastFailure;
 
-    public bool IsRunning => !_running.IsCompleted;
+    public bool IsRunning => _isRunning;
 
     public bool IsReady => !IsRunning && (_startedAt is not { } started || host.Node.Time.GetElapsedTime(started) >= pause);
 
     /// <summary>Starts the work. Its failure is logged, and the caller starts it again when it is still due.</summary>
     public void Start(Func<Task> work)
     {
-        _startedAt = host.Node.Time.GetTimestamp();
-        _running = RunAsync(work);
+        (_startedAt, _isRunning) = (host.Node.Time.GetTimestamp(), true);
+        _ = RunAsync(work);
     }
 
     private async Task RunAsync(Func<Task> work)
@@ -27,7 +28,9 @@ internal sealed class Chore(ObjectHost host, string name, string action, TimeSpa
         try
         {
             await work().InPlace();
-            _lastFailure = null;
+            (_lastFailure, _startedAt) = (null, succeeded is null ? _startedAt : null);
+            _isRunning = false;
+            succeeded?.Invoke();
         }
         catch (Exception failure)
         {
@@ -36,6 +39,7 @@ internal sealed class Chore(ObjectHost host, string name, string action, TimeSpa
             if (!isKnown && failure.Message != _lastFailure)
                 ObjectLog.UpkeepFailed(host.Logger, name, action, failure.Message);
             _lastFailure = failure.Message;
+            _isRunning = false;
         }
     }
 }

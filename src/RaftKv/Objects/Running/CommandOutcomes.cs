@@ -3,13 +3,20 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Objects;
 
-/// <summary>
-/// Makes the outcome of a command final. Its sender records a failure in the store before the caller sees it, and no build applies a recorded
-/// command again. A command without a record has succeeded, unless the build that sent it throws too. For one thread at a time.
-/// </summary>
-internal sealed class CommandOutcomes(ObjectHost host, ObjectKeys keys, ReplicaRoster roster)
+/// <summary>Tracks which outcomes in a replica's state are final, and makes the others final. For one thread at a time.</summary>
+/// <remarks>
+/// Two builds may disagree about whether a command throws, so the first outcome that reaches the store is the one that holds. A failure is final once
+/// it has a <see cref="FailureRecord"/>. A success is final at once if this build sent the command while no other build ran, and otherwise once the
+/// <see cref="SettledRevision"/> covers it. No result leaves the replica before all outcomes up to it are final.
+/// </remarks>
+internal sealed class CommandOutcomes(ObjectHost host, ObjectKeys keys, ReplicaRoster roster, Action wake)
 {
-    private static readonly TimeSpan SenderPatience = TimeSpan.FromSeconds(1.5);
+    private const int RecordsAtOnce = 64;
+    private const int RecordBytesMax = 192;
+    private const int IndexBytesMax = 3;
+
+    // How long a replica leaves an outcome to those that have callers for it.
+    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(1);
 
     // The runtime reports an array that no machine can allocate as a lack of memory, but with a message of its own.
     private static readonly Lazy<string?> ImpossibleArray = new(static () =>
@@ -28,20 +35,45 @@ internal sealed class CommandOutcomes(ObjectHost host, ObjectKeys keys, ReplicaR
     });
 
     private readonly ObjectReader _reader = new(host.Reader, keys);
-    private readonly Chore _recording = new(host, keys.Name, "record that a command failed", TimeSpan.FromSeconds(1));
+    private readonly Chore _storing = new(host, keys.Name, "store the outcomes of commands", Patience, wake);
 
-    // All three cover only the entries after the snapshot.
+    // All four cover only the entries after the snapshot.
     private readonly HashSet<CommandPosition> _recorded = [];
     private readonly HashSet<CommandPosition> _leftOut = [];
-    private readonly SortedDictionary<long, (long Id, long Since, List<int> Indexes)> _unrecorded = [];
-    private Awaited? _awaited;
+    private readonly SortedDictionary<long, Unrecorded> _unrecorded = [];
+    private readonly Queue<(long Revision, long Since)> _unsettled = new();
+    private long _settled;
+    private long _wanted;
+    private long _storedAt;
 
-    public bool IsAwaiting => _awaited is not null;
+    /// <summary>Up to this revision, no running replica has applied a command of this build that throws here.</summary>
+    public long UnwitnessedUpTo { get; set; }
 
-    public bool HasWork => _unrecorded.Count > 0;
+    public bool HasWork => _unrecorded.Count > 0 || _unsettled.Count > 0;
 
     /// <summary>The commands that this replica's state does not include.</summary>
     public HashSet<CommandPosition> CopyLeftOut() => [.. _leftOut];
+
+    /// <summary>Whether the outcomes of all entries up to a revision are final. If not, the replica makes them final as soon as it can.</summary>
+    public bool Require(long revision)
+    {
+        if (IsFinal(revision))
+            return true;
+        _wanted = Math.Max(_wanted, revision);
+        return false;
+    }
+
+    /// <summary>Whether the outcomes of all entries up to a revision are final.</summary>
+    public bool IsFinal(long revision) =>
+        (_unsettled.Count == 0 || _unsettled.Peek().Revision > revision) && (_unrecorded.Count == 0 || _unrecorded.First().Key > revision);
+
+    /// <summary>The replica is loading a snapshot.</summary>
+    public void Reset(ObjectChanges changes)
+    {
+        Forget(long.MaxValue);
+        (_settled, _wanted, _storedAt) = (0, 0, 0);
+        Learn(changes, changes.Header?.Revision ?? 0, applied: 0);
+    }
 
     /// <summary>Forgets the entries up to a revision.</summary>
     public void Forget(long revision)
@@ -50,26 +82,36 @@ internal sealed class CommandOutcomes(ObjectHost host, ObjectKeys keys, ReplicaR
         _leftOut.RemoveWhere(position => position.Revision <= revision);
         foreach (long covered in _unrecorded.Keys.TakeWhile(entry => entry <= revision).ToArray())
             _unrecorded.Remove(covered);
+        Settle(revision);
     }
 
-    /// <summary>Takes records from the store.</summary>
-    /// <param name="failures">The recorded commands.</param>
+    /// <summary>Takes outcomes from the store.</summary>
+    /// <param name="changes">What the replica is about to apply.</param>
     /// <param name="snapshot">The revision of the snapshot, which has settled all before it.</param>
     /// <param name="applied">The revision that the state shows.</param>
-    /// <returns>Whether the state includes one of the commands, and so has to be rebuilt.</returns>
-    public bool Learn(IReadOnlyList<CommandPosition> failures, long snapshot, long applied)
+    /// <returns>Whether a command had another outcome here, so that the state has to be rebuilt.</returns>
+    public bool Learn(ObjectChanges changes, long snapshot, long applied)
     {
-        foreach (CommandPosition position in failures.Where(position => position.Revision > snapshot))
+        foreach (CommandPosition position in changes.Failures.Where(position => position.Revision > snapshot))
         {
             _recorded.Add(position);
-            _unrecorded.Remove(position.Revision);
+            if (_unrecorded.TryGetValue(position.Revision, out Unrecorded? own) && own.Indexes.Remove(position.Index) && own.Indexes.Count == 0)
+                _unrecorded.Remove(position.Revision);
             if (position.Revision <= applied && !_leftOut.Contains(position))
             {
                 ObjectLog.Overruled(host.Logger, keys.Name, position.ToString());
                 return true;
             }
         }
-        return false;
+        Settle(_settled = Math.Max(_settled, changes.Settled));
+        return _unrecorded.Count > 0 && _unrecorded.First().Key <= _settled;
+    }
+
+    /// <summary>The replica is about to apply the commands or the migration of an entry.</summary>
+    public void Begin(KeyValue entry)
+    {
+        if (entry.ModRevision > _settled && (keys.IsContested(entry.Key.Span) || !IsOfOwnBuild(entry)))
+            _unsettled.Enqueue((entry.ModRevision, host.Node.Time.GetTimestamp()));
     }
 
     /// <summary>Whether a command is recorded as failed, and is therefore left out.</summary>
@@ -81,111 +123,84 @@ internal sealed class CommandOutcomes(ObjectHost host, ObjectKeys keys, ReplicaR
         return true;
     }
 
-    /// <summary>Leaves out a command that threw here, if it has failed at its sender too.</summary>
-    /// <returns>False if only the sender can tell, and has not recorded a failure so far.</returns>
-    public bool TryLeaveOut(KeyValue entry, int index, Exception thrown)
+    /// <summary>Leaves out a command that threw here.</summary>
+    /// <returns>False if it has succeeded elsewhere, or probably has.</returns>
+    public bool TryLeaveOut(ObjectEntry entry, int index, Exception thrown)
     {
-        CommandPosition position = new(entry.ModRevision, index);
-        (long id, ushort? build) = (keys.IdOf(entry.Key.Span), keys.BuildOf(entry.Key.Span));
-        bool isOwn = build is not null && Declaration.HasSent(roster.Replica, id);
-        bool isSameEverywhere = thrown is not OutOfMemoryException || thrown.Message == ImpossibleArray.Value;
-        bool isCertain = isOwn || (isSameEverywhere && (build is null || build == Declaration.BuildOf(roster.Replica)));
-        if (!isCertain && !_reader.ReadFailures(position.Revision, position.Revision).Contains(position))
+        KeyValue pair = entry.Source!;
+        CommandPosition position = new(pair.ModRevision, index);
+        // Release 4ad1ca47 records no failures, and has always left such a command out.
+        bool isLegacy = keys.BuildOf(pair.Key.Span) is null;
+        bool isOwn = !isLegacy && Declaration.HasSent(roster.Replica, keys.IdOf(pair.Key.Span));
+        bool isRepeatable = thrown is not OutOfMemoryException || thrown.Message == ImpossibleArray.Value;
+        bool isUnseen = isLegacy || keys.IsContested(pair.Key.Span) || (IsOfOwnBuild(pair) && position.Revision <= UnwitnessedUpTo);
+        bool mayRecord = isOwn || (isRepeatable && isUnseen);
+        bool mayHaveFailed = position.Revision > _settled && (mayRecord || (isRepeatable && IsOfOwnBuild(pair)));
+        if (!mayHaveFailed && !_reader.HasFailed(position))
             return false;
         _leftOut.Add(position);
-        if (build is null || !isCertain)
+        if (!mayHaveFailed)
             return true;
-        if (!_unrecorded.TryGetValue(position.Revision, out (long Id, long Since, List<int> Indexes) pending))
-            _unrecorded[position.Revision] = pending = (id, host.Node.Time.GetTimestamp(), []);
+        if (!_unrecorded.TryGetValue(position.Revision, out Unrecorded? pending))
+            _unrecorded[position.Revision] = pending = new Unrecorded(entry, thrown, mayRecord, host.Node.Time.GetTimestamp());
         pending.Indexes.Add(index);
+        if (mayRecord)
+            Require(position.Revision);
         return true;
     }
 
-    /// <summary>Waits for the outcome of a command that <see cref="TryLeaveOut"/> could not settle.</summary>
-    /// <param name="entry">Its entry.</param>
-    /// <param name="index">Its index there.</param>
-    /// <param name="fault">What <see cref="IsWaiting"/> throws if the command turns out to have succeeded elsewhere.</param>
-    public void Await(KeyValue entry, int index, Exception fault) =>
-        _awaited = new Awaited(new CommandPosition(entry.ModRevision, index), keys.IdOf(entry.Key.Span), host.Node.Time.GetTimestamp(), fault);
+    /// <summary>A command that threw here, and whose sender has not recorded a failure in time; null if there is none.</summary>
+    public (ObjectEntry Entry, int Index, Exception Thrown)? FindOverdue() =>
+        _unrecorded.Count > 0 && _unrecorded.First() is (var revision, { MayRecord: false } first) && IsOld(first.Since)
+        && host.Node.Status.Raft.Leader != default && !host.Proposer.RefusesPuts && !_reader.HasFailed(new CommandPosition(revision, first.Indexes[0]))
+            ? (first.Entry, first.Indexes[0], first.Thrown)
+            : null;
 
-    /// <summary>Whether the store does not tell the awaited outcome yet, by a record or by a snapshot. It throws if it never will.</summary>
-    public bool IsWaiting()
+    /// <summary>Stores the outcomes that this replica may decide, if that is due.</summary>
+    /// <param name="applied">The revision that the state shows.</param>
+    public void Maintain(long applied)
     {
-        if (_awaited is not { Position: var position } awaited)
-            return false;
-        bool isGivenUp = awaited.HasWitness;
-        if (_reader.ReadFailures(position.Revision, position.Revision).Contains(position) || _reader.ReadHeader()?.Revision > position.Revision)
-        {
-            _awaited = null;
-            return false;
-        }
-        if (host.Node.Time.GetElapsedTime(awaited.Since) < TimeSpan.FromTicks(Math.Min(SenderPatience.Ticks * 2, host.RequestTimeout.Ticks / 2)))
-            return true;
-        // A command from before this replica's start is history, and its sender has had all the time to record a failure.
-        if (isGivenUp || !(roster.Refresh().Own?.StoredAt < position.Revision) || awaited.Fault.InnerException is OutOfMemoryException)
-        {
-            _awaited = null;
-            throw awaited.Fault;
-        }
-        if (_recording.IsReady)
-            _recording.Start(() => RecordOrphanAsync(awaited));
-        return true;
-    }
-
-    /// <summary>Records failures in an entry of this replica. From any thread.</summary>
-    /// <returns>Null once they are final; otherwise the reason why their outcome is unknown.</returns>
-    public async Task<Exception?> TryRecordAsync(long revision, IReadOnlyList<int> indexes)
-    {
-        try
-        {
-            Transaction record = Transaction.Always(FailureRecord.Put(host, keys, revision, indexes));
-            long recordedAt = (await host.TransactAsync(record).InPlace()).Revision;
-            await new ReadThread(host.Node, default);
-            return roster.Current.HasOtherBuilds && _reader.ReadHeader() is { } header && header.Revision > revision && header.StoredAt < recordedAt
-                ? new InvalidOperationException("A snapshot was stored first, perhaps by a build in which the command succeeds.")
-                : null;
-        }
-        catch (Exception failure)
-        {
-            return failure;
-        }
-    }
-
-    /// <summary>Records the failures that their senders could not record.</summary>
-    public void Maintain()
-    {
-        if (_unrecorded.Count == 0 || !_recording.IsReady)
+        bool isDue = !IsFinal(_wanted) || (_unsettled.Count > 0 && IsOld(_unsettled.Peek().Since));
+        if (!isDue || !_storing.IsReady || applied < Volatile.Read(ref _storedAt))
             return;
-        Operation[] due =
-        [
-            .. _unrecorded.Where(one => host.Node.Time.GetElapsedTime(one.Value.Since) > SenderPatience && !roster.IsSenderRunning(one.Value.Id))
-                .Select(one => FailureRecord.Put(host, keys, one.Key, one.Value.Indexes)),
-        ];
-        if (due.Length > 0)
-            _recording.Start(() => PutAsync(due));
+        List<Operation> puts = [];
+        (long upTo, long room) = (applied, host.PayloadBytesMax - RecordBytesMax);
+        foreach ((long revision, Unrecorded failure) in _unrecorded)
+        {
+            room -= failure.MayRecord ? RecordBytesMax + (IndexBytesMax * failure.Indexes.Count) : 0;
+            if (failure.MayRecord && puts.Count < RecordsAtOnce && (room > 0 || puts.Count == 0))
+                puts.Add(FailureRecord.Put(host, keys, revision, failure.Indexes));
+            else
+                upTo = Math.Min(upTo, revision - 1);
+        }
+        bool settles = _unsettled.Count > 0 && _unsettled.Peek().Revision <= upTo;
+        if (settles)
+            puts.Add(SettledRevision.Put(keys, upTo));
+        // Records do not contradict each other, so replicas may store theirs at the same time.
+        KeyRange decisions = keys.DecisionsFrom(settles ? _settled + 1 : ObjectKeys.RevisionMax);
+        if (puts.Count > 0)
+            _storing.Start(() => StoreAsync(Transaction.When(Compare.ModRevision(decisions).Less(applied + 1)).Then([.. puts])));
     }
 
-    // The last replica of a build has ended right after it sent the command, as it does in a rollout. Nobody else can record the failure.
-    private async Task RecordOrphanAsync(Awaited awaited)
+    private bool IsOfOwnBuild(KeyValue entry) => keys.BuildOf(entry.Key.Span) == Declaration.BuildOf(roster.Replica);
+
+    private bool IsOld(long since) => host.Node.Time.GetElapsedTime(since) >= Patience;
+
+    private void Settle(long revision)
     {
-        Dictionary<long, MemberProbe.Answer?> answers = await roster.VerifyAsync().InPlace();
-        awaited.HasWitness = roster.Current.Others.Any(other => Declaration.BuildOf(other.Declared.Replica) == Declaration.BuildOf(awaited.Id)
-            && answers.GetValueOrDefault(other.Declared.Member)?.Run == other.Declared.Run && !roster.HasEnded(other.Declared));
-        if (awaited.HasWitness)
-            return;
-        await PutAsync([FailureRecord.Put(host, keys, awaited.Position.Revision, [awaited.Position.Index])]).InPlace();
-        ObjectLog.Orphaned(host.Logger, keys.Name, awaited.Position.ToString(), awaited.Fault.InnerException);
+        while (_unsettled.Count > 0 && _unsettled.Peek().Revision <= revision)
+            _unsettled.Dequeue();
     }
 
-    private async Task PutAsync(Operation[] records)
-    {
-        foreach (Operation record in records)
-            await host.TransactAsync(Transaction.Always(record)).InPlace();
-    }
+    // Whether it took effect or not, the replica learns the outcomes by following the store.
+    private async Task StoreAsync(Transaction outcomes) => Volatile.Write(ref _storedAt, (await host.TransactAsync(outcomes).InPlace()).Revision);
 
-    private sealed record Awaited(CommandPosition Position, long Id, long Since, Exception Fault)
+    /// <param name="Entry">The entry.</param>
+    /// <param name="Thrown">What the first of its failed commands threw.</param>
+    /// <param name="MayRecord">Whether no caller can have seen these commands succeed.</param>
+    /// <param name="Since">When the replica applied the entry.</param>
+    private sealed record Unrecorded(ObjectEntry Entry, Exception Thrown, bool MayRecord, long Since)
     {
-        /// <summary>Whether a replica of the sender's build runs, which would have recorded a failure.</summary>
-        public bool HasWitness { get; set; }
+        public List<int> Indexes { get; } = [];
     }
 }

@@ -75,6 +75,13 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
             (_isStarted, _refusal) = (false, null);
     }
 
+    /// <summary>Keeps new calls in the queue until <see cref="Start"/>.</summary>
+    public void Pause()
+    {
+        lock (_lock)
+            _isStarted = false;
+    }
+
     /// <summary>The replica follows the store from now on, so it will meet what is sent.</summary>
     public void Start()
     {
@@ -96,6 +103,20 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
         }
     }
 
+    /// <summary>Takes back calls whose results are not final yet. They expire as before, and a replica that is rebuilt runs them again.</summary>
+    public void PutBack(long id, List<ObjectCall<TState>> calls)
+    {
+        RaftKvException? refusal;
+        lock (_lock)
+        {
+            _sent[id] = new Sent(id, calls) { WrittenAt = host.Node.Time.GetTimestamp() };
+            calls.ForEach(call => Count(call, 1));
+            refusal = _refusal;
+        }
+        if (refusal is not null)
+            Fail(id, Copy(refusal, WriteOutcome.Unknown));
+    }
+
     /// <summary>Ends the calls that have waited for too long. A write under way has a deadline of its own.</summary>
     /// <param name="reason">Makes the reason for those that were not sent.</param>
     public void Expire(Func<RaftKvException> reason)
@@ -111,7 +132,7 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
         unsent.ForEach(call => call.End(reason()));
         foreach (long id in unapplied)
         {
-            string message = $"The command is stored, but this replica of '{keys.Name}' is too far behind to know whether it succeeded.";
+            string message = $"The command is stored, but this replica of '{keys.Name}' did not learn in time whether it succeeded.";
             Fail(id, new RaftKvException(message, WriteOutcome.Unknown) { Error = RaftKvError.Timeout });
         }
     }
@@ -187,7 +208,7 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
                 await new ReadThread(host.Node, default);
             if (Admit(sent, view) is not { } entry)
                 return;
-            byte[] key = keys.Entry(host.Signal.Revision, sent.Id);
+            byte[] key = keys.Entry(host.Signal.Revision, roster.IsMixed(view) ? sent.Id | ObjectKeys.Contested : sent.Id);
             ReadOnlyMemory<byte> value = entry.Write(key, !host.KeepsOldValues);
             Compare isNew = Compare.Version(KeyRange.Single(key)).Equal(0);
             Transaction guarded = value.Length > host.PayloadBytesMax - GuardBytesMax
@@ -248,7 +269,7 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
         {
             List<ObjectCall<TState>> calls = [];
             long room = Math.Min(EntryBytesUsual, host.PayloadBytesMax - GuardBytesMax);
-            while (_queued.TryPeek(out ObjectCall<TState>? call))
+            while (_isStarted && _queued.TryPeek(out ObjectCall<TState>? call))
             {
                 if (call.IsOver)
                 {

@@ -14,8 +14,11 @@ internal abstract class ObjectCall<TState>
     /// <summary>For a migration, <see cref="ObjectEntry.Version"/>.</summary>
     public int Version { get; init; }
 
-    /// <summary>The copy of the command that was read from <see cref="Command"/>.</summary>
-    public ICommand<TState>? Copy { get; init; }
+    /// <summary>The copy of the command that was read from <see cref="Command"/>; null once a state may share parts of it.</summary>
+    public ICommand<TState>? Copy { get; set; }
+
+    /// <summary>For a query that has run, the state that it saw: how often the replica had been loaded, and its revision.</summary>
+    public (long Loads, long Revision)? RanOn { get; set; }
 
     /// <summary>When it began to wait.</summary>
     public long Since { get; set; }
@@ -27,7 +30,9 @@ internal abstract class ObjectCall<TState>
     public Exception? Failure { get; set; }
 
     /// <summary>Runs it and keeps the result. The state is locked meanwhile.</summary>
-    public abstract void Run(TState state);
+    /// <param name="state">The state.</param>
+    /// <param name="command">The command to apply; null for a query.</param>
+    public abstract void Run(TState state, ICommand<TState>? command);
 
     /// <summary>Hands over the result, or <see cref="Failure"/>. No lock may be held: in a simulation the caller goes on here.</summary>
     public void Complete() => End(Failure);
@@ -49,7 +54,7 @@ internal abstract class ObjectCall<TState>
 }
 
 /// <summary>A call with a result.</summary>
-/// <param name="subject">The command or the query.</param>
+/// <param name="subject">The query; null for a command.</param>
 /// <param name="run">Runs that on the state.</param>
 /// <param name="waiting">How the caller goes on.</param>
 internal sealed class ObjectCall<TState, TResult>(object? subject, Func<object?, TState, TResult> run, TaskCreationOptions waiting)
@@ -62,7 +67,7 @@ internal sealed class ObjectCall<TState, TResult>(object? subject, Func<object?,
 
     public override bool IsOver => _answer.Task.IsCompleted;
 
-    public override void Run(TState state) => _result = run(subject, state);
+    public override void Run(TState state, ICommand<TState>? command) => _result = run(command ?? subject, state);
 
     protected override void Answer(Exception? failure) => _ = failure is null ? _answer.TrySetResult(_result!) : _answer.TrySetException(failure);
 

@@ -14,22 +14,27 @@ internal sealed class ObjectReplica<TState>
     private readonly ObjectState<TState> _state;
     private readonly ObjectWarnings _warnings;
     private readonly CommandOutcomes _outcomes;
+    private readonly ObjectStall _stall;
 
     // Held while the state is changed or read.
     private readonly Lock _lock = new();
 
     // What has to wait until the lock is free: responses, and writes to the store.
-    private readonly List<ObjectCall<TState>> _answered = [];
     private readonly List<Action> _deferred = [];
+
+    // The same, for this replica's entries that have to wait until the outcomes up to them are final.
+    private readonly Queue<(long Revision, long Id, Action Finish)> _held = new();
 
     // The store's count of restarts when the state was loaded from it; -1 while there is no state to be shown.
     private long _loadedAt = -1;
+    private long _loads;
     private long _count;
     private int _version;
     private ObjectSchema? _storedSchema;
 
     // The command that is being applied, so that operators can find one that never returns.
     private (ObjectEntry? Entry, int Index) _running;
+    private (string? Position, long Since) _watched;
 
     public ObjectReplica(ObjectHub hub, ObjectKeys keys, ObjectCodec<TState> codec, Action wake)
     {
@@ -42,7 +47,8 @@ internal sealed class ObjectReplica<TState>
         Sender = new CommandSender<TState>(_host, keys, Roster);
         Snapshots = new ObjectSnapshots<TState>(_host, keys, codec, _state, Roster, Sender, _warnings);
         Upgrades = new ObjectUpgrades<TState>(_host, keys.Name, Roster, Sender, target, wake);
-        _outcomes = new CommandOutcomes(_host, keys, Roster);
+        _outcomes = new CommandOutcomes(_host, keys, Roster, wake);
+        _stall = new ObjectStall(_host, keys, Roster, _outcomes);
         if (codec.Risks is { } risks)
             _warnings.Set(WarningKind.Serialization, $"The object '{keys.Name}' gets no snapshot that would change its state: {risks}");
     }
@@ -67,15 +73,20 @@ internal sealed class ObjectReplica<TState>
     /// <summary>Whether the state is that of the store which the member has now.</summary>
     public bool IsLoaded => LoadedAt == _host.Signal.Restarts;
 
+    /// <summary>Whether the replica waits at a command that it cannot apply. From any thread.</summary>
+    public bool IsStalled => _stall.IsActive;
+
     /// <summary>How long <see cref="Maintain"/> has nothing to do, unless the object's keys change.</summary>
     public TimeSpan IdleFor => Upgrades.HasWork || _outcomes.HasWork ? TimeSpan.Zero : Snapshots.IdleFor;
 
     /// <summary>Applies some of what is new in the store, and responds to the calls that waited for it.</summary>
-    /// <returns>Whether the state may have changed. The replica is not loaded afterwards while it waits for the outcome of a command.</returns>
+    /// <returns>Whether the state may have changed. The replica is not loaded afterwards while it is stalled.</returns>
     /// <exception cref="RaftKvException">The store cannot be read now. After any other exception the replica has no state.</exception>
     public bool Advance()
     {
-        if (_outcomes.IsWaiting())
+        if (_stall.IsActive)
+            Upgrades.Declare();
+        if (_stall.IsWaiting())
             return false;
         long restarts = _host.Signal.Restarts;
         if (!IsLoaded)
@@ -88,17 +99,26 @@ internal sealed class ObjectReplica<TState>
             _codec.Use(stored);
             _storedSchema = stored;
         }
-        bool isOverruled = !changes.IsWhole && _outcomes.Learn(changes.Failures, Snapshots.Header?.Revision ?? 0, Applied);
+        bool isOverruled = !changes.IsWhole && _outcomes.Learn(changes, Snapshots.Header?.Revision ?? 0, Applied);
         bool hasChanged = !isOverruled && Apply(changes, restarts);
-        if (isOverruled || (IsLoaded && changes is { IsWhole: false, Header: { } header } && Snapshots.NoteStored(header)))
+        if (IsLoaded && !isOverruled && _outcomes.FindOverdue() is var (entry, index, thrown))
+            Stall(entry, index, thrown, isProbablyFailed: true);
+        if (isOverruled || _stall.IsActive || (IsLoaded && changes is { IsWhole: false, Header: { } header } && Snapshots.NoteStored(header)))
         {
             Unload();
             return Advance();
         }
         if (IsLoaded && changes.Header is { } covering)
+        {
             _outcomes.Forget(covering.Revision);
+            FinishHeld();
+        }
+        Roster.StalledAt = 0;
         return hasChanged;
     }
+
+    /// <summary>Tries the command at which the replica is stalled again.</summary>
+    public void Retry() => _stall.End();
 
     /// <summary>Moves on to a revision up to which the object's keys have not changed.</summary>
     public void SkipTo(long revision) => Applied = Math.Max(Applied, revision);
@@ -106,16 +126,37 @@ internal sealed class ObjectReplica<TState>
     /// <summary>Starts the background work that is due.</summary>
     public void Maintain()
     {
+        _outcomes.Maintain(Applied);
         Upgrades.Maintain(_version, Rehearse);
-        if (!Upgrades.HasJoined)
-            return;
-        Snapshots.Maintain();
-        _outcomes.Maintain();
+        if (Upgrades.HasJoined)
+            Snapshots.Maintain();
     }
 
-    /// <summary>Runs a query, if there is a state. From any thread.</summary>
+    /// <summary>Whether a linearizable query has run, and its result is not final yet.</summary>
+    /// <remarks>A store that refuses puts cannot make outcomes final, and must stay readable.</remarks>
+    public bool IsHolding(ObjectCall<TState> query) =>
+        query is { Revision: > 0, RanOn: var (loads, revision) } && loads == _loads && !_outcomes.Require(revision) && !_host.Proposer.RefusesPuts;
+
+    /// <summary>Warns of a command that has not returned within the request timeout. On the timer's thread.</summary>
+    public void WatchCommand()
+    {
+        string? position = Applying();
+        if (position != _watched.Position)
+        {
+            _watched = (position, _host.Node.Time.GetTimestamp());
+            _warnings.Set(WarningKind.Hung, null);
+        }
+        else if (position is not null && _host.Node.Time.GetElapsedTime(_watched.Since) >= _host.RequestTimeout)
+        {
+            _warnings.Set(WarningKind.Hung, $"The command at {position} of the object '{_keys.Name}' has not returned, so all calls to the object "
+                + $"wait. If it never returns, run `raftkv objects skip {_keys.Name} {position}` and restart the replicas.");
+        }
+    }
+
+    /// <summary>Runs a query, if there is a state. From any thread, if the query is serializable.</summary>
     /// <param name="query">The query.</param>
     /// <param name="patience">How long to wait while the state is being changed or read.</param>
+    /// <returns>Whether the query has ended.</returns>
     public bool TryQuery(ObjectCall<TState> query, TimeSpan patience)
     {
         if (!_lock.TryEnter(patience))
@@ -124,7 +165,11 @@ internal sealed class ObjectReplica<TState>
         {
             if (!IsLoaded)
                 return false;
-            query.Run(_state.Value);
+            if (query.RanOn?.Loads != _loads)
+            {
+                (query.RanOn, query.Failure) = ((_loads, Applied), null);
+                query.Run(_state.Value, command: null);
+            }
         }
         catch (Exception thrown)
         {
@@ -134,6 +179,8 @@ internal sealed class ObjectReplica<TState>
         {
             _lock.Exit();
         }
+        if (IsHolding(query))
+            return false;
         query.Complete();
         return true;
     }
@@ -149,19 +196,20 @@ internal sealed class ObjectReplica<TState>
     }
 
     /// <summary>The facts for operators. From any thread, so they may be a moment old.</summary>
-    public ObjectFacts Describe()
+    /// <param name="stored">The store's snapshot, which is shown if the replica could not load it.</param>
+    public ObjectFacts Describe(SnapshotHeader? stored)
     {
-        (SnapshotHeader? header, (ObjectEntry? entry, int index)) = (Snapshots.Header, _running);
+        SnapshotHeader? header = Snapshots.Header ?? stored;
         return new ObjectFacts
         {
             Name = _keys.Name,
-            Version = _version,
+            Version = Math.Max(_version, stored?.Version ?? 0),
             LatestVersion = Roster.LatestVersion,
             SnapshotBytes = header?.Length ?? 0,
             SnapshotRevision = header?.Revision ?? 0,
             SnapshotAgeSeconds = Snapshots.StoredAt is { } at ? Math.Round(_host.Node.Time.GetElapsedTime(at).TotalSeconds) : null,
             Entries = Math.Max(0, _count - (header?.Count ?? 0)),
-            Applying = entry is null ? null : new CommandPosition(entry.Source!.ModRevision, index).ToString(),
+            Applying = Applying(),
             Warning = Warning,
         };
     }
@@ -177,6 +225,8 @@ internal sealed class ObjectReplica<TState>
             ? (first.LatestVersion, first.TargetVersion)
             : throw new ArgumentException($"{type}.TargetVersion is {first.TargetVersion}. Use 0 to LatestVersion ({first.LatestVersion}).");
     }
+
+    private string? Applying() => _running is ({ } entry, int index) ? new CommandPosition(entry.Source!.ModRevision, index).ToString() : null;
 
     private bool Rehearse(int version)
     {
@@ -206,9 +256,9 @@ internal sealed class ObjectReplica<TState>
                 Volatile.Write(ref _loadedAt, -1);
                 if (changes.IsWhole)
                     Load(changes);
-                for (int i = 0; i < changes.Entries.Count && !_outcomes.IsAwaiting; i++)
+                for (int i = 0; i < changes.Entries.Count && !_stall.IsActive; i++)
                     hasChanged |= Apply(changes.Entries[i]);
-                if (_outcomes.IsAwaiting)
+                if (_stall.IsActive)
                     return false;
                 (Applied, _version) = (changes.Revision, _state.Version);
                 Volatile.Write(ref _loadedAt, restarts);
@@ -217,12 +267,21 @@ internal sealed class ObjectReplica<TState>
         finally
         {
             _running = default;
-            _answered.ForEach(static call => call.Complete());
             _deferred.ForEach(static next => next());
-            _answered.Clear();
             _deferred.Clear();
+            FinishHeld();
         }
         return hasChanged;
+    }
+
+    private void FinishHeld()
+    {
+        while (_held.TryPeek(out (long Revision, long Id, Action Finish) next) && _outcomes.IsFinal(next.Revision))
+        {
+            _held.Dequeue();
+            if (Sender.Take(next.Id) is not null)
+                next.Finish();
+        }
     }
 
     private void Load(ObjectChanges changes)
@@ -230,8 +289,9 @@ internal sealed class ObjectReplica<TState>
         RequireVersion(changes.Header?.Version ?? 0);
         _state.Load(changes.State);
         _count = changes.Header?.Count ?? 0;
-        _outcomes.Forget(long.MaxValue);
-        _outcomes.Learn(changes.Failures, changes.Header?.Revision ?? 0, applied: 0);
+        _loads++;
+        _held.Clear();
+        _outcomes.Reset(changes);
         Snapshots.NoteLoaded(changes.Header);
     }
 
@@ -248,89 +308,99 @@ internal sealed class ObjectReplica<TState>
     {
         KeyValue pair = entry.Source!;
         _count++;
-        List<ObjectCall<TState>>? calls = Sender.Take(_keys.IdOf(pair.Key.Span));
-        List<int>? failed = null;
+        long id = _keys.IdOf(pair.Key.Span);
+        List<ObjectCall<TState>>? calls = Sender.Take(id);
+        Action? finish;
         try
         {
-            if (entry.IsCheckpoint && Snapshots.Apply(entry, _count, calls?[0], _outcomes) is { } next)
-                _deferred.Add(next);
-            for (int i = 0; !entry.IsCheckpoint && i < Math.Max(1, entry.Commands.Count) && !_outcomes.IsAwaiting; i++)
-            {
-                if (!Apply(entry, i, calls?[i]) && calls is not null)
-                    (failed ??= []).Add(i);
-            }
+            finish = entry.IsCheckpoint ? Snapshots.Apply(entry, _count, calls?[0], _outcomes) : ApplyCommands(entry, calls);
         }
         catch (Exception fatal) when (calls is not null)
         {
             string message = $"The command is stored, but this replica of '{_keys.Name}' has stopped before it knew the result: {fatal.Message}";
-            foreach (ObjectCall<TState> call in calls)
-                call.Failure = new RaftKvException(message, WriteOutcome.Unknown, null, fatal) { Error = RaftKvError.Faulted };
-            _answered.AddRange(calls);
+            _deferred.Add(() => calls.ForEach(call =>
+                call.End(new RaftKvException(message, WriteOutcome.Unknown, null, fatal) { Error = RaftKvError.Faulted })));
             throw;
         }
-        if (entry.IsCheckpoint)
-            return false;
-        if (failed is null)
-            _answered.AddRange(calls ?? []);
-        else
-            _deferred.Add(() => _ = AnswerAsync(pair.ModRevision, calls!, failed));
-        Snapshots.NoteCommands(pair, isOwn: calls is not null);
-        return true;
+        if (finish is not null && !_stall.IsActive && _outcomes.Require(pair.ModRevision))
+        {
+            _deferred.Add(finish);
+        }
+        else if (finish is not null)
+        {
+            _deferred.Add(() => Sender.PutBack(id, calls!));
+            if (!_stall.IsActive)
+                _held.Enqueue((pair.ModRevision, id, finish));
+        }
+        return !entry.IsCheckpoint;
     }
 
-    // False if it threw.
-    private bool Apply(ObjectEntry entry, int index, ObjectCall<TState>? call)
+    // Returns what responds to the calls.
+    private Action? ApplyCommands(ObjectEntry entry, List<ObjectCall<TState>>? calls)
+    {
+        _outcomes.Begin(entry.Source!);
+        for (int i = 0; i < Math.Max(1, entry.Commands.Count) && !_stall.IsActive; i++)
+            Apply(entry, i, calls?[i]);
+        Snapshots.NoteCommands(entry.Source!, isOwn: calls is not null);
+        return calls is null ? null : () => calls.ForEach(static call => call.Complete());
+    }
+
+    private void Apply(ObjectEntry entry, int index, ObjectCall<TState>? call)
     {
         CommandPosition position = new(entry.Source!.ModRevision, index);
         if (_outcomes.Skips(position))
         {
-            call?.Failure = new RaftKvException($"The command at {position} failed on another replica, or was skipped.", WriteOutcome.NotApplied);
-            return true;
+            call?.Failure ??= new RaftKvException($"The command at {position} threw on another replica, or was skipped.", WriteOutcome.NotApplied);
+            return;
         }
         _running = (entry, index);
         RequireVersion(entry.Version);
         bool migrates = entry.Version > 0 && entry.Version > _state.Version;
-        Exception? thrown = entry.Version == 0 ? _state.Apply(entry.Commands[index], call)
-            : migrates ? _state.Migrate(entry.Version, isRehearsal: false)
-            : null;
+        Exception? thrown = migrates ? _state.Migrate(entry.Version, isRehearsal: false) : null;
+        if (entry.Version == 0 && Read(entry, index, call) is { } command)
+            thrown = _state.Apply(entry.Commands[index], command, call);
+        call?.Failure = thrown;
         if (thrown is null)
         {
             if (migrates)
                 ObjectLog.Migrated(_host.Logger, _keys.Name, entry.Version);
-            return true;
+            return;
         }
-        call?.Failure = thrown;
         Snapshots.NoteRollback(_state.RebuildBytes);
         if (migrates)
         {
             Upgrades.NoteFailedMigration();
             WarnOfMigration(entry.Version, thrown);
         }
-        if (!_outcomes.TryLeaveOut(entry.Source, index, thrown))
-            _outcomes.Await(entry.Source, index, Disagreement(migrates ? "migration" : Name(entry, index), position, thrown));
-        return false;
+        if (!_outcomes.TryLeaveOut(entry, index, thrown))
+            Stall(entry, index, thrown, isProbablyFailed: false);
     }
 
-    private string Name(ObjectEntry entry, int index) => _codec.NameOf(entry.Commands[index].Span);
-
-    private InvalidOperationException Disagreement(string name, CommandPosition position, Exception thrown) => new(
-        $"The {name} at {position} throws {thrown.GetType().Name} here, but its sender recorded no failure, so its caller may have seen it succeed. "
-        + (thrown is OutOfMemoryException ? "Give this replica more memory" : "Deploy a build in which it succeeds")
-        + $", or take a snapshot on a replica that runs. To discard the command, run `raftkv objects skip {_keys.Name} {position}`.",
-        thrown);
-
-    private async Task AnswerAsync(long revision, List<ObjectCall<TState>> calls, List<int> failed)
+    // Null if the replica has stalled.
+    private ICommand<TState>? Read(ObjectEntry entry, int index, ObjectCall<TState>? call)
     {
-        HashSet<int> waiting = [.. failed];
-        foreach (ObjectCall<TState> call in calls.Where((_, index) => !waiting.Contains(index)))
-            call.Complete();
-        Exception? unrecorded = await _outcomes.TryRecordAsync(revision, failed).InPlace();
-        foreach (ObjectCall<TState> call in failed.Select(index => calls[index]))
+        try
         {
-            call.End(unrecorded is null ? call.Failure : new RaftKvException(
-                $"The command threw {call.Failure!.GetType().Name}, but the failure could not be made final, so another build may still apply the "
-                + $"command. {unrecorded.Message}",
-                WriteOutcome.Unknown, null, call.Failure) { Error = (unrecorded as RaftKvException)?.Error ?? RaftKvError.Busy });
+            ICommand<TState> command = call?.Copy ?? _state.ReadCommand(entry.Commands[index]);
+            call?.Copy = null;
+            return command;
         }
+        catch (InvalidDataException unreadable)
+        {
+            _stall.Begin(entry.Source!, index, unreadable, isProbablyFailed: false);
+            return null;
+        }
+    }
+
+    private void Stall(ObjectEntry entry, int index, Exception thrown, bool isProbablyFailed)
+    {
+        CommandPosition position = new(entry.Source!.ModRevision, index);
+        InvalidOperationException fault = new(
+            $"The {(entry.Version > 0 ? "migration" : _codec.NameOf(entry.Commands[index].Span))} at {position} throws {thrown.GetType().Name} here, "
+            + "but its caller may have seen it succeed. "
+            + (thrown is OutOfMemoryException ? "Give this replica more memory" : "Start a replica of a build in which it succeeds")
+            + $". To discard the command instead, run `raftkv objects skip {_keys.Name} {position}`.",
+            thrown);
+        _stall.Begin(entry.Source, index, fault, isProbablyFailed);
     }
 }

@@ -44,6 +44,7 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
     // The store as it was at the last attempt to load, which tells whether another attempt can succeed.
     private (long Revision, (long, long, long) Landmark, long Tick) _tried;
     private long _checkedTick;
+    private volatile SnapshotHeader? _storedHeader;
 
     private long _tick;
     private long _busyTick;
@@ -65,7 +66,7 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
 
     public long Id => Replica.Roster.Replica;
 
-    public int? LatestVersion => Fault is null ? Replica.Roster.LatestVersion : null;
+    public int? LatestVersion => Fault is null || Replica.IsStalled ? Replica.Roster.LatestVersion : null;
 
     public CommandSender<TState> Sender => Replica.Sender;
 
@@ -84,11 +85,7 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
         if (query.Revision == 0 && isServing && Replica.TryQuery(query, CallerPatience))
             return;
         query.Since = _host.Node.Time.GetTimestamp();
-        lock (_lock)
-            _queries.Add(query);
-        if (_closedBy is { } reason)
-            FailQueries(reason, static _ => true);
-        Wake();
+        Enqueue(query);
     }
 
     /// <summary>Waits until the state may have changed, or the replica has ended.</summary>
@@ -127,12 +124,31 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
         Volatile.Write(ref _tick, tick);
         if (tick < Volatile.Read(ref _parkedUntil) && !Sender.HasCalls && !Replica.Roster.IsInDoubt)
             return;
+        Replica.WatchCommand();
         Sender.Expire(Late);
         FailQueries(null, query => _host.Node.Time.GetElapsedTime(query.Since) > _host.RequestTimeout);
         Wake();
     }
 
-    public ObjectFacts Describe() => Replica.Describe() with { Fault = Fault?.Message };
+    /// <inheritdoc cref="ReplicatedObject{TState}.SnapshotIfLastAsync"/>
+    public async Task SnapshotIfLastAsync(CancellationToken cancellationToken)
+    {
+        if (!Replica.IsLoaded || !Replica.Snapshots.HasNewCommands || Replica.Warning is not null || _host.Node.Status.Raft.Leader == default
+            || !Replica.Roster.IsLastOfBuild())
+        {
+            return;
+        }
+        try
+        {
+            await Replica.Snapshots.SnapshotAsync(ObjectEntry.AnyCheckpoint, cancellationToken).ConfigureAwait(false);
+        }
+        catch (Exception failure) when (failure is RaftKvException or InvalidOperationException or OperationCanceledException)
+        {
+            ObjectLog.Warned(_host.Logger, $"The object '{_name}' stored no snapshot before it stopped, so its commands are kept.", failure);
+        }
+    }
+
+    public ObjectFacts Describe() => Replica.Describe(_storedHeader) with { Fault = Fault?.Message };
 
     public string NameOf(ReadOnlySpan<byte> command) => _codec.NameOf(command);
 
@@ -145,6 +161,15 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
         call.Observe(cancellationToken);
         Query(call);
         return call.Task;
+    }
+
+    private void Enqueue(ObjectCall<TState> query)
+    {
+        lock (_lock)
+            _queries.Add(query);
+        if (_closedBy is { } reason)
+            FailQueries(reason, static _ => true);
+        Wake();
     }
 
     private async Task StartAsync()
@@ -212,16 +237,21 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
     private bool Advance()
     {
         (_fault, _faultedAt) = (Fault, _host.Signal.Restarts);
-        if (!Replica.IsLoaded)
+        if (_fault is { } fault && IsMemoryRetryDue(fault))
+            Replica.Retry();
+        if (!Replica.IsLoaded && !Replica.IsStalled)
         {
             _tried = (_host.Signal.Revision, _reader.ReadLandmark(), Volatile.Read(ref _tick));
+            _storedHeader = _reader.ReadHeader();
             if (Environment.GetEnvironmentVariable(SuspendVariable)?.Split(',').Contains(_name) == true)
                 throw new NotSupportedException($"It is suspended by {SuspendVariable}. Restart without that variable to run it.");
         }
         bool hasChanged = Replica.Advance();
         if (!Replica.IsLoaded)
         {
-            // It waits for the outcome of a command.
+            // A stalled replica would miss the results of new commands, because it continues from a later snapshot.
+            _isSending = false;
+            Sender.Pause();
             FailQueries(_fault, _ => _fault is not null);
             return false;
         }
@@ -232,11 +262,11 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
         Replica.Maintain();
         StartSender();
         long served = Replica.Upgrades.HasJoined ? Replica.Applied : 0;
-        List<ObjectCall<TState>> ready = TakeQueries(query => query.Revision <= served);
+        List<ObjectCall<TState>> ready = TakeQueries(query => query.Revision <= served && !Replica.IsHolding(query));
         foreach (ObjectCall<TState> query in ready)
         {
             if (!query.IsOver && !Replica.TryQuery(query, Timeout.InfiniteTimeSpan))
-                Query(query);
+                Enqueue(query);
         }
         ParkIfIdle(isBusy: hasChanged || ready.Count > 0);
         return Replica.Applied < _host.Signal.Revision;
@@ -276,14 +306,17 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
         long tick = Volatile.Read(ref _tick);
         if (Interlocked.Exchange(ref _checkedTick, tick) == tick)
             return false;
-        return (fault.GetBaseException() is OutOfMemoryException && tick - _tried.Tick >= MemoryRetryTicks)
+        return Replica.IsStalled || IsMemoryRetryDue(fault)
             || (_tried.Revision != _host.Signal.Revision
                 && (fault.InnerException is InvalidDataException { InnerException: null } || _tried.Landmark != _reader.ReadLandmark()));
     }
 
+    private bool IsMemoryRetryDue(RaftKvException fault) =>
+        fault.GetBaseException() is OutOfMemoryException && Volatile.Read(ref _tick) - _tried.Tick >= MemoryRetryTicks;
+
     private void Halt(Exception cause)
     {
-        string message = $"The object '{_name}' has stopped on this replica; the store goes on. {cause.Message}";
+        string message = $"The object '{_name}' has stopped on this replica; the store still runs. {cause.Message}";
         bool isNews = _fault?.Message != message;
         ObjectFaults.Add(cause, () => Fault is not null && _closedBy is null);
         RaftKvException fault = _fault = new RaftKvException(message, WriteOutcome.NotApplied, null, cause) { Error = RaftKvError.Faulted };
@@ -291,7 +324,8 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
         Replica.Unload();
         End(fault);
         EndDelegated(fault);
-        if (_withdrawing.IsReady)
+        // A stalled replica keeps its declaration, which asks for a snapshot and holds back further commands that it cannot read.
+        if (!Replica.IsStalled && _withdrawing.IsReady)
             _withdrawing.Start(Replica.Roster.WithdrawAsync);
         if (isNews)
             ObjectLog.Stopped(_host.Logger, message, cause);

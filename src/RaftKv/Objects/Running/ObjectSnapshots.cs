@@ -52,6 +52,9 @@ internal sealed class ObjectSnapshots<TState>(
         return call.Task;
     }
 
+    /// <summary>Whether a snapshot would include a command that the present one does not. From any thread.</summary>
+    public bool HasNewCommands => _schedule.LastCommand > (Header?.Revision ?? 0);
+
     /// <summary>The state has been loaded from a snapshot, or is new.</summary>
     public void NoteLoaded(SnapshotHeader? header)
     {
@@ -144,7 +147,8 @@ internal sealed class ObjectSnapshots<TState>(
     public void Maintain()
     {
         bool leads = host.Node.Status.Raft.Role == Role.Leader;
-        bool isDue = (_hasSent && _schedule.IsLogLong(host.RoomBytes)) || _schedule.UntilSnapshot(leads) <= TimeSpan.Zero;
+        bool isDue = (_hasSent && _schedule.IsLogLong(host.RoomBytes)) || _schedule.UntilSnapshot(leads) <= TimeSpan.Zero
+            || (roster.Current.StalledAt > _lastCheckpoint && roster.Current.StalledAt <= _schedule.LastCommand);
         string? loss = isDue || state.Dropped.Count > 0 || warnings.Has(WarningKind.Dropped) ? FindLoss() : null;
         // While the better informed replica runs, it takes the snapshots.
         bool isCovered = loss is null

@@ -23,7 +23,7 @@ internal sealed class ObjectState<TState>(ObjectCodec<TState> codec, Action dive
     private TState? _value;
 
     /// <summary>The state. After a command has thrown it is rebuilt here.</summary>
-    public TState Value => _value ??= Replay();
+    public TState Value => _value ??= Replay().State;
 
     public int Version => (Value as IVersionedState)?.Version ?? 0;
 
@@ -52,12 +52,11 @@ internal sealed class ObjectState<TState>(ObjectCodec<TState> codec, Action dive
 
     /// <summary>Applies a command. One that throws changes nothing.</summary>
     /// <param name="bytes">The command.</param>
-    /// <param name="call">Its call, which has read it already and takes the result; null if nobody waits here.</param>
+    /// <param name="command">A copy of it that has never been applied.</param>
+    /// <param name="call">Its call, which takes the result; null if nobody waits here.</param>
     /// <returns>What it threw; null if it succeeded.</returns>
-    /// <exception cref="InvalidDataException">This build cannot read it.</exception>
-    public Exception? Apply(ReadOnlyMemory<byte> bytes, ObjectCall<TState>? call)
+    public Exception? Apply(ReadOnlyMemory<byte> bytes, ICommand<TState> command, ObjectCall<TState>? call)
     {
-        ICommand<TState> command = call?.Copy ?? ReadCommand(bytes);
         TState state = Value;
         try
         {
@@ -66,7 +65,7 @@ internal sealed class ObjectState<TState>(ObjectCodec<TState> codec, Action dive
             if (call is null)
                 command.Apply(state);
             else
-                call.Run(state);
+                call.Run(state, command);
         }
         catch (Exception thrown)
         {
@@ -115,8 +114,8 @@ internal sealed class ObjectState<TState>(ObjectCodec<TState> codec, Action dive
         {
             (StateBytes bytes, Func<TState, StateDifference?> compare) = Capture();
             bool isSmall = bytes.Length <= SmallBytesMax;
-            if (replays && isSmall && _since.Count <= ReplayCheckCommandsMax && Replay() is var replayed && compare(replayed) is not null
-                && !codec.WriteState(replayed).Hash.Span.SequenceEqual(bytes.Hash.Span))
+            if (replays && isSmall && _since.Count <= ReplayCheckCommandsMax && Replay() is (var replayed, IsComplete: true)
+                && compare(replayed) is not null && !codec.WriteState(replayed).Hash.Span.SequenceEqual(bytes.Hash.Span))
             {
                 // If a query has changed the state, the replayed one is right.
                 _value = replayed;
@@ -156,9 +155,9 @@ internal sealed class ObjectState<TState>(ObjectCodec<TState> codec, Action dive
         return (bytes, codec.Remember(Value, bytes));
     }
 
-    private TState Replay()
+    private (TState State, bool IsComplete) Replay()
     {
-        TState state = ReadBase();
+        (TState state, bool isComplete) = (ReadBase(), true);
         foreach ((ReadOnlyMemory<byte> bytes, int version) in _since)
         {
             ICommand<TState>? command = version == 0 ? ReadCommand(bytes) : null;
@@ -172,9 +171,10 @@ internal sealed class ObjectState<TState>(ObjectCodec<TState> codec, Action dive
             {
                 // It did not throw the first time. Starting again without it would take quadratic time with many such commands.
                 diverged();
+                isComplete = false;
             }
         }
-        return state;
+        return (state, isComplete);
     }
 
     private TState ReadBase()
@@ -189,7 +189,8 @@ internal sealed class ObjectState<TState>(ObjectCodec<TState> codec, Action dive
         }
     }
 
-    private ICommand<TState> ReadCommand(ReadOnlyMemory<byte> bytes)
+    /// <exception cref="InvalidDataException">This build cannot read it.</exception>
+    public ICommand<TState> ReadCommand(ReadOnlyMemory<byte> bytes)
     {
         try
         {

@@ -12,7 +12,7 @@ internal sealed class ObjectUpgrades<TState>(
 {
     private static readonly TimeSpan Pause = TimeSpan.FromSeconds(1);
 
-    private readonly Chore _declaring = new(host, name, "declare what this replica knows", Pause);
+    private readonly Chore _declaring = new(host, name, "declare what this replica knows", Pause, wake);
     private readonly Chore _migrating = new(host, name, "migrate its state", Pause);
     private readonly Chore _verifying = new(host, name, "delete the declarations of ended replicas", Pause);
     private volatile bool _hasTriedToDeclare;
@@ -27,22 +27,28 @@ internal sealed class ObjectUpgrades<TState>(
     /// <summary>The migration has failed in the log. It is not tried again before a restart.</summary>
     public void NoteFailedMigration() => _isRehearsed = false;
 
+    /// <summary>Keeps the declarations up to date. A stalled replica does this too.</summary>
+    public void Declare()
+    {
+        if (!roster.IsDeclared && _declaring.IsReady)
+            _declaring.Start(DeclareAsync);
+        if (roster.IsInDoubt && _verifying.IsReady && !_migrating.IsRunning)
+            _verifying.Start(roster.VerifyAsync);
+    }
+
     /// <param name="version">The version of the state.</param>
     /// <param name="rehearse">Runs the migrations up to a version without keeping the result; returns whether they succeeded.</param>
     public void Maintain(int version, Func<int, bool> rehearse)
     {
         // Read first: what an attempt has achieved is visible once it has ended.
         (bool hasTriedToDeclare, bool hasTriedToMigrate) = (_hasTriedToDeclare, _hasTriedToMigrate);
-        bool isDeclared = roster.Current.Own is not null;
-        if (!isDeclared && _declaring.IsReady)
-            _declaring.Start(DeclareAsync);
+        bool isDeclared = roster.IsDeclared;
         bool isMigrationDue = version < targetVersion && _isRehearsed != false;
         bool mayMigrate = isMigrationDue && isDeclared && hasTriedToDeclare && roster.FindRefusal(roster.Current, targetVersion) is null
             && (_isRehearsed ??= rehearse(targetVersion));
         if (mayMigrate && _migrating.IsReady)
             _migrating.Start(MigrateAsync);
-        else if (roster.IsInDoubt && _verifying.IsReady)
-            _verifying.Start(roster.VerifyAsync);
+        Declare();
         HasJoined |= hasTriedToDeclare && (!mayMigrate || hasTriedToMigrate);
         HasWork = !HasJoined || !isDeclared || isMigrationDue || roster.IsInDoubt;
     }

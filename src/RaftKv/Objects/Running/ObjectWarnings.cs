@@ -5,6 +5,7 @@ namespace RaftKv.Objects;
 /// <summary>The problems that a replica continues with, the most urgent first.</summary>
 internal enum WarningKind
 {
+    Hung,
     Serialization,
     Divergence,
     Migration,

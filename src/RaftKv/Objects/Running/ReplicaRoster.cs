@@ -19,13 +19,19 @@ internal sealed class ReplicaRoster(ObjectHub hub, ObjectKeys keys, ushort build
     private volatile bool _isInDoubt;
 
     /// <inheritdoc cref="Declaration.Replica"/>
-    /// <remarks>Bit 47 is clear, so that counting up never reaches the build.</remarks>
-    public long Replica { get; } = ((long)build << 48) | (hub.Host.Node.DrawNumber() >>> 17);
+    /// <remarks>Bits 46 and 47 are clear, so that counting up never reaches <see cref="ObjectKeys.Contested"/>.</remarks>
+    public long Replica { get; } = ((long)build << 48) | (hub.Host.Node.DrawNumber() >>> 18);
 
     /// <inheritdoc cref="IVersionedState.LatestVersion"/>
     public required int LatestVersion { get; init; }
 
     public RosterView Current => _current;
+
+    /// <inheritdoc cref="Declaration.StalledAt"/>
+    public long StalledAt { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
+    /// <summary>Whether the store has this replica's current declaration.</summary>
+    public bool IsDeclared => _current.Own?.StalledAt == StalledAt;
 
     /// <summary>Whether a declaration has held something back since the last check that its replica still runs.</summary>
     public bool IsInDoubt => _isInDoubt;
@@ -46,7 +52,7 @@ internal sealed class ReplicaRoster(ObjectHub hub, ObjectKeys keys, ushort build
             return _current = new RosterView(revision, union, stored?.ModRevision ?? 0, own, others);
         }
 
-        static bool IsSame(OtherReplica known, Declaration read) => known.Declared.Replica == read.Replica && known.Declared.Member == read.Member;
+        static bool IsSame(OtherReplica known, Declaration read) => known.Declared.Replica == read.Replica && known.Declared.StoredAt == read.StoredAt;
     }
 
     /// <summary>Extends the stored schema, and stores this replica's declaration in place of those of its member's earlier runs.</summary>
@@ -57,7 +63,7 @@ internal sealed class ReplicaRoster(ObjectHub hub, ObjectKeys keys, ushort build
         long member = _host.Node.Status.NodeId.Value;
         Declaration own = new()
         {
-            Member = member, Run = hub.Run, Replica = Replica, LatestVersion = LatestVersion,
+            Member = member, Run = hub.Run, Replica = Replica, LatestVersion = LatestVersion, StalledAt = StalledAt,
             SchemaBytes = schemaBytes.Length <= _host.PayloadBytesMax ? schemaBytes : default,
         };
         byte[] key = keys.Declaration(member, Replica);
@@ -102,13 +108,18 @@ internal sealed class ReplicaRoster(ObjectHub hub, ObjectKeys keys, ushort build
             : null;
 
     /// <summary>A replica whose state has a member that a snapshot of this build would drop; null if there is none.</summary>
-    /// <remarks>An unreachable member counts too, because it may only be restarting.</remarks>
+    /// <remarks>An unreachable member counts too, because it may only be restarting. A stalled replica does not: it has no state.</remarks>
     public OtherReplica? FindBetterInformed() =>
-        Array.Find(_current.Others, other => other.ExtraMember is not null && Holds(other, mustRespond: false));
+        Array.Find(_current.Others, other => other is { ExtraMember: not null, Declared.StalledAt: 0 } && Holds(other, mustRespond: false));
 
-    /// <summary>Whether the replica that wrote an entry is another one that is still running.</summary>
-    public bool IsSenderRunning(long id) =>
-        _current.Others.Any(other => Declaration.HasSent(other.Declared.Replica, id) && Holds(other, mustRespond: true));
+    /// <summary>Whether a replica of another build is running.</summary>
+    public bool IsMixed(RosterView view) => view.HasOtherBuilds && view.Others.Any(other => other.IsOtherBuild && Holds(other, mustRespond: true));
+
+    /// <summary>Whether this is the only running replica of its build.</summary>
+    public bool IsLastOfBuild() => !_current.Others.Any(other => !other.IsOtherBuild && Holds(other, mustRespond: true));
+
+    /// <summary>Whether another replica is running and not stalled, and so can store a failure or a snapshot.</summary>
+    public bool HasHelper() => _current.Others.Any(other => other.Declared.StalledAt == 0 && Holds(other, mustRespond: true));
 
     public bool IsUnreachable(long member) =>
         member != _host.Node.Status.NodeId.Value && _host.Node.Status.Health?.Absent.Contains(new NodeId(member)) == true;
@@ -174,6 +185,9 @@ internal sealed class ReplicaRoster(ObjectHub hub, ObjectKeys keys, ushort build
 internal sealed record RosterView(long Revision, ObjectSchema? Stored, long SchemaRevision, Declaration? Own, OtherReplica[] Others)
 {
     public bool HasOtherBuilds { get; } = Others.Any(static other => other.IsOtherBuild);
+
+    /// <summary>The latest entry at which another replica waits for a snapshot; 0 for none.</summary>
+    public long StalledAt { get; } = Others.Select(static other => other.Declared.StalledAt).DefaultIfEmpty().Max();
 }
 
 /// <summary>Another replica's declaration, compared with this replica's.</summary>

@@ -36,6 +36,9 @@ internal sealed class SnapshotSchedule(TimeProvider time, TimeSpan requestTimeou
     public bool IsLogLong(long roomBytes) =>
         _logBytes >= Math.Min(Math.Max(LogBytesMin, _stateBytes), Math.Max(Math.Max(TightLogBytesMin, _stateBytes / 8), roomBytes - _stateBytes));
 
+    /// <summary>The revision of the newest entry with commands; 0 if the loaded snapshot includes all.</summary>
+    public long LastCommand => _lastCommand;
+
     /// <summary>Makes a snapshot due at once.</summary>
     public void Request() => _isRequested = true;
 

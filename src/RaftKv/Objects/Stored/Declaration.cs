@@ -21,6 +21,9 @@ internal sealed class Declaration
     /// <summary>The written schema; empty if the serializer has none, or if it does not fit a request.</summary>
     public required ReadOnlyMemory<byte> SchemaBytes { get; init; }
 
+    /// <summary>The revision of the entry at which the replica waits for a snapshot; 0 while it runs.</summary>
+    public required long StalledAt { get; init; }
+
     /// <summary>The revision at which it was stored.</summary>
     public long StoredAt { get; private init; }
 
@@ -33,7 +36,7 @@ internal sealed class Declaration
         Declaration declaration = new()
         {
             Member = reader.Fixed(), Run = reader.Fixed(), Replica = reader.Fixed(), LatestVersion = (int)reader.Varint(int.MaxValue),
-            SchemaBytes = reader.Bytes(), StoredAt = pair.ModRevision,
+            SchemaBytes = reader.Bytes(), StalledAt = reader.Complete ? 0 : reader.Fixed(), StoredAt = pair.ModRevision,
         };
         // A later release may append fields.
         return reader.Failed ? throw ObjectValue.Foreign(pair.Key) : declaration;
@@ -52,5 +55,6 @@ internal sealed class Declaration
         writer.Fixed(Replica);
         writer.Varint(LatestVersion);
         writer.Bytes(SchemaBytes.Span);
+        writer.Fixed(StalledAt);
     });
 }

@@ -8,6 +8,12 @@ internal sealed class ObjectKeys
     /// <summary>What the keys of all objects begin with.</summary>
     public const string Root = "raftkv/objects/";
 
+    /// <summary>Set in the id of an entry that was sent while another build ran. Its sender reports no result before the entry is settled.</summary>
+    public const long Contested = 1L << 47;
+
+    /// <summary>The largest revision that fits a key.</summary>
+    public const long RevisionMax = (1L << (RevisionDigits * 4)) - 1;
+
     private const int NameLengthMax = 64;
     private const int RevisionDigits = 12;
     private const int IdDigits = 16;
@@ -17,13 +23,14 @@ internal sealed class ObjectKeys
     private readonly string _declarations;
     private readonly string _chunks;
 
-    /// <exception cref="ArgumentException">The name is none.</exception>
+    /// <exception cref="ArgumentException">The name is empty, too long, or contains an invalid character.</exception>
     public ObjectKeys(string name)
     {
         ArgumentNullException.ThrowIfNull(name);
         if (name.Length is 0 or > NameLengthMax || !name.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' or '.'))
-            throw new ArgumentException($"'{name}' cannot name an object: use 1 to {NameLengthMax} of a-z, A-Z, 0-9, '-', '_', '.'.", nameof(name));
+            throw new ArgumentException($"The object name '{name}' is invalid. Use 1 to {NameLengthMax} letters, digits, '-', '_' or '.'.", nameof(name));
         (Name, _entries, _chunks) = (name, $"{Root}{name}/e", $"{Root}{name}/s");
+        Settled = KeyRange.Single($"{Root}{name}/g");
         Header = KeyRange.Single($"{Root}{name}/h");
         Counter = KeyRange.Single($"{Root}{name}/n");
         Entries = KeyRange.Prefix(_entries);
@@ -47,6 +54,9 @@ internal sealed class ObjectKeys
 
     /// <summary>The records of commands that failed.</summary>
     public KeyRange Failures { get; }
+
+    /// <summary>The key of the <see cref="SettledRevision"/>.</summary>
+    public KeyRange Settled { get; }
 
     /// <summary>The key of the stored <see cref="ObjectSchema"/>.</summary>
     public KeyRange Schema { get; }
@@ -72,6 +82,9 @@ internal sealed class ObjectKeys
     public ushort? BuildOf(ReadOnlySpan<byte> key) =>
         key.Length > _entries.Length + RevisionDigits + IdDigits ? Objects.Declaration.BuildOf(IdOf(key)) : null;
 
+    /// <inheritdoc cref="Contested"/>
+    public bool IsContested(ReadOnlySpan<byte> key) => BuildOf(key) is not null && (Number(key) & Contested) != 0;
+
     public byte[] Failure(long revision, long id) => KeyRange.Bytes($"{_failures}{revision:x12}{id:x16}");
 
     /// <summary>The records of failures in the entries from one revision to another, both included.</summary>
@@ -80,8 +93,7 @@ internal sealed class ObjectKeys
     public byte[] Declaration(long member, long replica) => KeyRange.Bytes($"{_declarations}{member:x16}{replica:x16}");
 
     /// <summary>The id in the key of an entry.</summary>
-    public long IdOf(ReadOnlySpan<byte> key) =>
-        long.Parse(key[(_entries.Length + RevisionDigits)..], NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture);
+    public long IdOf(ReadOnlySpan<byte> key) => Number(key) & ~Contested;
 
     /// <summary>Where all entries up to a revision are, among a few later ones.</summary>
     public KeyRange EntriesUpTo(long revision) => KeyRange.Between(_entries, $"{_entries}{revision:x12}");
@@ -93,4 +105,10 @@ internal sealed class ObjectKeys
     public KeyRange ChunksBetween(long first, long last) => KeyRange.Between($"{_chunks}{first:x12}", $"{_chunks}{last + 1:x12}");
 
     public KeyRange ChunksBefore(long revision) => KeyRange.Between(_chunks, $"{_chunks}{revision:x12}");
+
+    /// <summary>All keys that decide outcomes: the records of failures from a revision on, the settled revision and the header.</summary>
+    public KeyRange DecisionsFrom(long revision) => KeyRange.Between(KeyRange.Bytes($"{_failures}{revision:x12}"), Schema.Start);
+
+    private long Number(ReadOnlySpan<byte> key) =>
+        long.Parse(key[(_entries.Length + RevisionDigits)..], NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture);
 }

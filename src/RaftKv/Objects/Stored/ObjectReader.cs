@@ -31,6 +31,8 @@ internal sealed class ObjectReader(StoreReader reader, ObjectKeys keys)
     /// <summary>The failures that are recorded for the entries from one revision to another, both included.</summary>
     public CommandPosition[] ReadFailures(long first, long last) => reader.Read(view => Failures(view, keys.FailuresOf(first, last), 0));
 
+    public bool HasFailed(CommandPosition position) => ReadFailures(position.Revision, position.Revision).Contains(position);
+
     /// <summary>The entries that the snapshot does not include, with the failures among them.</summary>
     public (ObjectEntry[] Entries, CommandPosition[] Failures) ReadLog() =>
         reader.Read(view => (EntriesAfter(view, Header(view)?.Revision ?? 0), Failures(view, keys.Failures, 0)));
@@ -63,7 +65,7 @@ internal sealed class ObjectReader(StoreReader reader, ObjectKeys keys)
         return new ObjectChanges
         {
             Revision = view.Revision, Entries = entries, Header = header, IsWhole = true, State = header is null ? null : State(view, header),
-            Failures = Failures(view, keys.Failures, 0), HasDeclarations = true,
+            Failures = Failures(view, keys.Failures, 0), Settled = Settled(view), HasDeclarations = true,
         };
     }
 
@@ -78,7 +80,7 @@ internal sealed class ObjectReader(StoreReader reader, ObjectKeys keys)
         List<CommandPosition> failures = [];
         SnapshotHeader? header = null;
         bool hasDeclarations = false;
-        long counted = count;
+        (long counted, long settled) = (count, 0);
         foreach (StoreChange change in read.Changes)
         {
             ReadOnlySpan<byte> key = change.Current.Key.Span;
@@ -101,13 +103,16 @@ internal sealed class ObjectReader(StoreReader reader, ObjectKeys keys)
                     entries.Add(ObjectEntry.Read(Queries.Pair(change.Current)));
                 else if (keys.Failures.Contains(key))
                     failures.AddRange(FailureRecord.Read(Queries.Pair(change.Current)));
+                else if (keys.Settled.Contains(key))
+                    settled = SettledRevision.Read(Queries.Pair(change.Current));
             }
         }
         return read.Status == RevisionStatus.Compacted || count + entries.Count != counted
             ? null
             : new ObjectChanges
             {
-                Revision = read.NextRevision - 1, Entries = entries, Header = header, Failures = failures, HasDeclarations = hasDeclarations,
+                Revision = read.NextRevision - 1, Entries = entries, Header = header, Failures = failures, Settled = settled,
+                HasDeclarations = hasDeclarations,
             };
     }
 
@@ -122,7 +127,7 @@ internal sealed class ObjectReader(StoreReader reader, ObjectKeys keys)
             : new ObjectChanges
             {
                 Revision = view.Revision, Entries = entries, Header = Header(view), Failures = Failures(view, keys.Failures, applied),
-                HasDeclarations = true,
+                Settled = Settled(view), HasDeclarations = true,
             };
     }
 
@@ -136,6 +141,8 @@ internal sealed class ObjectReader(StoreReader reader, ObjectKeys keys)
     ];
 
     private KeyValue? Counter(MvccReadTransaction view) => Pairs(view, keys.Counter, RangeOptions.Default).FirstOrDefault();
+
+    private long Settled(MvccReadTransaction view) => Pairs(view, keys.Settled, RangeOptions.Default) is [var pair] ? SettledRevision.Read(pair) : 0;
 
     private SnapshotHeader? Header(MvccReadTransaction view) =>
         Pairs(view, keys.Header, RangeOptions.Default) is [var pair] ? SnapshotHeader.Read(pair) : null;

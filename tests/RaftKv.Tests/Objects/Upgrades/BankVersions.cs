@@ -45,19 +45,20 @@ internal sealed class Bank3 : Bank2, IVersionedState
     public void MigrateTo(int version) => Accounts = Accounts.ToDictionary(static account => account.Key, static account => account.Value * 100);
 }
 
-/// <summary>A negative amount throws half way in every build, and zero does so in the first.</summary>
-internal sealed record Pay(string Id, string To, long Amount) : ICommand<Bank1>, ICommand<Bank2>, ICommand<Bank3>
+/// <summary>A negative amount throws half way in every build, and zero does so in the first. The result is the index of the note.</summary>
+internal sealed record Pay(string Id, string To, long Amount) : ICommand<Bank1, int>, ICommand<Bank2, int>, ICommand<Bank3, int>
 {
-    public void Apply(Bank1 state)
+    public int Apply(Bank1 state)
     {
         state.Notes.Add(Id);
         ArgumentOutOfRangeException.ThrowIfLessThan(Amount, state is Bank2 ? 0 : 1);
         state.Move(To, Amount);
+        return state.Notes.Count - 1;
     }
 
-    void ICommand<Bank2>.Apply(Bank2 state) => Apply(state);
+    int ICommand<Bank2, int>.Apply(Bank2 state) => Apply(state);
 
-    void ICommand<Bank3>.Apply(Bank3 state) => Apply(state);
+    int ICommand<Bank3, int>.Apply(Bank3 state) => Apply(state);
 }
 
 internal sealed record Flag(string Id) : ICommand<Bank2>, ICommand<Bank3>
@@ -83,14 +84,16 @@ internal abstract class BankReplica : IDisposable
 
     public abstract string? Warning { get; }
 
-    public static BankReplica Open(KeyValueStore store, int build) => build switch
+    public static BankReplica Open(KeyValueStore store, int build, string name = "bank") => build switch
     {
-        1 => new Of<Bank1>(store.OpenObject<Bank1, Bank1Json>("bank")),
-        2 => new Of<Bank2>(store.OpenObject<Bank2, Bank2Json>("bank")),
-        _ => new Of<Bank3>(store.OpenObject<Bank3, Bank3Json>("bank")),
+        1 => new Of<Bank1>(store.OpenObject<Bank1, Bank1Json>(name)),
+        2 => new Of<Bank2>(store.OpenObject<Bank2, Bank2Json>(name)),
+        _ => new Of<Bank3>(store.OpenObject<Bank3, Bank3Json>(name)),
     };
 
-    public abstract ValueTask ExecuteAsync(object command);
+    public abstract ValueTask<int> PayAsync(Pay command);
+
+    public abstract ValueTask FlagAsync(Flag command);
 
     public abstract ValueTask<T> QueryAsync<T>(Func<Bank1, T> query, bool serializable = false);
 
@@ -105,7 +108,9 @@ internal abstract class BankReplica : IDisposable
 
         public override string? Warning => bank.Warning;
 
-        public override ValueTask ExecuteAsync(object command) => bank.ExecuteAsync((ICommand<TState>)command);
+        public override ValueTask<int> PayAsync(Pay command) => bank.ExecuteAsync((ICommand<TState, int>)(object)command);
+
+        public override ValueTask FlagAsync(Flag command) => bank.ExecuteAsync((ICommand<TState>)(object)command);
 
         public override ValueTask<T> QueryAsync<T>(Func<Bank1, T> query, bool serializable = false) => bank.QueryAsync(query, serializable);
 

@@ -12,7 +12,7 @@ namespace RaftKv.Tests.Objects.Upgrades;
 
 /// <summary>
 /// Upgrades and rolls back the members' banks at random, and ends with the third build everywhere. No acknowledged command may be lost, no failed
-/// one may count, the sum must stay, and the migration must run exactly once.
+/// one may count, every result must hold, the sum must stay, and the migration must run exactly once.
 /// </summary>
 internal sealed partial class UpgradeWorkload : Workload
 {
@@ -23,9 +23,12 @@ internal sealed partial class UpgradeWorkload : Workload
     private readonly SortedDictionary<NodeId, int> _builds = [];
     private readonly List<string> _acknowledged = [];
     private readonly List<string> _failed = [];
+    private readonly Dictionary<string, int> _results = [];
+    private List<string> _seen = [];
     private int _commands;
     private int _newest = 1;
     private bool _isEnding;
+    private bool _hasStaleReplica;
 
     /// <summary>How often each notable thing has happened, so that a test can tell that the runs are not trivial.</summary>
     public SortedDictionary<string, int> Counts { get; init; } = [];
@@ -45,7 +48,8 @@ internal sealed partial class UpgradeWorkload : Workload
 
     public override string Draw(SplittableRandom random, int members, long number)
     {
-        string action = random.Chance(0.15) ? "deploy" : random.Chance(0.08) ? "snapshot" : random.Chance(0.03) ? "compact" : "act";
+        string action = random.Chance(0.15) ? "deploy" : random.Chance(0.08) ? "snapshot" : random.Chance(0.03) ? "compact"
+            : random.Chance(0.02) ? "revert" : "act";
         return FormattableString.Invariant($"c{1 + random.Next(4)} {1 + random.Next(members)} {action} {number}");
     }
 
@@ -53,6 +57,7 @@ internal sealed partial class UpgradeWorkload : Workload
         TryAsync(node, member => words.Split(' ')[0] switch
         {
             "deploy" => Deploy(node, NextBuild(member.Build, random)),
+            "revert" => RevertAsync(node),
             "snapshot" => SnapshotAsync(member.Bank),
             "compact" => member.Store.CompactAsync(member.Store.Status.Revision).AsTask(),
             _ => Trust(node).IsGiven ? ActAsync(member, random) : Task.CompletedTask,
@@ -66,7 +71,7 @@ internal sealed partial class UpgradeWorkload : Workload
         foreach (SimulatedNode other in Nodes.Where(static other => other.IsWorking))
             await Deploy(other, 3);
         return await TryAsync(node, SkipOrphanAsync) && await TryAsync(node, static member => member.Store.PutAsync("probe", "").AsTask())
-            && await TryAsync(node, member => QueryAsync(member.Bank));
+            && await TryAsync(node, member => QueryAsync(member.Bank)) && await WakeIdleAsync(node);
     }
 
     public override bool IsSettled() => Nodes.Where(node => node.IsWorking && !IsDamaged(node)).All(node => Look(MemberOf(node).Bank) is not null);
@@ -76,6 +81,7 @@ internal sealed partial class UpgradeWorkload : Workload
         BankReplica bank = MemberOf(node).Bank;
         if (!IsDamaged(node) && bank.Warning is { } warning && !warning.Contains("this build does not", StringComparison.Ordinal))
             throw new SimulationException($"Member {node.Id}: {warning}");
+        Require(!_hasStaleReplica, "An idle replica has missed a command.");
         Look(bank);
     }
 
@@ -124,6 +130,29 @@ internal sealed partial class UpgradeWorkload : Workload
         return Task.CompletedTask;
     }
 
+    // The whole cluster returns to the first build, which must keep what it does not know.
+    private async Task RevertAsync(SimulatedNode node)
+    {
+        await SnapshotAsync(MemberOf(node).Bank);
+        if (_isEnding || !node.IsWorking)
+            return;
+        foreach (SimulatedNode other in Nodes.Where(static other => other.IsWorking))
+            await Deploy(other, 1);
+        await SnapshotAsync(MemberOf(node).Bank);
+    }
+
+    // The second object has had no command so far, so its replicas have stopped following the store.
+    private async Task<bool> WakeIdleAsync(SimulatedNode node)
+    {
+        string id = $"{++_commands}";
+        if (!await TryAsync(node, member => member.Idle.PayAsync(new Pay(id, "a", 1)).AsTask()))
+            return false;
+        // Members outside the healthy quorum may never respond.
+        foreach (SimulatedNode other in Nodes.Where(other => Trust(other).IsGiven).ToArray())
+            _ = TryAsync(other, async member => await member.Idle.QueryAsync(bank => _hasStaleReplica |= !bank.Notes.Contains(id)));
+        return true;
+    }
+
     private async Task SnapshotAsync(BankReplica bank)
     {
         try
@@ -151,7 +180,7 @@ internal sealed partial class UpgradeWorkload : Workload
         return random.Next(8) switch
         {
             0 => ExecuteAsync(member.Bank, id, new Pay(id, account, -1)),
-            1 or 2 when member.Build == 1 => ExecuteAsync(member.Bank, id, new Pay(id, account, 0)),
+            1 or 2 when member.Build == 1 || random.Chance(0.1) => ExecuteAsync(member.Bank, id, new Pay(id, account, 0)),
             1 or 2 => ExecuteAsync(member.Bank, $"f{id}", new Flag($"f{id}")),
             3 or 4 => QueryAsync(member.Bank),
             _ => ExecuteAsync(member.Bank, id, new Pay(id, account, 1 + random.Next(9))),
@@ -162,7 +191,10 @@ internal sealed partial class UpgradeWorkload : Workload
     {
         try
         {
-            await bank.ExecuteAsync(command);
+            if (command is Pay pay)
+                _results[id] = await bank.PayAsync(pay);
+            else
+                await bank.FlagAsync((Flag)command);
             _acknowledged.Add(id);
             Count(command is Flag ? "new commands" : "commands");
         }
@@ -176,10 +208,14 @@ internal sealed partial class UpgradeWorkload : Workload
     private async Task QueryAsync(BankReplica bank)
     {
         (string[] acknowledged, string[] failed) = ([.. _acknowledged], [.. _failed]);
-        (HashSet<string> applied, bool hasFlags, bool isMigrated) = await bank.QueryAsync(static state =>
-            (state.Notes.Concat((state as Bank2)?.Flags ?? []).ToHashSet(), state is Bank2, state.Unit() > 1));
-        Require(acknowledged.All(id => applied.Contains(id) || (id[0] == 'f' && !hasFlags)), "An acknowledged command is lost.");
+        (List<string> notes, List<string>? flags, bool isMigrated) =
+            await bank.QueryAsync(static state => (state.Notes.ToList(), (state as Bank2)?.Flags.ToList(), state.Unit() > 1));
+        HashSet<string> applied = [.. notes, .. flags ?? []];
+        Require(acknowledged.All(id => applied.Contains(id) || (id[0] == 'f' && flags is null)), "An acknowledged command is lost.");
         Require(!applied.Overlaps(failed), "A command that failed has been applied.");
+        Require(notes.Index().All(note => _results.GetValueOrDefault(note.Item, note.Index) == note.Index), "A result that a caller saw does not hold.");
+        Require(_seen.Take(notes.Count).SequenceEqual(notes.Take(_seen.Count)), "A query has seen a command that does not count.");
+        _seen = notes.Count > _seen.Count ? notes : _seen;
         if (isMigrated)
             Count("migrated queries");
     }
@@ -192,7 +228,7 @@ internal sealed partial class UpgradeWorkload : Workload
             return known;
         KeyValueStore store = KeyValueStore.Over(node.Requests!, (KeyValueStateMachine)node.Machine!, Limits);
         int build = _isEnding ? 3 : _builds.GetValueOrDefault(node.Id, 1);
-        return _members[node.Id] = new Member(node.Requests!, store, build, BankReplica.Open(store, build));
+        return _members[node.Id] = new Member(node.Requests!, store, build, BankReplica.Open(store, build), BankReplica.Open(store, 1, "idle"));
     }
 
     // Ends with the response, or when the member's process is gone. A member whose state the simulator has distorted is not blamed for it.
@@ -215,7 +251,7 @@ internal sealed partial class UpgradeWorkload : Workload
         return asked.IsCompletedSuccessfully;
     }
 
-    private sealed record Member(IRaftNode Requests, KeyValueStore Store, int Build, BankReplica Bank)
+    private sealed record Member(IRaftNode Requests, KeyValueStore Store, int Build, BankReplica Bank, BankReplica Idle)
     {
         public StorageException? Damage { get; set; }
     }

@@ -1,0 +1,54 @@
+namespace RaftKv.Objects;
+
+/// <summary>
+/// Holds a replica at a command that it cannot read, or that throws here although its caller may have seen it succeed. The replica declares the
+/// position, and a replica that has applied the command responds with a snapshot. For one thread at a time.
+/// </summary>
+internal sealed class ObjectStall(ObjectHost host, ObjectKeys keys, ReplicaRoster roster, CommandOutcomes outcomes)
+{
+    // Calls wait for so long. After that the replica reports a fault, and still waits for the snapshot.
+    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(3);
+
+    private readonly ObjectReader _reader = new(host.Reader, keys);
+    private volatile Stall? _stall;
+
+    /// <summary>From any thread.</summary>
+    public bool IsActive => _stall is not null;
+
+    /// <param name="entry">The command's entry.</param>
+    /// <param name="index">Its index there.</param>
+    /// <param name="fault">What <see cref="IsWaiting"/> throws if no help comes.</param>
+    /// <param name="isProbablyFailed">Whether the command counts as failed if no running replica has applied it.</param>
+    public void Begin(KeyValue entry, int index, Exception fault, bool isProbablyFailed)
+    {
+        _stall = new Stall(entry.Key, new CommandPosition(entry.ModRevision, index), fault, isProbablyFailed, host.Node.Time.GetTimestamp());
+        roster.StalledAt = entry.ModRevision;
+    }
+
+    /// <summary>Lets the replica try the command again.</summary>
+    public void End() => _stall = null;
+
+    /// <summary>Whether the replica still cannot continue. It throws the fault instead if calls should not wait for that.</summary>
+    public bool IsWaiting()
+    {
+        if (_stall is not { Position: var position } stall)
+            return false;
+        if (_reader.HasFailed(position) || _reader.ReadHeader()?.Revision > position.Revision
+            || host.Reader.Get(stall.Key.Span)?.ModRevision != position.Revision)
+        {
+            _stall = null;
+            return false;
+        }
+        roster.Refresh();
+        bool mayGetHelp = roster.HasHelper();
+        if (!mayGetHelp && stall.IsProbablyFailed)
+        {
+            ObjectLog.Orphaned(host.Logger, keys.Name, position.ToString(), stall.Fault.InnerException);
+            (outcomes.UnwitnessedUpTo, _stall) = (host.Signal.Revision, null);
+            return false;
+        }
+        return mayGetHelp && host.Node.Time.GetElapsedTime(stall.Since) < Patience ? true : throw stall.Fault;
+    }
+
+    private sealed record Stall(ReadOnlyMemory<byte> Key, CommandPosition Position, Exception Fault, bool IsProbablyFailed, long Since);
+}
