@@ -212,7 +212,7 @@ internal sealed partial class UpgradeWorkload : Workload
             await bank.QueryAsync(static state => (state.Notes.ToList(), (state as Bank2)?.Flags.ToList(), state.Unit() > 1));
         HashSet<string> applied = [.. notes, .. flags ?? []];
         Require(acknowledged.All(id => applied.Contains(id) || (id[0] == 'f' && flags is null)), "An acknowledged command is lost.");
-        Require(!applied.Overlaps(failed), "A command that failed has been applied.");
+        Require(!applied.Overlaps(failed), $"Commands that failed have been applied: {string.Join(' ', applied.Intersect(failed))}.");
         Require(notes.Index().All(note => _results.GetValueOrDefault(note.Item, note.Index) == note.Index), "A result that a caller saw does not hold.");
         Require(_seen.Take(notes.Count).SequenceEqual(notes.Take(_seen.Count)), "A query has seen a command that does not count.");
         _seen = notes.Count > _seen.Count ? notes : _seen;
