@@ -42,6 +42,7 @@ internal sealed class CommandOutcomes(ObjectHost host, ObjectKeys keys, ReplicaR
     private readonly HashSet<CommandPosition> _leftOut = [];
     private readonly SortedDictionary<long, Unrecorded> _unrecorded = [];
     private readonly Queue<(long Revision, long Since)> _unsettled = new();
+    private KeyValue? _last;
     private long _settled;
     private long _wanted;
     private long _storedAt;
@@ -110,6 +111,7 @@ internal sealed class CommandOutcomes(ObjectHost host, ObjectKeys keys, ReplicaR
     /// <summary>The replica is about to apply the commands or the migration of an entry.</summary>
     public void Begin(KeyValue entry)
     {
+        _last = entry;
         if (entry.ModRevision > _settled && (keys.IsContested(entry.Key.Span) || !IsOfOwnBuild(entry)))
             _unsettled.Enqueue((entry.ModRevision, host.Node.Time.GetTimestamp()));
     }
@@ -164,7 +166,7 @@ internal sealed class CommandOutcomes(ObjectHost host, ObjectKeys keys, ReplicaR
         if (!isDue || !_storing.IsReady || applied < Volatile.Read(ref _storedAt))
             return;
         List<Operation> puts = [];
-        (long upTo, long room) = (applied, host.PayloadBytesMax - RecordBytesMax);
+        (long upTo, long room) = (applied, host.PayloadBytesMax - (2 * RecordBytesMax));
         foreach ((long revision, Unrecorded failure) in _unrecorded)
         {
             room -= failure.MayRecord ? RecordBytesMax + (IndexBytesMax * failure.Indexes.Count) : 0;
@@ -178,8 +180,10 @@ internal sealed class CommandOutcomes(ObjectHost host, ObjectKeys keys, ReplicaR
             puts.Add(SettledRevision.Put(keys, upTo));
         // Records do not contradict each other, so replicas may store theirs at the same time.
         KeyRange decisions = keys.DecisionsFrom(settles ? _settled + 1 : ObjectKeys.RevisionMax);
+        // A member whose store has missed a write has other revisions, and would record the wrong commands for everybody.
+        Compare isSeenRight = Compare.ModRevision(KeyRange.Single(_last!.Key)).Equal(_last.ModRevision);
         if (puts.Count > 0)
-            _storing.Start(() => StoreAsync(Transaction.When(Compare.ModRevision(decisions).Less(applied + 1)).Then([.. puts])));
+            _storing.Start(() => StoreAsync(Transaction.When(isSeenRight, Compare.ModRevision(decisions).Less(applied + 1)).Then([.. puts])));
     }
 
     private bool IsOfOwnBuild(KeyValue entry) => keys.BuildOf(entry.Key.Span) == Declaration.BuildOf(roster.Replica);

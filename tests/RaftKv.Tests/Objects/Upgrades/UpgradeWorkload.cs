@@ -23,7 +23,7 @@ internal sealed partial class UpgradeWorkload : Workload
     private readonly SortedDictionary<NodeId, int> _builds = [];
     private readonly List<string> _acknowledged = [];
     private readonly List<string> _failed = [];
-    private readonly Dictionary<string, int> _results = [];
+    private readonly Dictionary<string, int?> _results = [];
     private List<string> _seen = [];
     private int _commands;
     private int _newest = 1;
@@ -60,7 +60,7 @@ internal sealed partial class UpgradeWorkload : Workload
             "revert" => RevertAsync(node),
             "snapshot" => SnapshotAsync(member.Bank),
             "compact" => member.Store.CompactAsync(member.Store.Status.Revision).AsTask(),
-            _ => Trust(node).IsGiven ? ActAsync(member, random) : Task.CompletedTask,
+            _ => Trust(node) is { IsGiven: true } trust ? ActAsync(member, trust, random) : Task.CompletedTask,
         });
 
     public override Task WriteAsync(SimulatedNode node) => TryAsync(node, static member => member.Store.PutAsync("wake", "").AsTask());
@@ -71,7 +71,7 @@ internal sealed partial class UpgradeWorkload : Workload
         foreach (SimulatedNode other in Nodes.Where(static other => other.IsWorking))
             await Deploy(other, 3);
         return await TryAsync(node, SkipOrphanAsync) && await TryAsync(node, static member => member.Store.PutAsync("probe", "").AsTask())
-            && await TryAsync(node, member => QueryAsync(member.Bank)) && await WakeIdleAsync(node);
+            && await TryAsync(node, member => QueryAsync(member.Bank, Trust(node))) && await WakeIdleAsync(node);
     }
 
     public override bool IsSettled() => Nodes.Where(node => node.IsWorking && !IsDamaged(node)).All(node => Look(MemberOf(node).Bank) is not null);
@@ -174,42 +174,47 @@ internal sealed partial class UpgradeWorkload : Workload
         await member.Store.ReplicatedObjects.SkipCommandAsync("bank", advice.Groups[1].Value);
     }
 
-    private Task ActAsync(Member member, SplittableRandom random)
+    private Task ActAsync(Member member, StateTrust trust, SplittableRandom random)
     {
         (string id, string account) = ($"{++_commands}", $"a{random.Next(4)}");
         return random.Next(8) switch
         {
-            0 => ExecuteAsync(member.Bank, id, new Pay(id, account, -1)),
-            1 or 2 when member.Build == 1 || random.Chance(0.1) => ExecuteAsync(member.Bank, id, new Pay(id, account, 0)),
-            1 or 2 => ExecuteAsync(member.Bank, $"f{id}", new Flag($"f{id}")),
-            3 or 4 => QueryAsync(member.Bank),
-            _ => ExecuteAsync(member.Bank, id, new Pay(id, account, 1 + random.Next(9))),
+            0 => ExecuteAsync(member.Bank, trust, id, new Pay(id, account, -1)),
+            1 or 2 when member.Build == 1 || random.Chance(0.1) => ExecuteAsync(member.Bank, trust, id, new Pay(id, account, 0)),
+            1 or 2 => ExecuteAsync(member.Bank, trust, $"f{id}", new Flag($"f{id}")),
+            3 or 4 => QueryAsync(member.Bank, trust),
+            _ => ExecuteAsync(member.Bank, trust, id, new Pay(id, account, 1 + random.Next(9))),
         };
     }
 
-    private async Task ExecuteAsync(BankReplica bank, string id, object command)
+    private async Task ExecuteAsync(BankReplica bank, StateTrust trust, string id, object command)
     {
         try
         {
-            if (command is Pay pay)
-                _results[id] = await bank.PayAsync(pay);
-            else
-                await bank.FlagAsync((Flag)command);
+            int? result = command is Pay pay ? await bank.PayAsync(pay) : null;
+            if (command is Flag flag)
+                await bank.FlagAsync(flag);
+            if (!trust.IsGiven)
+                return;
+            _results[id] = result;
             _acknowledged.Add(id);
             Count(command is Flag ? "new commands" : "commands");
         }
         catch (Exception failure) when (failure is ArgumentOutOfRangeException or RaftKvException { Outcome: WriteOutcome.NotApplied })
         {
-            _failed.Add(id);
+            if (trust.IsGiven)
+                _failed.Add(id);
             Count(failure is RaftKvException { Error: var error } ? $"refused: {error}" : "thrown");
         }
     }
 
-    private async Task QueryAsync(BankReplica bank)
+    private async Task QueryAsync(BankReplica bank, StateTrust trust)
     {
         (string[] acknowledged, string[] failed) = ([.. _acknowledged], [.. _failed]);
         (List<string> notes, List<string>? flags, bool isMigrated) =
             await bank.QueryAsync(static state => (state.Notes.ToList(), (state as Bank2)?.Flags.ToList(), state.Unit() > 1));
+        if (!trust.IsGiven)
+            return;
         HashSet<string> applied = [.. notes, .. flags ?? []];
         Require(acknowledged.All(id => applied.Contains(id) || (id[0] == 'f' && flags is null)), "An acknowledged command is lost.");
         Require(!applied.Overlaps(failed), $"Commands that failed have been applied: {string.Join(' ', applied.Intersect(failed))}.");
