@@ -34,13 +34,13 @@ public sealed class ObjectOperationTests
             builder.AddRaftKv().AddObject<Bank, OlderBankJson>("bank");
             builder.Services.AddSingleton<Audit>().AddHostedService(static services => services.GetRequiredService<Audit>());
         });
-        using ReplicatedObject<Bank> newer = host.Store.OpenObject<Bank, BankJson>("bank");
-        await newer.ExecuteAsync(new Note("new"), Token);
+        using (ReplicatedObject<Bank> first = host.Store.OpenObject<Bank, BankJson>("bank"))
+            await first.ExecuteAsync(new Note("new"), Token);
 
         await host.Host.StartAsync(Token);
 
         await Until.True(() => host.Log.Lines.Count(line => line.Contains("has no command 'Note'", StringComparison.Ordinal)) > 1, "the job fails");
-        await newer.SnapshotAsync(Token);
+        using ReplicatedObject<Bank> newer = host.Store.OpenObject<Bank, BankJson>("bank");
         Assert.Equal(1, await host.Services.GetRequiredService<Audit>().Notes.Task.WaitAsync(Until.Patience, Token));
         Assert.False(host.Services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping.IsCancellationRequested);
     }

@@ -64,6 +64,21 @@ public sealed class ObjectTests
     }
 
     [Fact]
+    public async Task An_older_build_starts_after_the_only_replica_has_used_a_new_command_and_stopped()
+    {
+        using TemporaryFolder folder = new();
+        await using (TestHost newer = await TestHost.StartAsync(folder, Add<BankJson>))
+        {
+            await newer.Services.GetRequiredService<ReplicatedObject<Bank>>().ExecuteAsync(new Note("new"), Token);
+            await newer.Host.StopAsync(Token);
+        }
+
+        await using TestHost older = await TestHost.StartAsync(folder, Add<OlderBankJson>);
+
+        Assert.Equal(["new"], await older.Services.GetRequiredService<ReplicatedObject<Bank>>().QueryAsync(bank => bank.Notes.ToList()));
+    }
+
+    [Fact]
     public async Task An_apply_that_reads_the_clock_degrades_the_check()
     {
         using TemporaryFolder folder = new();

@@ -68,6 +68,9 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
     /// <summary>Deletes the entries up to the revision of a stored snapshot, and then the records of their failures.</summary>
     public async Task TruncateAsync(long revision)
     {
+        await new ReadThread(host.Node, default);
+        // A member whose store has diverged may have a snapshot that the other members lack.
+        Compare hasSnapshot = Compare.ModRevision(keys.Header).Greater((_reader.ReadHeader()?.StoredAt ?? 0) - 1);
         for (KeyRange rest = keys.EntriesUpTo(revision); ;)
         {
             await new ReadThread(host.Node, default);
@@ -80,10 +83,11 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
                 continue;
             // A writer that is far behind may put a new entry among these at any moment.
             KeyRange held = KeyRange.Between(run[0].Key, rest.Start);
-            await host.TransactAsync(Transaction.When(Compare.ModRevision(held).Less(revision + 1)).Then(Operation.Delete(held))).InPlace();
+            Compare isAllHeld = Compare.ModRevision(held).Less(revision + 1);
+            await host.TransactAsync(Transaction.When(hasSnapshot, isAllHeld).Then(Operation.Delete(held))).InPlace();
         }
         if (host.Reader.Count(keys.FailuresOf(0, revision), revision: 0) > 0)
-            await host.TransactAsync(Transaction.Always(Operation.Delete(keys.FailuresOf(0, revision)))).InPlace();
+            await host.TransactAsync(Transaction.When(hasSnapshot).Then(Operation.Delete(keys.FailuresOf(0, revision)))).InPlace();
     }
 
     private async Task WriteChunksAsync(long revision, StateBytes state)

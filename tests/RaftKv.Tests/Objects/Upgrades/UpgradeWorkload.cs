@@ -74,7 +74,7 @@ internal sealed partial class UpgradeWorkload : Workload
             && await TryAsync(node, member => QueryAsync(member.Bank, Trust(node))) && await WakeIdleAsync(node);
     }
 
-    public override bool IsSettled() => Nodes.Where(node => node.IsWorking && !IsDamaged(node)).All(node => Look(MemberOf(node).Bank) is not null);
+    public override bool IsSettled() => Nodes.Where(node => node.IsWorking && !IsDamaged(node)).All(node => Look(MemberOf(node).Bank, Describe) is not null);
 
     public override void Check(SimulatedNode node)
     {
@@ -82,13 +82,13 @@ internal sealed partial class UpgradeWorkload : Workload
         if (!IsDamaged(node) && bank.Warning is { } warning && !warning.Contains("this build does not", StringComparison.Ordinal))
             throw new SimulationException($"Member {node.Id}: {warning}");
         Require(!_hasStaleReplica, "An idle replica has missed a command.");
-        Look(bank);
+        Look(bank, RequireSound);
     }
 
     // The simulator replaces the disk of a damaged member when this throws.
     public override string Fingerprint(SimulatedNode node) => MemberOf(node).Damage is { } damage
         ? throw damage
-        : Look(MemberOf(node).Bank) ?? FormattableString.Invariant($"no state on {node.Id}: {MemberOf(node).Bank.Fault?.Message}");
+        : Look(MemberOf(node).Bank, Describe) ?? FormattableString.Invariant($"no state on {node.Id}: {MemberOf(node).Bank.Fault?.Message}");
 
     private static void Require(bool holds, string broken)
     {
@@ -97,18 +97,21 @@ internal sealed partial class UpgradeWorkload : Workload
     }
 
     // All is on one thread, so a replica that can respond does so at once.
-    private static string? Look(BankReplica bank)
+    private static string? Look(BankReplica bank, Func<Bank1, string> query)
     {
-        Task<string> asked = bank.QueryAsync(Describe, serializable: true).AsTask();
+        Task<string> asked = bank.QueryAsync(query, serializable: true).AsTask();
         return !asked.IsCompleted || asked.Exception?.InnerException is RaftKvException ? null : asked.GetAwaiter().GetResult();
     }
 
-    private static string Describe(Bank1 bank)
+    private static string RequireSound(Bank1 bank)
     {
         Require(bank.Accounts.Values.Sum() == Bank1.Total * bank.Unit(), "The sum has changed, or the migration has not run exactly once.");
         Require(bank.Notes.Distinct().Count() == bank.Notes.Count, "A command was applied twice.");
-        return $"{string.Join(' ', bank.Accounts)} {string.Join(' ', bank.Notes)} {(bank as Bank2)?.Payments} {(bank as Bank2)?.Flags.Count}";
+        return "";
     }
+
+    private static string Describe(Bank1 bank) =>
+        $"{string.Join(' ', bank.Accounts)} {string.Join(' ', bank.Notes)} {(bank as Bank2)?.Payments} {(bank as Bank2)?.Flags.Count}";
 
     [GeneratedRegex("objects skip bank ([0-9.]+)")]
     private static partial Regex SkipAdvice();
@@ -144,12 +147,12 @@ internal sealed partial class UpgradeWorkload : Workload
     // The second object has had no command so far, so its replicas have stopped following the store.
     private async Task<bool> WakeIdleAsync(SimulatedNode node)
     {
-        string id = $"{++_commands}";
+        (string id, StateTrust sender) = ($"{++_commands}", Trust(node));
         if (!await TryAsync(node, member => member.Idle.PayAsync(new Pay(id, "a", 1)).AsTask()))
             return false;
         // Members outside the healthy quorum may never respond.
-        foreach (SimulatedNode other in Nodes.Where(other => Trust(other).IsGiven).ToArray())
-            _ = TryAsync(other, async member => await member.Idle.QueryAsync(bank => _hasStaleReplica |= !bank.Notes.Contains(id)));
+        foreach ((SimulatedNode other, StateTrust trust) in Nodes.Where(_ => sender.IsGiven).Select(other => (other, Trust(other))).ToArray())
+            _ = TryAsync(other, member => member.Idle.QueryAsync(bank => _hasStaleReplica |= trust.IsGiven && !bank.Notes.Contains(id)).AsTask());
         return true;
     }
 
