@@ -12,6 +12,9 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
     private const int EntriesAtOnce = 1024;
     private const int CommitAttemptsMax = 16;
 
+    // With the longest name, a commit that also compares the count of entries does not fit the smallest RequestBytesMax.
+    private const int CountedCommitBytesMax = 1024;
+
     private readonly ObjectReader _reader = new(host.Reader, keys);
     private volatile bool _hasLimitedHistory;
     private long? _storeBytes;
@@ -124,7 +127,8 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
                     isSeenRight, Compare.Version(KeyRange.Single(firstChunk)).Greater(0),
                     Compare.ModRevision(keys.HeaderAndDeclarations).Less(seen + 1),
                     Compare.ModRevision(keys.FailuresOf(0, header.Revision)).Less(seen + 1))
-                .Then(Operation.Put(keys.Header.Start, header.Write(keys.Header.Start.Span)), Operation.Delete(keys.ChunksBefore(header.Revision)));
+                .Then(UnlessMiscounted(
+                    Operation.Put(keys.Header.Start, header.Write(keys.Header.Start.Span)), Operation.Delete(keys.ChunksBefore(header.Revision))));
             if ((await host.TransactAsync(commit).InPlace()).Succeeded)
                 return true;
         }
@@ -132,5 +136,15 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
         {
             Error = RaftKvError.Busy,
         };
+    }
+
+    // If this member alone lacks an entry, the other members count more entries up to the same revision, and refuse its snapshot. They can tell
+    // only while no further entry has been written.
+    private Operation[] UnlessMiscounted(params Operation[] operations)
+    {
+        if (host.PayloadBytesMax < CountedCommitBytesMax || host.Reader.Get(keys.Counter.Start.Span) is not { } counter)
+            return operations;
+        Compare isSameEntry = Compare.ModRevision(keys.Counter).Equal(counter.ModRevision);
+        return [Operation.Nested(Transaction.When(isSameEntry, Compare.Version(keys.Counter).NotEqual(counter.Version)).Else(operations))];
     }
 }
