@@ -21,12 +21,15 @@ internal sealed class ClusterOptions
 
     private readonly Option<string?> _peers = new("--peers")
     {
-        Description = "applications: where members reach each other, host:port or the URL of an HTTP port, separated by commas; one is enough",
+        Description = "applications: members' peer addresses (host:port, or the URL of an HTTP port), separated by commas; one is enough",
     };
 
     private readonly Option<string?> _clusterId = new("--cluster-id") { Description = "applications: their ClusterId, if they set one" };
     private readonly Option<string?> _secretFile = new("--secret-file") { Description = "applications: a file with their SharedSecret" };
-    private readonly Option<string?> _secret = new("--secret") { Description = "the same as text, which others may see; prefer RAFTKV_SECRET" };
+    private readonly Option<string?> _secret = new("--secret")
+    {
+        Description = "applications: the SharedSecret as text; other users can see it, so prefer RAFTKV_SECRET",
+    };
 
     public ClusterOptions(IDictionary variables)
     {
@@ -80,10 +83,11 @@ internal sealed class ClusterOptions
         };
         if (access is { SharedSecret: null, Certificates: null })
         {
-            throw new IOException("Members let in only who has their secret or a certificate of their cluster: give RAFTKV_SECRET, --secret-file, "
-                + "or --cert with --key and --cacert. A cluster that has neither cannot be operated from outside.");
+            throw new IOException("Members require their shared secret or a certificate of their cluster: "
+                + "give RAFTKV_SECRET, --secret-file, or --cert with --key and --cacert. "
+                + "A cluster that has neither cannot be administered remotely.");
         }
-        return addresses.Length > 0 ? new EmbeddedCluster(addresses, access) : throw new IOException("--peers names no member; write host:port.");
+        return addresses.Length > 0 ? new EmbeddedCluster(addresses, access) : throw new IOException("--peers is empty; write host:port.");
     }
 
     // The command line counts before all variables. The last one is the application's own, for a shell in its container.
@@ -92,14 +96,14 @@ internal sealed class ClusterOptions
 
     private static string? SecretIn(string? file) => file is null ? null
         : File.ReadAllText(file) is var secret && secret.TrimEnd('\r', '\n').Length > 0 ? secret
-        : throw new IOException($"{file} is empty, but has to hold the members' SharedSecret.");
+        : throw new IOException($"{file} is empty, but must contain the members' SharedSecret.");
 
     private static PemCertificateSource? Certificates(EtcdCredentials files) => files switch
     {
         { CertificateFile: null, TrustedRootsFile: null } => null,
         // Whether a member's certificate must name it is for the members to say; one that names another cluster is refused all the same.
         { CertificateFile: { } own, TrustedRootsFile: { } roots } => new(own, files.KeyFile ?? own, roots) { AcceptsUnnamed = true },
-        _ => throw new IOException("--cert and --cacert belong together: members and operator each check the other's certificate."),
+        _ => throw new IOException("--cert and --cacert must be given together, because the members and the tool verify each other's certificates."),
     };
 
     // The settings Peers and Members of an application are both taken as they are.
@@ -109,7 +113,7 @@ internal sealed class ClusterOptions
             ? FormattableString.Invariant($"{url.Host}:{url.Port}")
             : peer[(peer.IndexOf('=', StringComparison.Ordinal) + 1)..].Trim();
         return AddressText.Parse(place)
-            ?? throw new IOException($"'{peer}' in --peers is no address of a member; write host:port. Servers are named by --endpoints.");
+            ?? throw new IOException($"'{peer}' in --peers is not a valid member address; write host:port. For servers, use --endpoints.");
     }
 
     private static Uri? UrlOf(string peer) => Uri.TryCreate(peer, UriKind.Absolute, out Uri? url) && url.Scheme is "http" or "https" ? url : null;

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Net;
+using RaftKv.Diagnostics;
 using RaftKv.Node;
 using RaftKv.Operations;
 using RaftKv.Raft;
@@ -35,7 +36,7 @@ internal sealed class EmbeddedCluster(IReadOnlyList<EndPoint> named, OperatorAcc
         return views.Count > 0 ? views : [.. answers.Select(answer => new MemberView(answer.Address) { Failure = answer.Failure })];
     }
 
-    public async Task<IReadOnlyList<MemberInfo>> ListMembersAsync(CancellationToken cancellationToken) =>
+    public async Task<IReadOnlyList<ListedMember>> ListMembersAsync(CancellationToken cancellationToken) =>
         [.. (await ChooseAsync(cancellationToken).ConfigureAwait(false)).Status!.Members.Select(Describe)];
 
     public Task<string> GetFactsAsync(MemberView member, bool withHashes, CancellationToken cancellationToken) =>
@@ -45,7 +46,8 @@ internal sealed class EmbeddedCluster(IReadOnlyList<EndPoint> named, OperatorAcc
     {
         bool isNew = order.Action is MembershipAction.Add or MembershipAction.AddLearner or MembershipAction.Replace;
         if (isNew && order.Member == 0)
-            throw new IOException("A new member of an application needs --id: a NodeId that was never used. With Peers, just start it.");
+            throw new IOException(
+                "A new member of an application needs --id with a NodeId that was never used. With Peers, just start the new replica.");
         RemoteMember member = await AnyAsync(cancellationToken).ConfigureAwait(false);
         // A member that is removed may stop before its answer is out.
         if (order.Action == MembershipAction.Remove && _chosen!.Status!.Member == order.Member)
@@ -57,8 +59,8 @@ internal sealed class EmbeddedCluster(IReadOnlyList<EndPoint> named, OperatorAcc
         return isNew ? (Id(order.Member), $"Start it with an empty directory, NodeId {order.Member} and JoinsExisting.") : null;
     }
 
-    public async Task MoveLeaderAsync(MemberInfo member, CancellationToken cancellationToken) =>
-        await (await AnyAsync(cancellationToken).ConfigureAwait(false)).MoveLeaderAsync(member.Number, cancellationToken).ConfigureAwait(false);
+    public async Task MoveLeaderAsync(ListedMember member, CancellationToken cancellationToken) =>
+        await (await AnyAsync(cancellationToken).ConfigureAwait(false)).MoveLeaderAsync(member.Id, cancellationToken).ConfigureAwait(false);
 
     public async Task ReadAsync(KeyRange range, RangeOptions options, Action<KeyValue> take, CancellationToken cancellationToken) =>
         await (await AnyAsync(cancellationToken).ConfigureAwait(false)).ReadAsync(range, options, take, cancellationToken).ConfigureAwait(false);
@@ -152,20 +154,18 @@ internal sealed class EmbeddedCluster(IReadOnlyList<EndPoint> named, OperatorAcc
     private static Answer? Best(List<Answer> answers) => answers.Where(answer => answer.Status is not null)
         .MaxBy(answer => (answer.Status!.Leader is not null, answer.Status.Term, answer.Status.Role == Role.Leader, answer.Status.Applied));
 
-    private static MemberInfo Describe(MemberEntry entry) => new(entry.Member, Id(entry.Member), entry.Kind, entry.Address ?? "");
+    private static ListedMember Describe(MemberEntry entry) => ListedMember.Of(entry, Id(entry.Member));
 
     private static MemberView Describe(Answer answer, MemberEntry? entry)
     {
         MemberStatus status = answer.Status!;
-        string?[] errors = [status.Fault ?? status.NotReadyReason, status.Conflict, .. status.Alarms.Select(alarm => $"The alarm {alarm} is on.")];
+        string?[] errors =
+            [status.Fault ?? status.NotReadyReason, status.Conflict, .. status.Alarms.Select(alarm => $"The alarm {alarm} is active.")];
         return new MemberView(entry?.Address ?? answer.Address)
         {
             Id = Id(status.Member),
             Cluster = status.ClusterId,
-            Role = status.Role == Role.Leader ? "leader"
-                : entry is null ? "no member"
-                : entry.Kind != MemberKind.Voter ? Describe(entry).KindText
-                : status.Role == Role.Follower ? "follower" : "candidate",
+            Role = entry is not null ? Describe(entry).RoleText(status.Role) : status.Role == Role.Leader ? "leader" : "no member",
             Leader = status.Leader is { } leader ? Id(leader) : null,
             Term = status.Term,
             Applied = status.Applied,
@@ -179,7 +179,8 @@ internal sealed class EmbeddedCluster(IReadOnlyList<EndPoint> named, OperatorAcc
     }
 
     private static RaftKvException Missing(Answer? there) =>
-        new(there is null ? "No address is on record for it." : $"Member {there.Status!.Member} answers at its address.", WriteOutcome.NotApplied);
+        new(there is null ? "The cluster has no address for this "
+            + "member." : $"Member {there.Status!.Member} responds at this member's address.", WriteOutcome.NotApplied);
 
     private static string Id(long member) => member.ToString(CultureInfo.InvariantCulture);
 

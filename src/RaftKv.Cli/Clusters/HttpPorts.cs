@@ -11,5 +11,6 @@ internal sealed class HttpPorts(string clusterId) : IConnectionProvider
     public async ValueTask<MemberConnection> DialAsync(EndPoint address, CancellationToken cancellationToken) =>
         new((await _dialer.DialAsync(address, cancellationToken).ConfigureAwait(false)).Stream);
 
-    public ValueTask<MemberConnection> AcceptAsync(CancellationToken cancellationToken) => throw new NotSupportedException("Nobody dials a tool.");
+    public ValueTask<MemberConnection> AcceptAsync(CancellationToken cancellationToken) =>
+        throw new NotSupportedException("The tool does not accept connections.");
 }

@@ -1,3 +1,4 @@
+using RaftKv.Diagnostics;
 using RaftKv.Operations;
 
 namespace RaftKv.Cli.Clusters;
@@ -13,18 +14,18 @@ internal interface IOperatedCluster : IAsyncDisposable
     Task<IReadOnlyList<MemberView>> PollAsync(CancellationToken cancellationToken) => SurveyAsync(cancellationToken);
 
     /// <summary>The members as one of them knows them, also without a leader.</summary>
-    Task<IReadOnlyList<MemberInfo>> ListMembersAsync(CancellationToken cancellationToken);
+    Task<IReadOnlyList<ListedMember>> ListMembersAsync(CancellationToken cancellationToken);
 
     /// <summary>Has a member that answered collect facts about all members, as JSON.</summary>
     Task<string> GetFactsAsync(MemberView member, bool withHashes, CancellationToken cancellationToken);
 
     /// <summary>Changes the members.</summary>
-    /// <param name="order">The change. Its numbers are <see cref="MemberInfo.Number"/>; 0 for a new member that was given none.</param>
+    /// <param name="order">The change. Its numbers are <see cref="ListedMember.Id"/>; 0 for a new member that was given none.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <returns>For a new member its id and how it is started; else null.</returns>
     Task<(string Id, string Next)?> ChangeMembersAsync(MembershipOrder order, CancellationToken cancellationToken);
 
-    Task MoveLeaderAsync(MemberInfo member, CancellationToken cancellationToken);
+    Task MoveLeaderAsync(ListedMember member, CancellationToken cancellationToken);
 
     /// <summary>Reads a range of any size as of one revision, in the order of its keys.</summary>
     Task ReadAsync(KeyRange range, RangeOptions options, Action<KeyValue> take, CancellationToken cancellationToken);

@@ -1,3 +1,5 @@
+using RaftKv.Diagnostics;
+
 namespace RaftKv.Cli.Clusters;
 
 /// <summary>What a member answered when it was asked how it is.</summary>
@@ -5,13 +7,13 @@ namespace RaftKv.Cli.Clusters;
 internal sealed record MemberView(string Address)
 {
     /// <summary>What the cluster has on record of it; null for an address that is no member's, or when nobody answered.</summary>
-    public MemberInfo? Info { get; init; }
+    public ListedMember? Info { get; init; }
 
     /// <summary>Why it did not answer; null when it did. Then all that follows is empty.</summary>
     public RaftKvException? Failure { get; init; }
 
-    /// <summary>Its id, in the form of <see cref="MemberInfo.Id"/>; empty when that is not known.</summary>
-    public string Id { get => field ?? Info?.Id ?? ""; init; }
+    /// <summary>Its id, in the form of <see cref="ListedMember.Name"/>; empty when that is not known.</summary>
+    public string Id { get => field ?? Info?.Name ?? ""; init; }
 
     /// <summary>The name or the id of its cluster.</summary>
     public string Cluster { get; init; } = "";

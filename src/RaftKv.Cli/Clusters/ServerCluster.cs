@@ -1,6 +1,7 @@
 using System.Globalization;
 using RaftKv.Client;
 using RaftKv.Client.Administration;
+using RaftKv.Diagnostics;
 using RaftKv.Etcd.Clients;
 using RaftKv.Operations;
 using MemberKind = RaftKv.Node.MemberKind;
@@ -38,7 +39,7 @@ internal sealed class ServerCluster(string[] named, EtcdCredentials credentials)
         ];
     }
 
-    public async Task<IReadOnlyList<MemberInfo>> ListMembersAsync(CancellationToken cancellationToken) =>
+    public async Task<IReadOnlyList<ListedMember>> ListMembersAsync(CancellationToken cancellationToken) =>
         [.. (await Any.Administration.ListMembersAsync(serializable: true, cancellationToken).ConfigureAwait(false)).Select(Describe)];
 
     public async Task<string> GetFactsAsync(MemberView member, bool withHashes, CancellationToken cancellationToken)
@@ -53,11 +54,11 @@ internal sealed class ServerCluster(string[] named, EtcdCredentials credentials)
         switch (order.Action)
         {
             case MembershipAction.Add or MembershipAction.AddLearner when order.Member != 0:
-                throw new IOException("Servers draw the ids of their members themselves; leave --id out.");
+                throw new IOException("Servers generate their member IDs; remove --id.");
             case MembershipAction.Add or MembershipAction.AddLearner:
                 return await AddAsync(PeerUrl(order), order.Action == MembershipAction.AddLearner, cancellationToken).ConfigureAwait(false);
             case MembershipAction.Remove when order.Force:
-                throw new IOException("Servers take no --force; they are started with --strict-reconfig-check=false for that.");
+                throw new IOException("--force is not supported for servers; start them with --strict-reconfig-check=false instead.");
             case MembershipAction.Remove:
                 await Any.Administration.RemoveMemberAsync(member, cancellationToken).ConfigureAwait(false);
                 return null;
@@ -68,18 +69,19 @@ internal sealed class ServerCluster(string[] named, EtcdCredentials credentials)
                 await Any.Administration.MoveMemberAsync(member, PeerUrl(order), cancellationToken).ConfigureAwait(false);
                 return null;
             case MembershipAction.ActivateFormat:
-                throw new IOException("Servers activate a new format by themselves once all of them speak it.");
+                throw new IOException("Servers activate a new format automatically when all of them support it.");
             default:
-                throw new IOException("The etcd API has no such change. Remove the member, then add one.");
+                throw new IOException("The etcd API does not support this change. Remove the member, then add a new one.");
         }
     }
 
-    public async Task MoveLeaderAsync(MemberInfo member, CancellationToken cancellationToken)
+    public async Task MoveLeaderAsync(ListedMember member, CancellationToken cancellationToken)
     {
         IReadOnlyList<MemberView> all = await SurveyAsync(cancellationToken).ConfigureAwait(false);
         MemberView leader = all.Where(view => view.Leads).MaxBy(view => view.Term)
-            ?? throw new IOException("No leader answers, and only it can hand over. If there is one, name it in --endpoints.");
-        await Member(leader.Address).Administration.MoveLeaderAsync(unchecked((ulong)member.Number), cancellationToken).ConfigureAwait(false);
+            ?? throw new IOException("The leader is unreachable, and only the leader can transfer leadership. "
+                + "If there is one, add it to --endpoints.");
+        await Member(leader.Address).Administration.MoveLeaderAsync(unchecked((ulong)member.Id), cancellationToken).ConfigureAwait(false);
     }
 
     public async Task ReadAsync(KeyRange range, RangeOptions options, Action<KeyValue> take, CancellationToken cancellationToken)
@@ -120,25 +122,26 @@ internal sealed class ServerCluster(string[] named, EtcdCredentials credentials)
         ClusterMember added = await Any.Administration.AddMemberAsync(url, isLearner, cancellationToken).ConfigureAwait(false);
         IEnumerable<string> places = others.SelectMany(
             other => other.PeerUrls.Select(place => $"{(other.Name.Length > 0 ? other.Name : Id(other.Id))}={place}"));
-        return (Id(added.Id), "Start it with an empty directory, a NAME of its own and --name=NAME --initial-cluster-state=existing "
+        return (Id(added.Id), "Start it with an empty directory, a unique NAME and --name=NAME --initial-cluster-state=existing "
             + $"--initial-advertise-peer-urls={url} --initial-cluster={string.Join(',', places)},NAME={url}");
     }
 
     private async Task<MemberView> FindAsync(ClusterMember member, IReadOnlyList<MemberView> asked, CancellationToken cancellationToken)
     {
-        MemberInfo info = Describe(member);
+        ListedMember info = Describe(member);
         // Whoever came with TLS does not have his password sent without it.
         bool needsTls = named.Any(IsSecure);
-        MemberView? view = asked.FirstOrDefault(view => view.Id == info.Id);
+        MemberView? view = asked.FirstOrDefault(view => view.Id == info.Name);
         foreach (string url in member.ClientUrls.Where(url => IsSecure(url) || (!needsTls && url.StartsWith("http://", StringComparison.Ordinal))))
         {
             if (view is { Failure: null })
                 break;
             view = asked.FirstOrDefault(view => view.Address == url) ?? await AskAsync(url, cancellationToken).ConfigureAwait(false);
-            if (view.Failure is null && view.Id != info.Id)
-                view = Silent(url, $"Member {view.Id} answers at the URL that it advertises; name its own in --endpoints.");
+            if (view.Failure is null && view.Id != info.Name)
+                view = Silent(url, $"Member {view.Id} responds at the URL that this member advertises; add this member's own URL to --endpoints.");
         }
-        view ??= Silent("", member.ClientUrls.Count == 0 ? "It has not started." : "It advertises no URL like those in --endpoints; name it there.");
+        view ??= Silent("", member.ClientUrls.Count == 0 ? "It has not started." : "It advertises no URL with the scheme of --endpoints; "
+            + "add its URL to --endpoints.");
         return view with { Info = info };
     }
 
@@ -180,13 +183,19 @@ internal sealed class ServerCluster(string[] named, EtcdCredentials credentials)
 
     private static MemberView Silent(string url, string reason) => new(url) { Failure = new RaftKvException(reason, WriteOutcome.NotApplied) };
 
-    private static MemberInfo Describe(ClusterMember member) => new(
-        unchecked((long)member.Id), Id(member.Id), member.IsLearner ? MemberKind.Learner : MemberKind.Voter, string.Join(',', member.PeerUrls),
+    private static ListedMember Describe(ClusterMember member) => ListedMember.Of(
+        new MemberEntry
+        {
+            Member = unchecked((long)member.Id),
+            Kind = member.IsLearner ? MemberKind.Learner : MemberKind.Voter,
+            Address = string.Join(',', member.PeerUrls),
+        },
+        Id(member.Id),
         member.Name);
 
     private static string PeerUrl(MembershipOrder order) => order.Address!.Contains("://", StringComparison.Ordinal)
         ? order.Address
-        : throw new IOException($"A server's address for its peers is a URL, such as http://{order.Address}.");
+        : throw new IOException($"A server's peer address is a URL, such as http://{order.Address}.");
 
     private static bool IsSecure(string url) => url.StartsWith("https://", StringComparison.Ordinal);
 

@@ -7,19 +7,22 @@ namespace RaftKv.Cli.Clusters;
 /// <summary>The options by which a command finds a running server, named as those of etcd's own client.</summary>
 internal sealed class ServerOptions(IDictionary variables)
 {
-    public const string OneMember = "--endpoints must name one member, whose state is then taken.";
+    public const string OneMember = "--endpoints must name one member: the member whose data is copied.";
 
     private const string DefaultEndpoint = "127.0.0.1:2379";
 
     private readonly Option<string?> _endpoints = new("--endpoints")
     {
-        Description = $"servers: where the members serve clients, separated by commas; {DefaultEndpoint} if nothing is named",
+        Description = $"servers: the members' client URLs, separated by commas; default {DefaultEndpoint}",
     };
 
-    private readonly Option<string?> _roots = new("--cacert") { Description = "a file with the roots that signed the members' certificates" };
-    private readonly Option<string?> _certificate = new("--cert") { Description = "a file with the certificate that is shown to them" };
-    private readonly Option<string?> _key = new("--key") { Description = "a file with its private key" };
-    private readonly Option<string?> _user = new("--user") { Description = "servers: a user with its password, name:password" };
+    private readonly Option<string?> _roots = new("--cacert")
+    {
+        Description = "a file with the CA certificates that signed the members' certificates",
+    };
+    private readonly Option<string?> _certificate = new("--cert") { Description = "a file with the client certificate" };
+    private readonly Option<string?> _key = new("--key") { Description = "a file with the client certificate's private key" };
+    private readonly Option<string?> _user = new("--user") { Description = "servers: the user and password, as name:password" };
 
     /// <summary>The environment variable that replaces an option that is not on the command line, such as RAFTKV_ENDPOINTS.</summary>
     public string? VariableOf(Option option) =>

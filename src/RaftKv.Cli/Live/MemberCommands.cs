@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Text.Json.Nodes;
 using RaftKv.Cli.Clusters;
 using RaftKv.Cli.Tools;
+using RaftKv.Diagnostics;
 using RaftKv.Operations;
 
 namespace RaftKv.Cli.Live;
@@ -15,27 +16,27 @@ internal static class MemberCommands
         Add(output, options),
         Remove(output, options),
         Replace(output, options),
-        Change(output, options, new("promote", "give a learner a vote"), MembershipAction.Promote, "votes once it has caught up"),
-        Change(output, options, new("demote", "applications: make a voter a learner"), MembershipAction.Demote, "is a learner"),
+        Change(output, options, new("promote", "promote a learner to a voter"), MembershipAction.Promote, "votes once it has caught up"),
+        Change(output, options, new("demote", "applications: demote a voter to a learner"), MembershipAction.Demote, "is a learner"),
         Move(output, options),
     };
 
     public static Command MoveLeader(ToolOutput output, ClusterOptions options)
     {
         Argument<string> named = Member();
-        Command command = new("move-leader", "make another voter the leader") { named };
+        Command command = new("move-leader", "transfer leadership to another voter") { named };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            MemberInfo member = await FindAsync(cluster, parsed.GetValue(named)!, cancellationToken).ConfigureAwait(false);
+            ListedMember member = await FindAsync(cluster, parsed.GetValue(named)!, cancellationToken).ConfigureAwait(false);
             await cluster.MoveLeaderAsync(member, cancellationToken).ConfigureAwait(false);
             output.Report(format, Describe(member), $"Member {member} leads.");
         });
     }
 
     private static Command List(ToolOutput output, ClusterOptions options) =>
-        options.Bind(new Command("list", "list the members, also without a leader"), async (cluster, _, format, cancellationToken) =>
+        options.Bind(new Command("list", "list the members; works without a quorum"), async (cluster, _, format, cancellationToken) =>
         {
-            IReadOnlyList<MemberInfo> members = await cluster.ListMembersAsync(cancellationToken).ConfigureAwait(false);
+            IReadOnlyList<ListedMember> members = await cluster.ListMembersAsync(cancellationToken).ConfigureAwait(false);
             JsonObject[] rows = [.. members.OrderBy(member => member.Address, StringComparer.Ordinal).Select(Describe)];
             if (format == "json")
                 output.Write(format, new JsonObject { ["members"] = new JsonArray(rows) });
@@ -46,8 +47,8 @@ internal static class MemberCommands
     private static Command Add(ToolOutput output, ClusterOptions options)
     {
         (Argument<string> address, Option<long> id) = (Address(), NewId());
-        Option<bool> isLearner = new("--learner") { Description = "it gets no vote until it is promoted" };
-        Command command = new("add", "add a member, which is started afterwards") { address, id, isLearner };
+        Option<bool> isLearner = new("--learner") { Description = "add it as a learner, which does not vote until it is promoted" };
+        Command command = new("add", "add a member; start it afterward") { address, id, isLearner };
         return options.Bind(command, (cluster, parsed, format, cancellationToken) => AddAsync(
             output, cluster, format,
             new MembershipOrder
@@ -62,13 +63,13 @@ internal static class MemberCommands
     private static Command Remove(ToolOutput output, ClusterOptions options)
     {
         (Argument<string> named, Option<bool> isSure) = (Member(), ToolOutput.Yes());
-        Option<bool> insists = new("--force") { Description = "applications: even if those that answer are no majority afterwards" };
-        Command command = new("remove", "remove a member for good") { named, insists, isSure };
+        Option<bool> insists = new("--force") { Description = "applications: remove it even if the cluster would lose its quorum" };
+        Command command = new("remove", "remove a member permanently") { named, insists, isSure };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            MemberInfo member = await FindAsync(cluster, parsed.GetValue(named)!, cancellationToken).ConfigureAwait(false);
+            ListedMember member = await FindAsync(cluster, parsed.GetValue(named)!, cancellationToken).ConfigureAwait(false);
             output.Confirm(parsed.GetValue(isSure), Leaves(member));
-            MembershipOrder order = new() { Action = MembershipAction.Remove, Member = member.Number, Force = parsed.GetValue(insists) };
+            MembershipOrder order = new() { Action = MembershipAction.Remove, Member = member.Id, Force = parsed.GetValue(insists) };
             await cluster.ChangeMembersAsync(order, cancellationToken).ConfigureAwait(false);
             output.Report(format, Describe(member), $"Member {member} was removed.");
         });
@@ -77,15 +78,15 @@ internal static class MemberCommands
     private static Command Replace(ToolOutput output, ClusterOptions options)
     {
         (Argument<string> named, Argument<string> address, Option<long> id, Option<bool> isSure) = (Member(), Address(), NewId(), ToolOutput.Yes());
-        Command command = new("replace", "applications: put a new member in the place of another, in one step") { named, address, id, isSure };
+        Command command = new("replace", "applications: replace a member with a new one, in one step") { named, address, id, isSure };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            MemberInfo member = await FindAsync(cluster, parsed.GetValue(named)!, cancellationToken).ConfigureAwait(false);
+            ListedMember member = await FindAsync(cluster, parsed.GetValue(named)!, cancellationToken).ConfigureAwait(false);
             output.Confirm(parsed.GetValue(isSure), Leaves(member));
             MembershipOrder order = new()
             {
                 Action = MembershipAction.Replace,
-                Replaced = member.Number,
+                Replaced = member.Id,
                 Member = parsed.GetValue(id),
                 Address = parsed.GetValue(address),
             };
@@ -96,13 +97,13 @@ internal static class MemberCommands
     private static Command Move(ToolOutput output, ClusterOptions options)
     {
         (Argument<string> named, Argument<string> address) = (Member(), Address());
-        Command command = new("move", "tell the cluster that a member is reached elsewhere") { named, address };
+        Command command = new("move", "change a member's address") { named, address };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            MemberInfo member = await FindAsync(cluster, parsed.GetValue(named)!, cancellationToken).ConfigureAwait(false);
-            MembershipOrder order = new() { Action = MembershipAction.Move, Member = member.Number, Address = parsed.GetValue(address) };
+            ListedMember member = await FindAsync(cluster, parsed.GetValue(named)!, cancellationToken).ConfigureAwait(false);
+            MembershipOrder order = new() { Action = MembershipAction.Move, Member = member.Id, Address = parsed.GetValue(address) };
             await cluster.ChangeMembersAsync(order, cancellationToken).ConfigureAwait(false);
-            output.Report(format, Describe(member with { Address = order.Address! }), $"Member {member.Id} is reached at {order.Address}.");
+            output.Report(format, Describe(member with { Address = order.Address! }), $"Member {member.Name} now has the address {order.Address}.");
         });
     }
 
@@ -112,9 +113,9 @@ internal static class MemberCommands
         command.Arguments.Add(named);
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            MemberInfo member = await FindAsync(cluster, parsed.GetValue(named)!, cancellationToken).ConfigureAwait(false);
-            await cluster.ChangeMembersAsync(new() { Action = action, Member = member.Number }, cancellationToken).ConfigureAwait(false);
-            output.Report(format, new JsonObject { ["id"] = member.Id, ["address"] = member.Address }, $"Member {member} {result}.");
+            ListedMember member = await FindAsync(cluster, parsed.GetValue(named)!, cancellationToken).ConfigureAwait(false);
+            await cluster.ChangeMembersAsync(new() { Action = action, Member = member.Id }, cancellationToken).ConfigureAwait(false);
+            output.Report(format, new JsonObject { ["id"] = member.Name, ["address"] = member.Address ?? "" }, $"Member {member} {result}.");
         });
     }
 
@@ -125,28 +126,28 @@ internal static class MemberCommands
         output.Report(format, added, $"Member {id} at {order.Address} was added.", next);
     }
 
-    private static async Task<MemberInfo> FindAsync(IOperatedCluster cluster, string named, CancellationToken cancellationToken)
+    private static async Task<ListedMember> FindAsync(IOperatedCluster cluster, string named, CancellationToken cancellationToken)
     {
-        IReadOnlyList<MemberInfo> members = await cluster.ListMembersAsync(cancellationToken).ConfigureAwait(false);
-        MemberInfo[] found = [.. members.Where(member => member.Id == named)];
+        IReadOnlyList<ListedMember> members = await cluster.ListMembersAsync(cancellationToken).ConfigureAwait(false);
+        ListedMember[] found = [.. members.Where(member => member.Name == named)];
         if (found.Length == 0 && named.Length > 0)
-            found = [.. members.Where(member => member.Name == named || member.Address.Split(',').Contains(named))];
+            found = [.. members.Where(member => member.ServerName == named || (member.Address ?? "").Split(',').Contains(named))];
         return found switch
         {
             [var member] => member,
             [] => throw new IOException($"The cluster has no member '{named}'. Its members are {string.Join(", ", members)}."),
-            _ => throw new IOException($"'{named}' may be {string.Join(" or ", found.AsEnumerable())}; name it by its id."),
+            _ => throw new IOException($"'{named}' may be {string.Join(" or ", found.AsEnumerable())}; specify the member's ID."),
         };
     }
 
-    private static JsonObject Describe(MemberInfo member) =>
-        new() { ["id"] = member.Id, ["name"] = member.Name, ["address"] = member.Address, ["kind"] = member.KindText };
+    private static JsonObject Describe(ListedMember member) =>
+        new() { ["id"] = member.Name, ["name"] = member.ServerName, ["address"] = member.Address ?? "", ["kind"] = member.KindText };
 
-    private static string Leaves(MemberInfo member) => $"Member {member} leaves the cluster for good, and its data is of no use afterwards.";
+    private static string Leaves(ListedMember member) => $"Member {member} will be removed permanently, and its data cannot be used afterward.";
 
-    private static Argument<string> Member() => new("member") { Description = "its id, its address for other members, or a server's name" };
+    private static Argument<string> Member() => new("member") { Description = "the member's ID, its peer address, or a server's name" };
 
-    private static Argument<string> Address() => new("address") { Description = "where the other members reach it: host:port, or a server's URL" };
+    private static Argument<string> Address() => new("address") { Description = "the member's peer address: host:port, or a URL for a server" };
 
-    private static Option<long> NewId() => new("--id") { Description = "applications: the NodeId of the new member, which was never used" };
+    private static Option<long> NewId() => new("--id") { Description = "applications: the new member's NodeId, which must never have been used" };
 }

@@ -15,10 +15,10 @@ internal static class StatusCommand
 
     public static Command Create(ToolOutput output, ClusterOptions options)
     {
-        Option<bool> waits = new("--wait") { Description = "wait until all members answer, follow one leader and have caught up" };
-        Option<int?> voters = new("--voters") { Description = "wait for that, and until this many vote" };
-        Option<int> seconds = new("--timeout") { Description = "for how many seconds it waits", DefaultValueFactory = _ => 60 };
-        Command command = new("status", "tell how a running cluster is; fails while no leader is known") { waits, voters, seconds };
+        Option<bool> waits = new("--wait") { Description = "wait until all members are reachable, follow the same leader and have caught up" };
+        Option<int?> voters = new("--voters") { Description = "like --wait, and also wait until the cluster has this many voters" };
+        Option<int> seconds = new("--timeout") { Description = "the maximum time to wait, in seconds", DefaultValueFactory = _ => 60 };
+        Command command = new("status", "show the status of a running cluster; fails if there is no leader") { waits, voters, seconds };
         return options.BindWithExitCode(command, async (cluster, parsed, format, cancellationToken) =>
         {
             (IReadOnlyList<MemberView> members, string? missing) = parsed.GetValue(waits) || parsed.GetValue(voters) is not null
@@ -29,7 +29,7 @@ internal static class StatusCommand
             MemberView best = members.Where(member => member.Failure is null)
                 .MaxBy(member => (member.Leader is not null, member.Term, member.Leads))!;
             Write(output, format, best, members);
-            return missing is not null ? throw new IOException($"Waited in vain for {parsed.GetValue(seconds)} s: {missing}")
+            return missing is not null ? throw new IOException($"Timed out after {parsed.GetValue(seconds)} s: {missing}")
                 : best.Leader is null ? 1 : 0;
         });
     }
@@ -64,11 +64,11 @@ internal static class StatusCommand
         if (members.FirstOrDefault(member => !member.IsReady || member.Info is null or { Kind: Node.MemberKind.Joining }) is { } late)
             return $"{late.Address} is not ready. {string.Join(' ', late.Errors)}".TrimEnd();
         if (members.FirstOrDefault(member => member.Leads) is not { } leader || members.Any(member => member.Leader != leader.Id))
-            return "The members do not follow one leader.";
+            return "The members do not follow the same leader.";
         int voters = Voters(members);
         if (wanted is not null && voters != wanted)
             return $"{voters} members vote, not {wanted}.";
-        return leader.FailuresTolerated < (voters - 1) / 2 ? leader.Activity ?? "The leader does not count all voters yet." : null;
+        return leader.FailuresTolerated < (voters - 1) / 2 ? leader.Activity ?? "The leader does not report all voters as healthy yet." : null;
     }
 
     private static void Write(ToolOutput output, string format, MemberView best, IReadOnlyList<MemberView> members)
@@ -103,8 +103,8 @@ internal static class StatusCommand
         JsonObject row = new()
         {
             ["id"] = member.Id,
-            ["name"] = member.Info?.Name,
-            ["address"] = member.Address.Length > 0 ? member.Address : member.Info?.Address,
+            ["name"] = member.Info?.ServerName,
+            ["address"] = member.Address.Length > 0 ? member.Address : member.Info?.Address ?? "",
             ["kind"] = member.Info?.KindText,
             ["role"] = member.Failure is null ? member.Role : "unreachable",
             ["ready"] = member.IsReady,

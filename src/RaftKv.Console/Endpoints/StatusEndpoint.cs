@@ -3,6 +3,7 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
 using RaftKv.Diagnostics;
 using RaftKv.Node;
+using RaftKv.Operations;
 using RaftKv.Raft;
 using RaftKv.WebConsole.Answers;
 using RaftKv.WebConsole.Members;
@@ -39,7 +40,7 @@ internal sealed class StatusEndpoint(KeyValueStore store, ClusterMonitor monitor
             Activity = status.Conflict
                 ?? (status.Health is { IsDegraded: true } health ? health.Activity : status.Fault is null ? status.NotReadyReason : null),
             MayWrite = mayWrite,
-            Members = [.. store.Members.List().Select(member => Describe(member, status, examination.Facts))],
+            Members = [.. store.Operations.GetStatus().Members.Select(member => Describe(member, status, examination.Facts))],
             Alarms = [.. store.Alarms.Current.Select(monitor.Events.Describe)],
             Findings = examination.Findings,
             Backup = examination.Facts.FindBackup(),
@@ -48,22 +49,25 @@ internal sealed class StatusEndpoint(KeyValueStore store, ClusterMonitor monitor
         };
     }
 
-    private MemberAnswer Describe(ClusterMember member, KeyValueStoreStatus status, ClusterFacts facts)
+    private MemberAnswer Describe(MemberEntry entry, KeyValueStoreStatus status, ClusterFacts facts)
     {
-        bool isSelf = member.NodeId == status.NodeId;
-        MemberFacts? own = facts.AnswerOf(member.NodeId.Value);
-        bool isActive = isSelf || (!status.Health?.Absent.Contains(member.NodeId) ?? own is not null);
+        NodeId id = new(entry.Member);
+        ListedMember member = ListedMember.Of(entry, store.Diagnostics.NameOf(id));
+        bool isSelf = id == status.NodeId;
+        MemberFacts? own = facts.AnswerOf(member.Id);
+        bool isActive = isSelf || (!status.Health?.Absent.Contains(id) ?? own is not null);
+        string role = member.RoleText(id == status.Leader ? Role.Leader : isSelf ? status.Role : Role.Follower);
         return new MemberAnswer
         {
-            Id = member.NodeId.Value,
-            Name = store.Diagnostics.NameOf(member.NodeId),
+            Id = member.Id,
+            Name = member.Name,
             IsSelf = isSelf,
-            MayLead = isActive && member is { Kind: MemberKind.Voter, IsLeader: false } && status.Leader is not null,
+            MayLead = isActive && member.Kind == MemberKind.Voter && status.Leader is { } leader && leader != id,
             Host = own?.Host,
-            Role = RoleOf(member, isSelf ? status.Role : Role.Follower),
-            Address = member.Address is { } address ? MemberEndPoint.Format(address) : null,
+            Role = char.ToUpperInvariant(role[0]) + role[1..],
+            Address = member.Address,
             IsActive = isActive,
-            Lag = member.Lag ?? facts.FindLeader()?.Peers.FirstOrDefault(peer => peer.Id == member.NodeId.Value)?.Lag,
+            Lag = entry.Lag ?? facts.FindLeader()?.Peers.FirstOrDefault(peer => peer.Id == member.Id)?.Lag,
             StoreBytes = isSelf ? status.StoreBytes : own?.StoreBytes,
             StoreBytesUsed = isSelf ? status.StoreBytesUsed : own?.StoreBytesUsed,
             DirectoryBytes = own?.DirectoryBytes,
@@ -72,10 +76,4 @@ internal sealed class StatusEndpoint(KeyValueStore store, ClusterMonitor monitor
             MemoryBytes = own?.MemoryBytes,
         };
     }
-
-    private static string RoleOf(ClusterMember member, Role role) =>
-        member.IsLeader ? "Leader"
-        : role is Role.Candidate or Role.PreCandidate ? "Candidate"
-        : member.Kind == MemberKind.Voter ? "Follower"
-        : member.Kind.ToString();
 }

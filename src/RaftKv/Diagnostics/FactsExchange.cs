@@ -24,7 +24,7 @@ internal sealed class FactsExchange(IRaftNode node, Func<long, MemberFacts> desc
     /// <param name="expected">Who of them is waited for.</param>
     /// <param name="hashRevision">See <see cref="FactsMessage.HashRevision"/>.</param>
     /// <param name="patience">How long.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
     public async Task<List<MemberFacts>> AskAsync(
         IReadOnlyList<NodeId> members, IReadOnlyList<NodeId> expected, long hashRevision, TimeSpan patience, CancellationToken cancellationToken)
     {

@@ -1,11 +1,12 @@
 using System.Security.Cryptography.X509Certificates;
 using System.Text.Json;
 using RaftKv.Node;
+using RaftKv.Operations;
 using RaftKv.Raft;
 
 namespace RaftKv.Diagnostics;
 
-/// <summary>The facts that <c>raftkv doctor</c> and the console judge a cluster by.</summary>
+/// <summary>Collects the diagnostic data that <c>raftkv doctor</c> and the console evaluate.</summary>
 public sealed class StoreDiagnostics
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(2);
@@ -23,29 +24,29 @@ public sealed class StoreDiagnostics
     /// <inheritdoc cref="KeyValueStoreOptions.ClusterId"/>
     public string ClusterId { get; }
 
-    /// <summary>Says what operators call a member. It must be quick, and not throw.</summary>
-    /// <value>Default its number. A server has etcd's hexadecimal digits.</value>
+    /// <summary>Returns the name to show to operators for a member. The function must be fast and must not throw.</summary>
+    /// <value>By default, the member's ID in decimal. A server uses hexadecimal, as etcd does.</value>
     public Func<NodeId, string> NameOf { get; set; } = static member => member.ToString();
 
     internal FactsExchange Exchange { get; }
 
-    /// <summary>Asks all members how they are. It needs no leader and writes nothing.</summary>
-    /// <param name="withHashes">Whether each also reads its whole store, to hash the history up to one revision.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <summary>Collects diagnostic data from all members. It works without a leader, and writes nothing.</summary>
+    /// <param name="withHashes">Whether each member also hashes its history up to a common revision. This reads the whole store.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>
-    /// JSON, without keys, values or secrets. Later releases add fields. A member that has not answered within two seconds is left out, and so is a
-    /// hash after thirty.
+    /// JSON that contains no keys, values or secrets. Later releases may add fields. A member is omitted if it does not respond within two seconds,
+    /// and a hash is omitted if it takes more than 30 seconds.
     /// </returns>
     public async Task<string> CollectAsync(bool withHashes, CancellationToken cancellationToken = default)
     {
         RaftNodeStatus status = _node.Status;
-        IReadOnlyList<ClusterMember> members = _node.Members.List();
+        ListedMember[] members = [.. _node.Members.List().Select(member => ListedMember.Of(MemberEntry.Of(member), NameOf(member.NodeId)))];
         List<MemberFacts> answers = [];
         if (status.StopReason is null)
         {
             NodeId[] asked =
             [
-                .. members.OrderBy(static member => !Votes(member)).Select(static member => member.NodeId).Prepend(status.NodeId).Distinct()
+                .. members.OrderBy(static member => !member.Votes).Select(static member => new NodeId(member.Id)).Prepend(status.NodeId).Distinct()
                     .Take(MemberInspector.ItemsMax),
             ];
             NodeId[] expected = [.. asked.Where(member => member == status.NodeId || status.Health?.Absent.Contains(member) != true)];
@@ -59,28 +60,21 @@ public sealed class StoreDiagnostics
         {
             Cluster = ClusterId,
             Reporter = status.NodeId.Value,
-            Members =
-            [
-                .. members.Select(member => new ListedMember(
-                    member.NodeId.Value, NameOf(member.NodeId), Votes(member),
-                    member.Address is { } address ? MemberEndPoint.Format(address) : null)),
-            ],
+            Members = members,
             Answers = answers,
         };
         return JsonSerializer.Serialize(facts, FactsJson.Default.ClusterFacts);
     }
 
-    /// <summary>Adds certificates whose end is to be warned of, beside those of <see cref="KeyValueStoreOptions.Certificates"/>.</summary>
-    /// <param name="purpose">Whom they are shown to, as in "clients". A second call with it replaces the first.</param>
-    /// <param name="current">Gives those in use; called whenever facts are collected, on any thread.</param>
+    /// <summary>Adds certificates to monitor for expiry, in addition to <see cref="KeyValueStoreOptions.Certificates"/>.</summary>
+    /// <param name="purpose">Who the certificates are presented to, such as "clients". A later call with the same purpose replaces this one.</param>
+    /// <param name="current">Returns the certificates in use. It is called on any thread, each time diagnostic data is collected.</param>
     public void AddCertificates(string purpose, Func<X509Certificate2Collection> current)
     {
         ArgumentException.ThrowIfNullOrEmpty(purpose);
         ArgumentNullException.ThrowIfNull(current);
         _inspector.Certificates[purpose] = current;
     }
-
-    private static bool Votes(ClusterMember member) => member.Kind is MemberKind.Voter or MemberKind.Witness;
 
     // At the newest revision that all have, leaving out who is so far behind that others have compacted it.
     private async Task AddHashesAsync(List<MemberFacts> answers, CancellationToken cancellationToken)

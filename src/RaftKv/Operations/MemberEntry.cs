@@ -2,7 +2,7 @@ using RaftKv.Node;
 
 namespace RaftKv.Operations;
 
-/// <summary>One line of a member's list of members.</summary>
+/// <summary>An entry in the member list.</summary>
 public sealed record MemberEntry
 {
     /// <inheritdoc cref="ClusterMember.NodeId"/>
@@ -16,4 +16,12 @@ public sealed record MemberEntry
 
     /// <inheritdoc cref="ClusterMember.Lag"/>
     public long? Lag { get; init; }
+
+    internal static MemberEntry Of(ClusterMember member) => new()
+    {
+        Member = member.NodeId.Value,
+        Kind = member.Kind,
+        Address = member.Address is { } address ? MemberEndPoint.Format(address) : null,
+        Lag = member.Lag,
+    };
 }

@@ -3,13 +3,13 @@ using RaftKv.Raft;
 
 namespace RaftKv.Operations;
 
-/// <summary>What a member tells operators of itself and of its cluster. It needs no leader for that.</summary>
+/// <summary>A member's status report for operators, which is also available without a leader.</summary>
 public sealed record MemberStatus
 {
     /// <summary>The cluster's name.</summary>
     public required string ClusterId { get; init; }
 
-    /// <summary>The member's number.</summary>
+    /// <summary>The member's ID.</summary>
     public required long Member { get; init; }
 
     /// <inheritdoc cref="KeyValueStoreStatus.Role"/>
@@ -42,15 +42,15 @@ public sealed record MemberStatus
     /// <inheritdoc cref="KeyValueStoreStatus.Fault"/>
     public string? Fault { get; init; }
 
-    /// <summary>How many more voters may fail; null while no leader has said it.</summary>
+    /// <summary>How many more voters can fail before the cluster loses its quorum. Null until a leader has reported it.</summary>
     public int? FailuresTolerated { get; init; }
 
-    /// <summary>What is amiss in the cluster and what is being done about it; null while it is not degraded.</summary>
+    /// <summary>What is wrong with the cluster and what it is doing to recover. Null if the cluster is healthy.</summary>
     public string? Activity { get; init; }
 
-    /// <summary>The kinds of the alarms that are on.</summary>
+    /// <summary>The kinds of the active alarms.</summary>
     public required IReadOnlyList<AlarmKind> Alarms { get; init; }
 
-    /// <summary>All members as this one knows them, ascending by number.</summary>
+    /// <summary>The members that this member knows, sorted by ID.</summary>
     public required IReadOnlyList<MemberEntry> Members { get; init; }
 }

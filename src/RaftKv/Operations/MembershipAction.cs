@@ -1,29 +1,29 @@
 namespace RaftKv.Operations;
 
-/// <summary>What a <see cref="MembershipOrder"/> asks for. Each is the <see cref="Node.MembershipChange"/> of that name.</summary>
+/// <summary>The action of a <see cref="MembershipOrder"/>. Each corresponds to the <see cref="Node.MembershipChange"/> with the same name.</summary>
 public enum MembershipAction
 {
-    /// <summary>A member more, which votes once it has caught up.</summary>
+    /// <summary>Adds a member, which becomes a voter after it has caught up.</summary>
     Add = 1,
 
-    /// <summary>A member more, which gets no vote until it is promoted.</summary>
+    /// <summary>Adds a learner, which does not vote until it is promoted.</summary>
     AddLearner = 2,
 
-    /// <summary>A member less.</summary>
+    /// <summary>Removes a member.</summary>
     Remove = 3,
 
-    /// <summary>A member in the place of another.</summary>
+    /// <summary>Replaces a member with a new one.</summary>
     Replace = 4,
 
-    /// <summary>A learner becomes a voter once it has caught up.</summary>
+    /// <summary>Promotes a learner to a voter after it has caught up.</summary>
     Promote = 5,
 
-    /// <summary>A voter becomes a learner.</summary>
+    /// <summary>Demotes a voter to a learner.</summary>
     Demote = 6,
 
-    /// <summary>A member is reached elsewhere.</summary>
+    /// <summary>Changes a member's address.</summary>
     Move = 7,
 
-    /// <summary>The newest log format becomes active. It is about no member.</summary>
+    /// <summary>Activates the newest log format for the whole cluster.</summary>
     ActivateFormat = 8,
 }

@@ -5,22 +5,22 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Operations;
 
-/// <summary>A change of the members as an operator gives it: plain values that nobody has checked yet.</summary>
+/// <summary>A membership change as an operator enters it. The values are validated when the change is run.</summary>
 public sealed record MembershipOrder
 {
-    /// <summary>What is to happen.</summary>
+    /// <summary>The kind of change.</summary>
     public required MembershipAction Action { get; init; }
 
-    /// <summary>The number of the member that it happens to, or of the new one.</summary>
+    /// <summary>The ID of the member to change, or of the new member.</summary>
     public long Member { get; init; }
 
-    /// <summary>Where the others reach that member, as <c>host:port</c>; for one that is new or moves.</summary>
+    /// <summary>The <c>host:port</c> at which the other members reach a new or moved member.</summary>
     public string? Address { get; init; }
 
-    /// <summary>The number of the member that leaves; for <see cref="MembershipAction.Replace"/>.</summary>
+    /// <summary>The ID of the member to replace, for <see cref="MembershipAction.Replace"/>.</summary>
     public long Replaced { get; init; }
 
-    /// <summary>Whether it is done even if that costs the majority; see <see cref="MembershipChange.Force"/>.</summary>
+    /// <summary>Whether to make the change even if the cluster would lose its quorum. See <see cref="MembershipChange.Force"/>.</summary>
     public bool Force { get; init; }
 
     /// <exception cref="RaftKvException">It is no change.</exception>
@@ -36,17 +36,17 @@ public sealed record MembershipOrder
             MembershipAction.Demote => MembershipChange.Demote(Number(Member)),
             MembershipAction.Move => MembershipChange.Move(Number(Member), Place()),
             MembershipAction.ActivateFormat => MembershipChange.ActivateFormat(),
-            _ => throw Invalid("This member knows no such change of members; it may run an older release."),
+            _ => throw Invalid("This member does not support this membership change. It may run an older release."),
         };
         return Force ? change.Force() : change;
     }
 
-    private static NodeId Number(long member) => member >= 1 ? new NodeId(member) : throw Invalid("A member's number is 1 or more.");
+    private static NodeId Number(long member) => member >= 1 ? new NodeId(member) : throw Invalid("A member's ID must be 1 or more.");
 
     private EndPoint Place() =>
         AddressText.Parse(Address ?? "") is { } address && AddressText.IsDestination(address) && MemberAddress.IsValid(Address)
             ? address
-            : throw Invalid($"'{Address}' is no address of a member; write host:port.");
+            : throw Invalid($"'{Address}' is not a valid member address; write host:port.");
 
     private static RaftKvException Invalid(string message) => new(message, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidTarget };
 }

@@ -5,8 +5,8 @@ using RaftKv.Raft;
 namespace RaftKv.Operations;
 
 /// <summary>
-/// What operators ask of a member, in plain values. <c>raftkv</c>, the console and an application's own endpoints all end here. Any member takes
-/// any of it, from any thread.
+/// The administrative operations that <c>raftkv</c> and the console use. You can also call them from your own endpoints. They work on any member, and
+/// are thread-safe.
 /// </summary>
 public sealed class StoreOperations
 {
@@ -18,7 +18,7 @@ public sealed class StoreOperations
     internal StoreOperations(string clusterId, Func<KeyValueStoreStatus> status, Func<ClusterMembers> members, StoreAlarms alarms) =>
         (_clusterId, _status, _members, _alarms) = (clusterId, status, members, alarms);
 
-    /// <summary>How this member and its cluster are, at most a tick ago.</summary>
+    /// <summary>Returns the status of this member and its cluster. It is at most one tick old.</summary>
     public MemberStatus GetStatus()
     {
         KeyValueStoreStatus status = _status();
@@ -39,12 +39,14 @@ public sealed class StoreOperations
             FailuresTolerated = status.Health?.FailuresTolerated,
             Activity = status.Health is { IsDegraded: true } health ? health.Activity : null,
             Alarms = Kinds(_alarms.Current),
-            Members = [.. _members().List().Select(Describe)],
+            Members = [.. _members().List().Select(MemberEntry.Of)],
         };
     }
 
-    /// <summary>Changes who belongs to the cluster; completes when that is committed.</summary>
-    /// <exception cref="RaftKvException"><see cref="RaftKvError.InvalidTarget"/>: it is no change. See <see cref="ClusterMembers"/>.</exception>
+    /// <summary>Changes the cluster's membership. The call returns when the change is committed.</summary>
+    /// <exception cref="RaftKvException">
+    /// With <see cref="RaftKvError.InvalidTarget"/>, the change is invalid. For other errors, see <see cref="ClusterMembers"/>.
+    /// </exception>
     public async Task ChangeMembersAsync(MembershipOrder order, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(order);
@@ -55,8 +57,8 @@ public sealed class StoreOperations
     public Task MoveLeaderAsync(long member, CancellationToken cancellationToken = default) =>
         _members().MoveLeaderAsync(new NodeId(member), cancellationToken);
 
-    /// <summary>Ends all alarms. One whose cause is still there comes back.</summary>
-    /// <returns>The kinds of those that were on.</returns>
+    /// <summary>Clears all alarms. An alarm is raised again if its cause persists.</summary>
+    /// <returns>The kinds of the alarms that were active.</returns>
     public async Task<IReadOnlyList<AlarmKind>> DisarmAsync(CancellationToken cancellationToken = default)
     {
         IReadOnlyList<StoreAlarm> alarms = await _alarms.ListAsync(cancellationToken).InPlace();
@@ -66,12 +68,4 @@ public sealed class StoreOperations
     }
 
     private static AlarmKind[] Kinds(IEnumerable<StoreAlarm> alarms) => [.. alarms.Select(static alarm => alarm.Kind).Distinct()];
-
-    private static MemberEntry Describe(ClusterMember member) => new()
-    {
-        Member = member.NodeId.Value,
-        Kind = member.Kind,
-        Address = member.Address is { } address ? MemberEndPoint.Format(address) : null,
-        Lag = member.Lag,
-    };
 }

@@ -19,7 +19,7 @@ internal sealed class ClusterFacts
 
     /// <exception cref="JsonException">The text is something else.</exception>
     public static ClusterFacts Parse(string json) =>
-        JsonSerializer.Deserialize(json, FactsJson.Default.ClusterFacts) ?? throw new JsonException("There are no facts.");
+        JsonSerializer.Deserialize(json, FactsJson.Default.ClusterFacts) ?? throw new JsonException("The diagnostic data is empty.");
 
     public string NameOf(long member) =>
         Members.FirstOrDefault(entry => entry.Id == member)?.Name ?? member.ToString(CultureInfo.InvariantCulture);
@@ -37,6 +37,3 @@ internal sealed class ClusterFacts
     public BackupFacts? FindBackup() => Answers.Select(static answer => answer.Backup).OfType<BackupFacts>()
         .MinBy(static backup => backup.AgeSeconds ?? double.MaxValue);
 }
-
-/// <summary>A member on the cluster's list.</summary>
-internal sealed record ListedMember(long Id, string Name, bool Votes, string? Address = null);
