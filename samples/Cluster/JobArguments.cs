@@ -18,7 +18,7 @@ internal sealed class JobArguments(string nodes, int writers, string seed)
 
     private Option<int> Writers { get; } = new("--writers")
     {
-        Description = "Writers, each with one put under way.",
+        Description = "The number of writers, each with one put in flight.",
         DefaultValueFactory = _ => writers,
         CustomParser = CommandLineTypes.Number("--writers", 1, 1024),
     };
@@ -37,7 +37,10 @@ internal sealed class JobArguments(string nodes, int writers, string seed)
         CustomParser = CommandLineTypes.Number("--tick", 1, 10_000),
     };
 
-    private Option<string?> Data { get; } = new("--data") { Description = "Where the data directories go; a temporary folder when absent." };
+    private Option<string?> Data { get; } = new("--data")
+    {
+        Description = "The parent folder of the data directories; by default, a temporary folder.",
+    };
 
     public void AddTo(Command command)
     {

@@ -8,11 +8,11 @@ internal static class LoopCommand
 {
     public static Command Create()
     {
-        Option<int> rounds = new("--rounds") { Description = "How many rounds.", DefaultValueFactory = _ => 200 };
+        Option<int> rounds = new("--rounds") { Description = "The number of rounds.", DefaultValueFactory = _ => 200 };
         rounds.CustomParser = CommandLineTypes.Number("--rounds", 1, 100_000);
         JobArguments job = new(
-            nodes: "Node processes.", writers: 12, seed: "Decides keys, values, victims and moments; drawn when absent.");
-        Command command = new("loop", "Kill and freeze processes round after round; nothing acknowledged may be lost or doubled.") { rounds };
+            nodes: "The number of node processes.", writers: 12, seed: "The seed for keys, values and faults; random by default.");
+        Command command = new("loop", "Kill and pause processes repeatedly, and check that no acknowledged write is lost or duplicated.") { rounds };
         job.AddTo(command);
         command.SetAction((parsed, cancellationToken) =>
             LoopJob.RunAsync(parsed.GetValue(rounds), job.Read(parsed), cancellationToken));

@@ -7,17 +7,17 @@ namespace RaftKv.Samples.Cluster;
 internal static class MainJobCommand
 {
     private const string Story =
-        "Starts a cluster of processes on this machine, writes through all of them, kills the leader in the middle, " +
-        "restarts it and checks that nothing acknowledged was lost, doubled or reordered.";
+        "Starts a cluster of processes on this machine, writes through all of them, kills the leader in the middle, restarts it and checks that no "
+        + "acknowledged write was lost, duplicated or reordered.";
 
     public static RootCommand Create()
     {
         Option<int> keys = new("--keys") { Description = "Keys to put.", DefaultValueFactory = _ => 20_000 };
         keys.CustomParser = CommandLineTypes.Number("--keys", 100, 10_000_000);
         JobArguments job = new(
-            nodes: "Node processes; a majority must survive one.",
+            nodes: "The number of node processes; a quorum must survive the loss of one.",
             writers: 48,
-            seed: "Decides keys, values and the moment of the kill; drawn when absent.");
+            seed: "The seed for keys, values and the time of the kill; random by default.");
 
         RootCommand command = new(Story) { keys };
         job.AddTo(command);

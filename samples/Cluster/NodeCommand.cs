@@ -12,16 +12,16 @@ internal static class NodeCommand
 
     public static Command Create()
     {
-        Option<int> id = new("--id") { Description = "This member's number.", Required = true };
+        Option<int> id = new("--id") { Description = "This member's ID.", Required = true };
         id.CustomParser = CommandLineTypes.Number("--id", 1, 1_000_000);
         Option<string> cluster = new("--cluster") { Description = "The cluster's name.", DefaultValueFactory = _ => "sample" };
         Option<string> data = new("--data") { Description = "This member's data directory.", Required = true };
-        Option<IPEndPoint> raft = new("--raft") { Description = "Where the other members reach this one." };
+        Option<IPEndPoint> raft = new("--raft") { Description = "This member's peer address." };
         raft.CustomParser = CommandLineTypes.Address("--raft");
-        Option<IPEndPoint> control = new("--control") { Description = "Where the control API listens; port 0 takes a free one." };
+        Option<IPEndPoint> control = new("--control") { Description = "The address of the control API; port 0 selects a free port." };
         control.CustomParser = CommandLineTypes.Address("--control");
         control.DefaultValueFactory = _ => new IPEndPoint(IPAddress.Loopback, 0);
-        Option<SortedDictionary<int, IPEndPoint>> members = new("--member") { Description = "A member as number=address, once for each." };
+        Option<SortedDictionary<int, IPEndPoint>> members = new("--member") { Description = "A member as ID=address; repeat it for each member." };
         members.CustomParser = CommandLineTypes.Members("--member");
         members.DefaultValueFactory = _ => [];
         members.Arity = ArgumentArity.OneOrMore;
@@ -33,11 +33,11 @@ internal static class NodeCommand
         Option<int> checkpoint = new("--checkpoint-kib") { Description = "KiB applied before a checkpoint." };
         checkpoint.DefaultValueFactory = _ => 65_536;
         checkpoint.CustomParser = CommandLineTypes.Number("--checkpoint-kib", 64, 1 << 20);
-        Option<EndPoint?> join = new("--join") { Description = "A member of a cluster that exists, through which to ask to be added." };
+        Option<EndPoint?> join = new("--join") { Description = "The address of a member of an existing cluster to join." };
         join.CustomParser = CommandLineTypes.Address("--join");
-        Option<bool> newcomer = new("--newcomer") { Description = "Found nothing; wait until a cluster that exists adds this member." };
+        Option<bool> newcomer = new("--newcomer") { Description = "Do not bootstrap a cluster; wait until an existing cluster adds this member." };
         Option<string?> certificates = new("--certificates") { Description = "The folder with certificates; see the command certify." };
-        Option<LogLevel> log = new("--log") { Description = "What goes to standard error.", DefaultValueFactory = _ => LogLevel.Warning };
+        Option<LogLevel> log = new("--log") { Description = "The log level for standard error.", DefaultValueFactory = _ => LogLevel.Warning };
         Option<bool> child = new("--exit-with-parent") { Description = "Stop when standard input ends." };
 
         Command command = new(Name, "Run one member.") 

@@ -15,7 +15,7 @@ try
         int moved = 0;
         for (int i = 0; i < Transfers; i++)
             moved += await bank.MoveAsync(i, new Transfer(i % 8, (i * 5 + 1) % 8, 1 + (i * 7 % 60))) ? 1 : 0;
-        Console.WriteLine($"{Transfers} transfers through all members: {moved} done, {Transfers - moved} refused for want of money.");
+        Console.WriteLine($"{Transfers} transfers through all members: {moved} done, {Transfers - moved} refused for insufficient funds.");
     }
     Console.WriteLine("All members stopped, and started again from their checkpoints and logs.");
     await using (Bank bank = await Bank.OpenAsync(directory, addresses))

@@ -36,7 +36,7 @@ internal sealed class BackOffice(IKeyValueStore store, IOptionsMonitor<ShopSetti
             catch (RaftKvException failed)
             {
                 // Nobody leads the cluster for a moment. What was not done is found again; what was done is not done twice.
-                log.LogInformation(failed, "The back office goes on in a moment.");
+                log.LogInformation(failed, "The back office will retry shortly.");
                 await Task.Delay(Pause, stoppingToken);
             }
         }

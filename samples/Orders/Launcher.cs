@@ -24,7 +24,8 @@ internal sealed class Launcher(IConfiguration configuration) : IDisposable
         string[] ports = (configuration["Ports"] ?? "5100,5101,5102,5103,7101,7102,7103").Split(',');
         if (ports.Length != 1 + 2 * Replicas || !ports.All(static port => ushort.TryParse(port, CultureInfo.InvariantCulture, out _)))
         {
-            await Console.Error.WriteLineAsync("--Ports takes seven: the front end's, the replicas', and three for the replicas among themselves.");
+            await Console.Error.WriteLineAsync(
+                "--Ports takes seven ports: one for the front end, three for the replicas' HTTP, and three for their peer traffic.");
             return 2;
         }
         string folder = Path.GetFullPath(configuration["Data"] ?? Path.Combine(AppContext.BaseDirectory, "data"));
@@ -99,7 +100,7 @@ internal sealed class Launcher(IConfiguration configuration) : IDisposable
             }
             if (Stopwatch.GetElapsedTime(start) < LifeMin && !Killed.Contains(process.ExitCode))
             {
-                await Console.Error.WriteLineAsync($"{name} ended at once, with exit code {process.ExitCode}. All are stopped.");
+                await Console.Error.WriteLineAsync($"{name} exited immediately with exit code {process.ExitCode}. All processes are stopped.");
                 await _stopping.CancelAsync();
                 return 1;
             }

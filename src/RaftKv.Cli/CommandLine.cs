@@ -7,8 +7,8 @@ public static class CommandLine
     private static string Usage => $"""
         Usage:
           raftkv serve [flags]      run a server that speaks the etcd v3 API
-          raftkv serve --help       the flags, which are those of etcd
-          raftkv --version          what runs here
+          raftkv serve --help       list the flags, which are the same as etcd's
+          raftkv --version          print the version
         {string.Concat(ToolCommands.List().Select(command => $"  raftkv {command.Name,-17}  {command.Text}\n"))}
         """;
 
@@ -21,7 +21,7 @@ public static class CommandLine
     {
         if (args is [("grpc-proxy" or "gateway") and var proxy, ..])
         {
-            around.Errors.WriteLine($"{proxy} is not part of this program. Run that of etcd, with this cluster's client URLs as its --endpoints.");
+            around.Errors.WriteLine($"{proxy} is not part of this program. Run etcd's, with this cluster's client URLs as its --endpoints.");
             return Task.FromResult(2);
         }
         if (Path.GetFileNameWithoutExtension(program) == "etcd")

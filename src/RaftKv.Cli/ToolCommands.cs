@@ -57,7 +57,7 @@ internal static class ToolCommands
             bool isUnsaid = e is RaftKvException { Outcome: WriteOutcome.Unknown } && !e.Message.Contains(Unknown, StringComparison.Ordinal);
             around.Errors.WriteLine(TerminalText.Escape(isUnsaid ? $"{e.Message} {Unknown}" : e.Message, keepsLines: true));
             if (e.Message.Contains("user name is empty", StringComparison.Ordinal))
-                around.Errors.WriteLine("This cluster has users: say --user name:password.");
+                around.Errors.WriteLine("This cluster requires authentication: add --user name:password.");
             return Failed;
         }
         catch (OperationCanceledException)

@@ -5,18 +5,18 @@ using RaftKv.Client.Settings;
 
 namespace RaftKv.Client;
 
-/// <summary>Adds clients to applications.</summary>
+/// <summary>Registers a client with dependency injection.</summary>
 public static class ClientExtensions
 {
     private const string Section = "RaftKv:Client";
     private const string ConnectionName = "RaftKv";
 
     /// <summary>
-    /// Adds a client that is set up by the section <c>RaftKv:Client</c> of the configuration, or by the connection string <c>RaftKv</c>:
-    /// <see cref="RaftKvClient"/> and <see cref="IKeyValueStore"/> can then be injected everywhere.
+    /// Registers a client as <see cref="RaftKvClient"/> and <see cref="IKeyValueStore"/>. It is configured by the section <c>RaftKv:Client</c> or the
+    /// connection string <c>RaftKv</c>.
     /// </summary>
     /// <param name="services">The application's services.</param>
-    /// <param name="configure">Sets options by code, after the configuration.</param>
+    /// <param name="configure">Sets options in code. These override the configuration.</param>
     public static IServiceCollection AddRaftKvClient(this IServiceCollection services, Action<RaftKvClientOptions>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(services);

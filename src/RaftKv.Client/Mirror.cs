@@ -3,28 +3,28 @@ using System.Collections.Immutable;
 namespace RaftKv.Client;
 
 /// <summary>
-/// A copy of a range in memory, kept up to date by a watch: for configuration, discovery and whatever else is read far more often than written.
-/// Reading it asks nobody. While the cluster cannot be reached it shows what was known last.
+/// An in-memory copy of a key range, kept up to date by a watch. Use it for data that is read far more often than it is written. Reads are local.
+/// While the cluster is unavailable, the mirror keeps its last known values.
 /// </summary>
-/// <remarks>Over any <see cref="IKeyValueStore"/>. The whole range is held in memory.</remarks>
+/// <remarks>It works with any <see cref="IKeyValueStore"/>. The whole range is held in memory.</remarks>
 public sealed class Mirror : IAsyncDisposable
 {
     private readonly RangeFollower<MirrorView> _follower;
 
     private Mirror(RangeFollower<MirrorView> follower) => _follower = follower;
 
-    /// <summary>The newest view. All of it belongs to one revision.</summary>
+    /// <summary>The latest values, all from the same revision.</summary>
     /// <exception cref="RaftKvException">The store has ended the watch, for example for lack of permissions, so the view would be stale.</exception>
     /// <exception cref="ObjectDisposedException">The store was closed while the mirror was following it.</exception>
     public MirrorView Present => _follower.Failure is { } failure ? throw failure : _follower.Present;
 
-    /// <summary>Completes when the mirror was closed, and also when it cannot go on: then <see cref="Present"/> throws the reason.</summary>
+    /// <summary>Completes when the mirror is closed or has failed. After a failure, <see cref="Present"/> throws the reason.</summary>
     public Task Completion => _follower.Completion;
 
     /// <summary>Reads a range and follows its changes.</summary>
     /// <param name="store">The store.</param>
     /// <param name="range">The keys.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
     /// <exception cref="RaftKvException">The range could not be read.</exception>
     public static async Task<Mirror> OpenAsync(IKeyValueStore store, KeyRange range, CancellationToken cancellationToken = default)
     {
@@ -35,17 +35,17 @@ public sealed class Mirror : IAsyncDisposable
         return new Mirror(follower);
     }
 
-    /// <summary>Delivers the present view, then each newer one; the newest one if several followed each other quickly.</summary>
-    /// <param name="cancellationToken">Ends it with <see cref="OperationCanceledException"/>.</param>
-    /// <exception cref="RaftKvException">The store refuses to tell more.</exception>
+    /// <summary>Yields the current view, and then the view after each change. Changes in quick succession may be combined.</summary>
+    /// <param name="cancellationToken">Ends the enumeration with <see cref="OperationCanceledException"/>.</param>
+    /// <exception cref="RaftKvException">The watch failed permanently, for example for lack of permissions.</exception>
     /// <exception cref="ObjectDisposedException">The mirror or its store was closed.</exception>
     public IAsyncEnumerable<MirrorView> FollowAsync(CancellationToken cancellationToken = default) => _follower.FollowAsync(cancellationToken);
 
-    /// <summary>The first view that shows a revision, such as that of a write.</summary>
+    /// <summary>Waits until the mirror includes a revision, such as the revision of your own write, and returns its view.</summary>
     /// <inheritdoc cref="FollowAsync"/>
     /// <param name="revision">The revision.</param>
-    /// <param name="cancellationToken">Ends the wait with <see cref="OperationCanceledException"/>.</param>
-    /// <remarks>A revision that changed nothing in the range is shown with the next one that did, or when the server reports progress.</remarks>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <remarks>A revision that changed nothing in the range is reached with the next change, or when the server reports progress.</remarks>
     public async Task<MirrorView> WaitAsync(long revision, CancellationToken cancellationToken = default)
     {
         await foreach (MirrorView view in FollowAsync(cancellationToken).ConfigureAwait(false))
@@ -56,7 +56,7 @@ public sealed class Mirror : IAsyncDisposable
         return Present;
     }
 
-    /// <summary>Ends following.</summary>
+    /// <summary>Stops updating the mirror.</summary>
     public ValueTask DisposeAsync() => _follower.StopAsync();
 
     private static MirrorView Apply(MirrorView? before, IEnumerable<(string Key, KeyValue? Pair)> changes, long revision)

@@ -2,12 +2,12 @@ using System.Collections.Immutable;
 
 namespace RaftKv.Client;
 
-/// <summary>The pairs of a range as they stood at one revision. It never changes; a <see cref="Mirror"/> has newer ones.</summary>
+/// <summary>An immutable snapshot of a <see cref="Mirror"/> at one revision.</summary>
 public sealed class MirrorView
 {
-    /// <summary>The revision that it shows.</summary>
+    /// <summary>The store revision of this snapshot.</summary>
     public required long Revision { get; init; }
 
-    /// <summary>The pairs by their keys, which are read as UTF-8.</summary>
+    /// <summary>The key-value pairs, by their keys as UTF-8 text.</summary>
     public required IImmutableDictionary<string, KeyValue> Items { get; init; }
 }

@@ -18,13 +18,13 @@ using RaftKv.Watch;
 namespace RaftKv.Client;
 
 /// <summary>
-/// A cluster of RaftKv or etcd, reached from outside with the interface of a store that runs inside the process. Locks, elections and all else that
-/// is written against <see cref="IKeyValueStore"/> works over it. One client serves a whole application.
+/// A network client for a RaftKv or etcd cluster. It implements <see cref="IKeyValueStore"/>, so locks, elections and the other building blocks work
+/// with it. Share one client across your application.
 /// </summary>
 /// <remarks>
-/// Requests are tried again at other members until <see cref="RaftKvClientOptions.RequestTimeout"/>, and RaftKv applies each write once. With etcd
-/// and older servers a write is tried again only when it has surely not happened; else it fails with <see cref="WriteOutcome.Unknown"/>. Messages
-/// name the endpoint and its reason. Watches outlive connections and members.
+/// A failed request is retried on other members until <see cref="RaftKvClientOptions.RequestTimeout"/>, and RaftKv servers apply each write only
+/// once. With etcd and older RaftKv servers, a write is retried only if it was certainly not applied. Otherwise it fails with
+/// <see cref="WriteOutcome.Unknown"/>. Watches resume automatically after a connection or a member fails.
 /// </remarks>
 public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable
 {
@@ -44,9 +44,9 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable
     private readonly PresentRevision _present;
     private int _isClosed;
 
-    /// <summary>Makes a client. It connects with the first request.</summary>
-    /// <param name="options">Where the cluster is.</param>
-    /// <exception cref="RaftKvException">The options are wrong; the message has one sentence for each mistake.</exception>
+    /// <summary>Creates a client. It connects on the first request.</summary>
+    /// <param name="options">The endpoints and other settings.</param>
+    /// <exception cref="RaftKvException">The options are invalid. The message lists each error.</exception>
     public RaftKvClient(RaftKvClientOptions options)
     {
         ArgumentNullException.ThrowIfNull(options);
@@ -66,9 +66,9 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable
         Administration = new ClusterAdministration(_connections, _calls, _login);
     }
 
-    /// <summary>Makes a client with the default options.</summary>
-    /// <param name="endPoints">The members: <see cref="RaftKvClientOptions.EndPoints"/>.</param>
-    /// <exception cref="RaftKvException">An endpoint is none.</exception>
+    /// <summary>Creates a client with the default options.</summary>
+    /// <param name="endPoints">The members' addresses; see <see cref="RaftKvClientOptions.EndPoints"/>.</param>
+    /// <exception cref="RaftKvException">An endpoint is not a valid address.</exception>
     public RaftKvClient(string endPoints)
         : this(new RaftKvClientOptions { EndPoints = endPoints })
     {
@@ -77,7 +77,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable
     /// <inheritdoc/>
     public ILeases Leases { get; }
 
-    /// <summary>What operators do: members, users, alarms and backups.</summary>
+    /// <summary>Administers the cluster: members, users, alarms and backups.</summary>
     public ClusterAdministration Administration { get; }
 
     /// <inheritdoc/>
@@ -212,9 +212,8 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable
 
     /// <inheritdoc/>
     /// <remarks>
-    /// Watches share a stream. When it breaks, another member is asked for what comes after the last revision that was
-    /// delivered, for as long as it takes. How often <see cref="WatchOptions.ReportsProgress"/> reports is up to the server: etcd does every ten
-    /// minutes unless it is told otherwise.
+    /// All watches share one stream. If it breaks, they resume on another member after the last delivered revision, and keep retrying without a
+    /// timeout. The server decides how often <see cref="WatchOptions.ReportsProgress"/> reports; etcd's default is every ten minutes.
     /// </remarks>
     public IAsyncEnumerable<WatchBatch> WatchAsync(
         KeyRange range, WatchOptions? options = null, CancellationToken cancellationToken = default)

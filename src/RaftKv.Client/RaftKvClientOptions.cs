@@ -2,63 +2,71 @@ using Microsoft.Extensions.Logging;
 
 namespace RaftKv.Client;
 
-/// <summary>Where a client finds its cluster, and how it behaves.</summary>
+/// <summary>The settings of a <see cref="RaftKvClient"/>.</summary>
 public sealed class RaftKvClientOptions
 {
-    /// <summary>The members, separated by commas: all of them, so that the loss of one does not matter.</summary>
+    /// <summary>The members' addresses, separated by commas. List all members, so that the client can fail over.</summary>
     /// <value>
-    /// <c>http://host:port</c> or <c>https://host:port</c>; without a scheme <c>http</c>, or <c>https</c> if a file for TLS is given; without a port
-    /// 2379. Default <c>127.0.0.1:2379</c>.
+    /// <c>http://host:port</c> or <c>https://host:port</c>. The default scheme is <c>http</c>, or <c>https</c> if a TLS file is set. The default port
+    /// is 2379. Default <c>127.0.0.1:2379</c>.
     /// </value>
     /// <remarks>
-    /// Or a connection string, whose parts count before the other options:
-    /// <c>etcd://user:password@host1:2379,host2:2379?tls=true&amp;RequestTimeout=00:00:05</c>. After the <c>?</c> each option may be set by its name.
+    /// You can also set a connection string, which overrides the other options:
+    /// <c>etcd://user:password@host1:2379,host2:2379?tls=true&amp;RequestTimeout=00:00:05</c>. After the <c>?</c>, you can set any option by its
+    /// name.
     /// </remarks>
     public string EndPoints { get; set; } = "127.0.0.1:2379";
 
-    /// <summary>The user that the client acts for, where the cluster asks for one.</summary>
-    /// <value>Default null: nobody, or whom the certificate names.</value>
+    /// <summary>The user name, for a cluster that has authentication enabled.</summary>
+    /// <value>Default null: the client is anonymous, or is the user named in its certificate.</value>
     public string? User { get; set; }
 
     /// <summary>The user's password.</summary>
     public string? Password { get; set; }
 
-    /// <summary>A file with the certificates, in PEM, that vouch for the servers'.</summary>
-    /// <value>Default null: those that the system trusts. It is read for each new connection, so it may be replaced at any time.</value>
+    /// <summary>A PEM file with the CA certificates that the servers' certificates are verified against.</summary>
+    /// <value>Default null, for the system's trust store. The file is read for each new connection, so you can replace it at any time.</value>
     public string? TrustedCaFile { get; set; }
 
-    /// <summary>The client's certificate and its intermediates, in PEM, for servers that ask for one; needs <see cref="KeyFile"/>.</summary>
-    /// <value>Default null. It is read for each new connection, so it may be replaced at any time.</value>
+    /// <summary>A PEM file with the client's certificate and its intermediates, for mutual TLS. It requires <see cref="KeyFile"/>.</summary>
+    /// <value>Default null. The file is read for each new connection, so you can replace it at any time.</value>
     public string? CertificateFile { get; set; }
 
-    /// <summary>A file with the key to <see cref="CertificateFile"/>, in PEM.</summary>
+    /// <summary>A PEM file with the private key of <see cref="CertificateFile"/>.</summary>
     public string? KeyFile { get; set; }
 
-    /// <summary>How long a request may take, with all attempts.</summary>
+    /// <summary>How long a request may take, including retries.</summary>
     /// <value>
-    /// Default 10 s; above 0. Too short: requests fail during an election. A write that is under way when it is over may still happen, and says so.
+    /// Default 10 s; greater than 0. If it is too short, requests fail during a failover. A write that is in flight at the timeout fails with
+    /// <see cref="WriteOutcome.Unknown"/>.
     /// </value>
     public TimeSpan RequestTimeout { get; set; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>How long one endpoint may take to accept a connection before another one is tried.</summary>
-    /// <value>Default 2 s; above 0.</value>
+    /// <summary>How long to wait for a connection to one endpoint before trying another.</summary>
+    /// <value>Default 2 s; greater than 0.</value>
     public TimeSpan ConnectTimeout { get; set; } = TimeSpan.FromSeconds(2);
 
-    /// <summary>How long a connection with open requests may be silent before the server is asked whether it is there.</summary>
-    /// <value>It has as long to answer. Default 10 s; at least 1 s. etcd closes connections of clients that ask more often than every 5 s.</value>
-    /// <remarks>A machine that acknowledges nothing, not even the probes of TCP, is given up after half of this, and 2 s at least.</remarks>
+    /// <summary>How long a connection with open requests may be idle before the client pings the server.</summary>
+    /// <value>
+    /// Default 10 s; at least 1 s. The server has the same time to respond. etcd disconnects clients that ping more often than every 5 s.
+    /// </value>
+    /// <remarks>
+    /// If the server's machine does not even acknowledge TCP keep-alives, the connection is closed after half of this time, but at least 2 s.
+    /// </remarks>
     public TimeSpan KeepAliveInterval { get; set; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>The largest answer that is accepted.</summary>
-    /// <value>Bytes; default 256 MiB. What is larger fails with <see cref="RaftKvError.AnswerTooLarge"/>.</value>
+    /// <summary>The maximum size of a response.</summary>
+    /// <value>Bytes; default 256 MiB. A larger response fails with <see cref="RaftKvError.AnswerTooLarge"/>.</value>
     public int AnswerBytesMax { get; set; } = 256 * 1024 * 1024;
 
-    /// <summary>How much is kept for a watch whose consumer does not keep up. Beyond that the server is asked again once he has caught up.</summary>
-    /// <value>Bytes of keys and values for each watch; default 4 MiB. One answer of the server may go beyond it.</value>
+    /// <summary>
+    /// How much is buffered for a watch with a slow consumer. When the buffer is full, the watch pauses until the consumer has caught up.
+    /// </summary>
+    /// <value>Bytes of keys and values per watch; default 4 MiB. A single response from the server can exceed it.</value>
     public int WatchBufferBytes { get; set; } = 4 * 1024 * 1024;
 
-    /// <summary>Where the client tells which endpoints do not answer. docs/operating/metrics.md lists the events.</summary>
-    /// <value>Default null: nowhere. <see cref="ClientExtensions.AddRaftKvClient"/> sets the application's.</value>
+    /// <summary>The factory for the client's logger, which reports unreachable endpoints. docs/operating/metrics.md lists the events.</summary>
+    /// <value>Default null, for no logging. <see cref="ClientExtensions.AddRaftKvClient"/> sets the application's factory.</value>
     public ILoggerFactory? LoggerFactory { get; set; }
 
     internal RaftKvClientOptions Copy() => (RaftKvClientOptions)MemberwiseClone();
@@ -99,12 +107,13 @@ public sealed class RaftKvClientOptions
             if (!Uri.TryCreate(whole, UriKind.Absolute, out Uri? address) || address.Scheme is not ("http" or "https")
                 || address.Host.Length == 0 || address.PathAndQuery != "/" || address.UserInfo.Length > 0 || IsMisread(whole, address))
                 mistakes.Add(
-                    $"The endpoint '{part[(part.LastIndexOf('@') + 1)..]}' is none; write host:port, http://host:port or https://host:port.");
+                    $"The endpoint '{part[(part.LastIndexOf('@') + 1)..]}' is not a valid address. "
+                    + "Write host:port, http://host:port or https://host:port.");
             else
                 addresses.Add(HasPort(whole) ? address : new UriBuilder(address) { Port = 2379 }.Uri);
         }
         if (addresses.Count == 0 && mistakes.Count == 0)
-            mistakes.Add("EndPoints names no endpoint; write host:port of each member, separated by commas.");
+            mistakes.Add("EndPoints is empty. Write host:port of each member, separated by commas.");
         return mistakes.Count == 0
             ? addresses
             : throw new RaftKvException(string.Join(' ', mistakes), WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };

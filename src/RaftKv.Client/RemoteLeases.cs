@@ -98,7 +98,7 @@ internal sealed class RemoteLeases(CallRunner calls) : ILeases
         }
         return await call.ResponseStream.MoveNext(CancellationToken.None).ConfigureAwait(false)
             ? call.ResponseStream.Current.TTL
-            : throw new RpcException(new Status(StatusCode.Unavailable, "The server ended the call without an answer."));
+            : throw new RpcException(new Status(StatusCode.Unavailable, "The server ended the call without a response."));
     }
 
     private static async Task<LeaseRevokeResponse> RevokeAsync(Attempt attempt, long id)
@@ -117,5 +117,6 @@ internal sealed class RemoteLeases(CallRunner calls) : ILeases
     private static long Draw() => Math.Max(1, BinaryPrimitives.ReadInt64LittleEndian(RandomNumberGenerator.GetBytes(sizeof(long))) & long.MaxValue);
 
     private static RaftKvException NotFound(long id) =>
-        new($"There is no lease {id}: it has ended, or was never granted.", WriteOutcome.NotApplied) { Error = RaftKvError.LeaseNotFound };
+        new($"There is no lease {id}: it has expired, was revoked or was never "
+            + "granted.", WriteOutcome.NotApplied) { Error = RaftKvError.LeaseNotFound };
 }

@@ -27,7 +27,7 @@ internal sealed class CachedRecord<T>(StoreRecords records, string name, Func<Re
     /// <param name="change">
     /// Makes the new bytes of the present ones, null to leave them; or throws what speaks against it. It may run more than once.
     /// </param>
-    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     public async Task ChangeAsync(Func<ReadOnlyMemory<byte>, byte[]?> change, CancellationToken cancellationToken)
     {
         while (true)

@@ -31,15 +31,15 @@ using RaftKv.Etcd.Wire.Concurrency;
 
 namespace RaftKv.Etcd;
 
-/// <summary>Puts the etcd v3 API of a running <see cref="KeyValueStore"/> into an ASP.NET Core application.</summary>
+/// <summary>Serves the etcd v3 API for a <see cref="KeyValueStore"/> from an ASP.NET Core application.</summary>
 public static class EtcdApiExtensions
 {
     // What gRPC clients may send beyond the largest request, as with etcd.
     private const int MessageSlack = 512 * 1024;
 
-    /// <summary>Adds the services behind the API. The application registers the <see cref="KeyValueStore"/> itself, as a singleton.</summary>
+    /// <summary>Registers the API's services. You must also register the <see cref="KeyValueStore"/> as a singleton.</summary>
     /// <param name="services">The application's services.</param>
-    /// <param name="configure">Sets <see cref="EtcdApiOptions"/>; default null leaves them as they are.</param>
+    /// <param name="configure">Configures <see cref="EtcdApiOptions"/>. Default null, for the default options.</param>
     public static IServiceCollection AddEtcdApi(this IServiceCollection services, Action<EtcdApiOptions>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(services);
@@ -74,7 +74,7 @@ public static class EtcdApiExtensions
         return services.AddSingleton<MaintenanceService>().AddSingleton<HealthService>();
     }
 
-    /// <summary>Maps the API: gRPC, JSON below <c>/v3/</c>, and what machines ask: health, readiness and version.</summary>
+    /// <summary>Maps the API: gRPC, JSON under <c>/v3/</c>, and the health, readiness and version endpoints.</summary>
     public static IEndpointRouteBuilder MapEtcdApi(this IEndpointRouteBuilder endpoints)
     {
         ArgumentNullException.ThrowIfNull(endpoints);
@@ -91,15 +91,15 @@ public static class EtcdApiExtensions
         return endpoints;
     }
 
-    /// <summary>Waits until an application that was started serves calls: see <see cref="EtcdApiOptions.WaitsForCluster"/>.</summary>
-    /// <exception cref="OperationCanceledException">The application or its store stopped before that, or the wait was ended.</exception>
+    /// <summary>Waits until a started application serves API calls. See <see cref="EtcdApiOptions.WaitsForCluster"/>.</summary>
+    /// <exception cref="OperationCanceledException">The application or its store stopped first, or the wait was canceled.</exception>
     public static Task WaitUntilEtcdApiServesAsync(this IHost host, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(host);
         return host.Services.GetRequiredService<MemberPublication>().Serving.WaitAsync(cancellationToken);
     }
 
-    /// <summary>The members that the API has on record in a store, with their numbers for clients, as this member knows them.</summary>
+    /// <summary>Lists the members that the API has recorded in a store, with their etcd IDs. It reads this member's local copy.</summary>
     public static Task<IReadOnlyList<EtcdMember>> ListEtcdMembersAsync(this KeyValueStore store, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(store);
@@ -107,11 +107,11 @@ public static class EtcdApiExtensions
     }
 
     /// <summary>
-    /// Keeps what an application serves below a path to users of the API who have the role root, as soon as users count (<c>auth enable</c>).
-    /// Browsers ask for name and password.
+    /// Restricts a path of the application to API users with the role <c>root</c>, once authentication is enabled (<c>auth enable</c>). Browsers
+    /// prompt for the user name and password.
     /// </summary>
-    /// <param name="app">The application; called before what is to be kept is mapped.</param>
-    /// <param name="path">The path.</param>
+    /// <param name="app">The application. Call this method before you map the endpoints to protect.</param>
+    /// <param name="path">The path to protect.</param>
     public static IApplicationBuilder RequireEtcdRoot(this IApplicationBuilder app, PathString path)
     {
         ArgumentNullException.ThrowIfNull(app);
@@ -129,10 +129,10 @@ public static class EtcdApiExtensions
         });
     }
 
-    /// <summary>Listens for gRPC and HTTP/1.1 on one port without TLS, as etcd's clients expect it.</summary>
+    /// <summary>Listens for gRPC and HTTP/1.1 on one port without TLS, as etcd's clients expect.</summary>
     /// <remarks>
-    /// On this port it lifts the limits of Kestrel that would block or disconnect etcd's clients: streams per connection, idle time, body size and
-    /// data rates. The application's own endpoints keep their limits. Its <c>--urls</c> stay, and do not serve the API.
+    /// On this port, it lifts the Kestrel limits that would block or disconnect etcd's clients: streams per connection, idle time, body size and data
+    /// rates. The application's own endpoints (<c>--urls</c>) keep their limits, and do not serve the API.
     /// </remarks>
     public static void ListenEtcd(this KestrelServerOptions kestrel, EndPoint address)
     {
@@ -159,10 +159,10 @@ public static class EtcdApiExtensions
     /// <param name="address">Where to listen.</param>
     /// <param name="tls">The certificates.</param>
     /// <exception cref="IOException">A file cannot be read.</exception>
-    /// <exception cref="System.Security.Cryptography.CryptographicException">The files do not fit together.</exception>
+    /// <exception cref="System.Security.Cryptography.CryptographicException">The certificate and the key do not match.</exception>
     public static void ListenEtcd(this KestrelServerOptions kestrel, IPEndPoint address, EtcdTls tls) => kestrel.ListenEtcd((EndPoint)address, tls);
 
-    /// <summary>Listens with TLS at a port or a unix socket. The same address may be listened at without TLS too.</summary>
+    /// <summary>Listens with TLS on a port or a Unix socket. You can also listen on the same address without TLS.</summary>
     /// <inheritdoc cref="ListenEtcd(KestrelServerOptions, IPEndPoint, EtcdTls)"/>
     public static void ListenEtcd(this KestrelServerOptions kestrel, EndPoint address, EtcdTls tls)
     {

@@ -1,37 +1,39 @@
 namespace RaftKv.Etcd;
 
-/// <summary>What the API says about itself and which limits it keeps.</summary>
+/// <summary>The identity and the limits of the etcd API.</summary>
 public sealed class EtcdApiOptions
 {
-    /// <summary>The version of etcd whose API is spoken, and which is told to clients that ask.</summary>
+    /// <summary>The version of the etcd API that is implemented, and reported to clients by default.</summary>
     public const string EtcdVersion = "3.5.30";
 
-    /// <summary>The version of etcd that clients are told. From 3.7 on, ranges of keys alone and <c>auth status</c> behave as there.</summary>
+    /// <summary>The etcd version to report to clients. With 3.7 or later, keys-only ranges and <c>auth status</c> behave as in etcd 3.7.</summary>
     /// <value>Default <see cref="EtcdVersion"/>; three numbers, such as <c>3.7.1</c> for clients that refuse older servers.</value>
     public string Version
     {
         get;
         set => field = System.Version.TryParse(value, out Version? read) && read is { Major: 3, Minor: >= 4, Build: >= 0, Revision: < 0 }
             ? (Stated = read).ToString()
-            : throw new ArgumentException($"{value} is no version of etcd from 3.4.0 on, such as 3.7.1");
+            : throw new ArgumentException($"{value} is not a supported etcd version; use 3.4.0 or later, such as 3.7.1");
     } = EtcdVersion;
 
     /// <summary>
-    /// Whether the application starts at once, and calls wait until the member has caught up with a leader. Probes and metrics are answered
-    /// meanwhile. <c>WaitUntilEtcdApiServesAsync</c> tells when.
+    /// Whether the application starts immediately, while API calls wait until the member has caught up with a leader. Probes and metrics are served
+    /// in the meantime. <c>WaitUntilEtcdApiServesAsync</c> waits for the end of that phase.
     /// </summary>
-    /// <value>Default false: the start waits up to 2 s for a leader, and calls do not.</value>
+    /// <value>Default false: startup waits up to 2 s for a leader, and calls do not wait.</value>
     public bool WaitsForCluster { get; set; }
 
-    /// <summary>How many connections clients may have at the ports of <c>ListenEtcd</c>. Beyond it, one that is silent or new is closed.</summary>
-    /// <value>Default no limit. Each port may have 16 in any case.</value>
+    /// <summary>
+    /// The maximum number of client connections on the ports of <c>ListenEtcd</c>. Beyond it, an idle connection or the new one is closed.
+    /// </summary>
+    /// <value>By default there is no limit. Each port always accepts 16 connections.</value>
     public int ConnectionsMax { get; set; } = int.MaxValue;
 
-    /// <summary>How many members may be learners that clients added as such.</summary>
+    /// <summary>The maximum number of learners that clients can add.</summary>
     /// <value>Default 1.</value>
     public int LearnersMax { get; set; } = 1;
 
-    /// <summary>The cluster's number, as clients see it in every answer.</summary>
+    /// <summary>The cluster ID that every response carries.</summary>
     /// <value>Default 1; the same on all members.</value>
     public ulong ClusterId { get; set; } = 1;
 
@@ -39,89 +41,90 @@ public sealed class EtcdApiOptions
     /// <value>Default <c>default</c>.</value>
     public string Name { get; set; } = "default";
 
-    /// <summary>Where clients reach this member, as the list of members tells them.</summary>
+    /// <summary>The URLs at which clients reach this member, as shown in the member list.</summary>
     /// <value>Default empty.</value>
     public IList<string> ClientUrls { get; } = [];
 
-    /// <summary>The founding members. One that is missing here appears under its number in the store, without addresses.</summary>
-    /// <value>Default empty; the same on all members. Once the cluster has them on record they do not matter any more.</value>
+    /// <summary>The initial members. A member that is not listed here appears under its <see cref="Raft.NodeId"/>, without addresses.</summary>
+    /// <value>Default empty. Use the same list on all members. It is ignored after the cluster has recorded its members.</value>
     public IList<EtcdMember> Members { get; } = [];
 
-    /// <summary>Whether the removal of a member is refused that would leave too few that answer for a majority.</summary>
+    /// <summary>Whether to reject the removal of a member if too few reachable voters would remain for a quorum.</summary>
     /// <value>Default true.</value>
     public bool ChecksReconfiguration { get; set; } = true;
 
-    /// <summary>Whether a client without a token is the user whose name its certificate has as common name.</summary>
+    /// <summary>Whether a client without a token is authenticated as the user in its certificate's common name.</summary>
     /// <value>Default true.</value>
     public bool TakesUsersFromCertificates { get; set; } = true;
 
     /// <summary>
-    /// Whether unknown clients may read and write the keys of a <see cref="ConfidentialPrefix"/>, such as sessions and the keys of data protection.
+    /// Whether unauthenticated clients may read and write keys under a <see cref="ConfidentialPrefix"/>, such as sessions and data protection keys.
     /// </summary>
     /// <value>
-    /// Default false: until <c>auth enable</c>, a client needs a certificate or the application's authorization for them. So it does for snapshots,
-    /// for adding or moving members and for changing users, by which it would get them. Without such keys in the application nothing is refused.
+    /// Default false: until <c>auth enable</c>, a client needs a certificate or the application's authorization to access those keys. The same
+    /// applies to snapshots, adding or moving members, and changing users, because these would expose the keys. If the application has no
+    /// confidential keys, nothing is restricted.
     /// </value>
     public bool ServesConfidentialKeys { get; set; }
 
-    /// <summary>The origins whose pages may read the answers of the JSON gateway, such as <c>https://admin.example.com</c>.</summary>
-    /// <value>Default empty: all, as with etcd.</value>
+    /// <summary>The CORS origins that may read responses of the JSON gateway, such as <c>https://admin.example.com</c>.</summary>
+    /// <value>Default empty, which allows all origins, as etcd does.</value>
     public IList<string> AllowedOrigins { get; } = [];
 
-    /// <summary>The work for hashing a password with bcrypt: one more doubles it.</summary>
+    /// <summary>The bcrypt cost for hashing passwords. Each increment doubles the work.</summary>
     /// <value>Default 10; 4 to 31.</value>
     public int PasswordCost { get; set; } = 10;
 
-    /// <summary>How long the token of a user lives after its last use.</summary>
+    /// <summary>How long a user's token stays valid after its last use.</summary>
     /// <value>Default 5 minutes.</value>
     public TimeSpan TokenTime { get; set; } = TimeSpan.FromMinutes(5);
 
-    /// <summary>Makes the tokens of users JSON Web Tokens.</summary>
-    /// <value>Default null: simple ones, signed with a secret of the cluster, that any member can check.</value>
+    /// <summary>Enables JSON Web Tokens as the users' tokens.</summary>
+    /// <value>Default null, for simple tokens. These are signed with a secret of the cluster, so any member can verify them.</value>
     public JwtOptions? Jwt { get; set; }
 
-    /// <summary>The largest request of a client.</summary>
+    /// <summary>The maximum size of a client's request.</summary>
     /// <value>Bytes; default 1.5 MiB. The store has a limit of its own: <see cref="KeyValueStoreOptions.RequestBytesMax"/>.</value>
     public int RequestBytesMax { get; set; } = 3 * 512 * 1024;
 
-    /// <summary>The shortest time for which a lease is granted; a shorter one is raised to it.</summary>
-    /// <value>Default 2 s, which is one and a half election time-outs rounded up; at least 1 s.</value>
+    /// <summary>The minimum time to live of a lease. A shorter one is raised to this value.</summary>
+    /// <value>Default 2 s, which is 1.5 election timeouts, rounded up; at least 1 s.</value>
     public TimeSpan LeaseTimeMin { get; set; } = TimeSpan.FromSeconds(2);
 
-    /// <summary>What metrics tell as the limit of the store's size, which is <see cref="KeyValueStoreOptions.StoreBytesMax"/>.</summary>
+    /// <summary>The quota that the metrics report. Set it to the store's <see cref="KeyValueStoreOptions.StoreBytesMax"/>.</summary>
     /// <value>Bytes; default 2 GiB.</value>
     public long QuotaBytes { get; set; } = 2L * 1024 * 1024 * 1024;
 
-    /// <summary>Whether a request is refused, with the alarm, that would take the store beyond <see cref="QuotaBytes"/>.</summary>
-    /// <value>Default false: only the store's own limit counts, which refuses the request after that one.</value>
+    /// <summary>Whether a request that would exceed <see cref="QuotaBytes"/> is rejected and raises the alarm.</summary>
+    /// <value>Default false: only the store's own quota applies, which rejects requests after it is exceeded.</value>
     public bool EnforcesQuota { get; set; }
 
-    /// <summary>Whether metrics tell how long calls took, with a histogram for each method.</summary>
+    /// <summary>Whether the metrics include a histogram of call durations for each method.</summary>
     /// <value>Default false.</value>
     public bool MeasuresCallDurations { get; set; }
 
-    /// <summary>From when on a request counts as slow and gets a line in the log.</summary>
-    /// <value>Default 100 ms; 0 for never.</value>
+    /// <summary>The duration above which a request is logged as slow.</summary>
+    /// <value>Default 100 ms; 0 to disable.</value>
     public TimeSpan SlowRequestTime { get; set; } = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>From when on any call with one answer gets a line in the log, with its client's address.</summary>
-    /// <value>Default 0: never.</value>
+    /// <summary>The duration above which any unary call is logged, with its client's address.</summary>
+    /// <value>Default 0, which disables it.</value>
     public TimeSpan SlowCallTime { get; set; }
 
-    /// <summary>How often a watch that asked for it is told how far it has come while nothing happens.</summary>
+    /// <summary>How often an idle watch receives a progress notification, if it requested them.</summary>
     /// <value>Default 10 minutes; at least 100 ms.</value>
     public TimeSpan WatchProgressInterval { get; set; } = TimeSpan.FromMinutes(10);
 
-    /// <summary>How long a member may be without a leader before streams end whose clients asked for one.</summary>
-    /// <value>Default 3 s, which is three election time-outs.</value>
+    /// <summary>How long a member may be without a leader before it closes the streams that require one.</summary>
+    /// <value>Default 3 s, which is three election timeouts.</value>
     public TimeSpan LeaderLossPatience { get; set; } = TimeSpan.FromSeconds(3);
 
-    /// <summary>Whether the API is served as JSON too, below <c>/v3/</c>.</summary>
+    /// <summary>Whether the API is also served as JSON, under <c>/v3/</c>.</summary>
     /// <value>Default true.</value>
     public bool ServesJson { get; set; } = true;
 
-    /// <summary>Where a snapshot keeps a temporary file while it is made, if it is larger than a quarter of the machine's memory.</summary>
-    /// <value>Default the system's folder for such files; one on the disk of the store is better where that one is in memory.</value>
+    /// <summary>The folder for a snapshot's temporary file, which is needed if the snapshot exceeds a quarter of the machine's memory.</summary>
+    /// <value>By default, the system's temporary folder. If that folder is in memory, use one on the store's disk.</value>
     public string TemporaryFolder { get; set; } = Path.GetTempPath();
 
     internal Version Stated { get; private set; } = new(EtcdVersion);

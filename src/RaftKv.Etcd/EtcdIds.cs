@@ -7,13 +7,13 @@ using RaftKv.Raft;
 
 namespace RaftKv.Etcd;
 
-/// <summary>Derives the numbers of members and clusters as etcd does, so that they are what its tools and scripts expect.</summary>
+/// <summary>Derives member and cluster IDs as etcd does, so that they match what etcd's tools and your scripts expect.</summary>
 public static class EtcdIds
 {
-    /// <summary>A member's number.</summary>
-    /// <param name="peerUrls">Where the others reach it.</param>
-    /// <param name="clusterToken">The founding cluster's token; empty for a member that is added later.</param>
-    /// <param name="addedAt">When it was added; null for a founding member.</param>
+    /// <summary>Derives a member's ID.</summary>
+    /// <param name="peerUrls">The member's peer URLs.</param>
+    /// <param name="clusterToken">The initial cluster token, or an empty string for a member that is added later.</param>
+    /// <param name="addedAt">When the member was added, or null for an initial member.</param>
     [SuppressMessage("Security", "CA5350", Justification = "It is a number, not a protection.")]
     public static ulong Member(IEnumerable<string> peerUrls, string clusterToken, DateTimeOffset? addedAt = null)
     {
@@ -22,7 +22,7 @@ public static class EtcdIds
         return BinaryPrimitives.ReadUInt64BigEndian(SHA1.HashData(Encoding.UTF8.GetBytes(text)));
     }
 
-    /// <summary>A cluster's number, from those of its founding members.</summary>
+    /// <summary>Derives a cluster's ID from the IDs of its initial members.</summary>
     [SuppressMessage("Security", "CA5350", Justification = "It is a number, not a protection.")]
     public static ulong Cluster(IEnumerable<ulong> members)
     {
@@ -33,6 +33,6 @@ public static class EtcdIds
         return BinaryPrimitives.ReadUInt64BigEndian(SHA1.HashData(bytes));
     }
 
-    /// <summary>The number under which the store knows a member: the same but for the highest bit, which the store has not got.</summary>
+    /// <summary>Converts an etcd member ID to the store's <see cref="NodeId"/>, by clearing the highest bit.</summary>
     public static NodeId Node(ulong member) => new(Math.Max(1, (long)(member & long.MaxValue)));
 }

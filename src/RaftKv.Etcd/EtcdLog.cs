@@ -15,11 +15,11 @@ internal static partial class EtcdLog
     [LoggerMessage(107, LogLevel.Warning, "The certificate in {file} expired at {end:u}; clients will refuse it until the file is renewed")]
     public static partial void CertificateExpired(ILogger logger, string file, DateTime end);
 
-    [LoggerMessage(108, LogLevel.Warning, "Clients have over {most} connections, so silent or new ones are closed; allow more open files")]
+    [LoggerMessage(108, LogLevel.Warning, "Clients have over {most} connections, so idle or new ones are closed; raise the limit of open files")]
     public static partial void ConnectionsLimited(ILogger logger, int most);
 
-    [LoggerMessage(109, LogLevel.Warning, "Everybody who reaches the etcd API can read and change the store. Add users and run 'etcdctl auth "
-        + "enable', or require certificates of clients")]
+    [LoggerMessage(109, LogLevel.Warning, "Any client that reaches the etcd API can read and change the store. "
+        + "Add users and run 'etcdctl auth enable', or require client certificates")]
     public static partial void Open(ILogger logger);
 
     [LoggerMessage(119, LogLevel.Warning, "The etcd API's ports use the application's Kestrel limits, because this build of Kestrel does not allow "

@@ -2,15 +2,15 @@ using RaftKv.Raft;
 
 namespace RaftKv.Etcd;
 
-/// <summary>A founding member of the cluster as clients see it.</summary>
+/// <summary>An initial member of the cluster, as clients see it.</summary>
 public sealed class EtcdMember
 {
-    /// <summary>Its number for clients; <see cref="EtcdIds.Member"/> derives it as etcd does.</summary>
+    /// <summary>The member's etcd ID. <see cref="EtcdIds.Member"/> derives it as etcd does.</summary>
     public required ulong Id { get; init; }
 
-    /// <summary>Its number in the store, which follows from the other.</summary>
+    /// <summary>The member's ID in the store, which is derived from <see cref="Id"/>.</summary>
     public NodeId NodeId => EtcdIds.Node(Id);
 
-    /// <summary>Where the other members reach it.</summary>
+    /// <summary>The URLs at which the other members reach this member.</summary>
     public IReadOnlyList<string> PeerUrls { get; init; } = [];
 }

@@ -2,20 +2,20 @@ using RaftKv.Node.Transport;
 
 namespace RaftKv.Etcd;
 
-/// <summary>The files with which clients are served over TLS, as etcd takes them. They are read again when they change.</summary>
+/// <summary>The TLS files for client connections, in the formats that etcd uses. They are reloaded when they change.</summary>
 public sealed class EtcdTls
 {
-    /// <summary>The server's certificate in PEM; certificates between it and its root may follow.</summary>
+    /// <summary>A PEM file with the server's certificate, optionally followed by its intermediates.</summary>
     public required string CertificateFile { get; init; }
 
-    /// <summary>The certificate's private key in PEM, not encrypted.</summary>
+    /// <summary>A PEM file with the certificate's unencrypted private key.</summary>
     public required string KeyFile { get; init; }
 
-    /// <summary>Who must have signed the certificates of clients, which are then required.</summary>
-    /// <value>Default null: clients need none.</value>
+    /// <summary>A PEM file with the CA certificates for clients. If it is set, clients must present a certificate.</summary>
+    /// <value>Default null: clients need no certificate.</value>
     public string? TrustedRootsFile { get; init; }
 
-    /// <summary>Versions of TLS, cipher suites, and further checks of clients' certificates.</summary>
+    /// <summary>The TLS versions, the cipher suites, and additional checks of client certificates.</summary>
     /// <value>Default <see cref="TlsPolicy.Default"/>.</value>
     public TlsPolicy Policy { get; init; } = TlsPolicy.Default;
 }

@@ -2,11 +2,11 @@ using System.Net;
 
 namespace RaftKv.Etcd;
 
-/// <summary>Reads the addresses at which members reach each other, as etcd writes them.</summary>
+/// <summary>Parses peer URLs in etcd's format.</summary>
 public static class PeerUrl
 {
-    /// <summary>Where a URL such as <c>http://10.0.0.1:2380</c> leads.</summary>
-    /// <returns>The address; null when the URL is no such one: scheme http or https, a host, a port, and no path.</returns>
+    /// <summary>Returns the address of a URL such as <c>http://10.0.0.1:2380</c>.</summary>
+    /// <returns>The address, or null if the URL is invalid. A valid URL has the scheme http or https, a host, a port and no path.</returns>
     public static EndPoint? Address(string url)
     {
         if (!Uri.TryCreate(url, UriKind.Absolute, out Uri? parsed) || parsed.Scheme is not ("http" or "https")

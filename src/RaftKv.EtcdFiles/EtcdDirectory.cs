@@ -16,7 +16,7 @@ public sealed class EtcdDirectory : IDisposable
     /// <summary>The folder of etcd's files within a data directory.</summary>
     public const string MemberFolder = "member";
 
-    private const string Advice = "Put back what is missing, or take a snapshot of another member.";
+    private const string Advice = "Restore the missing files, or take a snapshot of another member.";
 
     private EtcdDirectory(BoltFile database, IReadOnlyDictionary<string, byte[]> meta, EtcdLog log, EtcdMembership members)
     {
@@ -132,8 +132,8 @@ public sealed class EtcdDirectory : IDisposable
         if (directory.Members.OldKeys.First is { } key)
         {
             throw new EtcdFileException(
-                Path.GetDirectoryName(files)!, $"holds keys of etcd's old v2 store, such as {key}, which have no place here; start etcd again, move "
-                    + "those that you need to v3 keys, delete all of them by the v2 API, and stop it.");
+                Path.GetDirectoryName(files)!, $"holds keys of etcd's old v2 store, such as {key}, which RaftKv does not support; "
+                    + "start etcd again, copy the keys that you need to v3, delete all v2 keys, and stop etcd.");
         }
         return directory;
     }
@@ -151,8 +151,8 @@ public sealed class EtcdDirectory : IDisposable
             if ((entry.IsConfiguration && entry.Index > Known) || (isLearnerUnknown && isLearnersMaxAFlag && entry.Index > Included))
             {
                 throw new EtcdFileException(
-                    logFolder, $"ends in a change of members (entry {entry.Index}) of which nobody knows whether it counts; start etcd once more, "
-                        + "and stop it when that is done.");
+                    logFolder, $"ends in a change of members (entry {entry.Index}) that might not be committed; "
+                        + "start etcd again, wait until the change is complete, and stop it.");
             }
             if (entry.Index <= Known && !isLearnerUnknown)
                 Members.Apply(entry);

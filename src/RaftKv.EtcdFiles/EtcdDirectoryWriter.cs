@@ -31,7 +31,7 @@ public static class EtcdDirectoryWriter
         if (Directory.Exists(temporary))
             BusyFiles.DeleteDirectory(temporary);
         if (Directory.Exists(dataDirectory) && Directory.EnumerateFileSystemEntries(dataDirectory).Any())
-            throw new EtcdFileException(dataDirectory, "is not empty; name a directory that is not there yet.");
+            throw new EtcdFileException(dataDirectory, "is not empty; specify a directory that does not exist yet.");
         string files = Path.Combine(temporary, "snap");
         string log = Path.Combine(temporary, "wal");
         PrivateFiles.CreateDirectory(files);

@@ -29,7 +29,8 @@ public static class EtcdVersions
     {
         ArgumentNullException.ThrowIfNull(database);
         if (Array.Find(StatedIn(database), IsLater) is { } later)
-            throw new EtcdFileException(database.Path, $"is of etcd {later}, and files up to {NewestKnown} are known here; take a newer release.");
+            throw new EtcdFileException(database.Path,
+                $"is from etcd {later}, but this release supports files up to {NewestKnown}; use a newer release of RaftKv.");
     }
 
     /// <summary>Whether etcd takes its members from this database, and has their number of learners as a flag: from 3.6 on.</summary>

@@ -39,9 +39,9 @@ internal static class LogPlace
         if (File.Exists(snapshot) && Read(named) is { } log && log.LastIndex > included && !log.Snapshots.Contains((included, 1UL)))
         {
             throw new EtcdFileException(
-                named, $"holds a log that was not written by the restore of {member}; name the --wal-dir that the restore was given, or remove the "
-                    + "files *.wal in this one and restore again. Only if etcd has run on this very database with it, start etcd once more, and "
-                    + "stop it in good order.");
+                named, $"holds a log that was not written by the restore of {member}; "
+                    + "specify the --wal-dir that the restore used, or remove the files *.wal in this directory and restore again. "
+                    + "Only if etcd has run on this database with this log, start etcd again and stop it gracefully.");
         }
     }
 

@@ -6,19 +6,21 @@ using RaftKv.Hosting.Settings;
 
 namespace RaftKv.Hosting;
 
-/// <summary>Adds health checks of stores.</summary>
+/// <summary>Adds health checks for a store.</summary>
 public static class HealthExtensions
 {
-    /// <summary>Adds three checks of a store, each with a tag of the last word of its name.</summary>
-    /// <param name="checks">The application's checks.</param>
-    /// <param name="key">The store's key; null, the default, for the one without a key.</param>
+    /// <summary>
+    /// Adds the checks <c>raftkv-live</c>, <c>raftkv-ready</c> and <c>raftkv-quorum</c>, with the tags <c>live</c>, <c>ready</c> and <c>quorum</c>.
+    /// </summary>
+    /// <param name="checks">The application's health checks.</param>
+    /// <param name="key">The store's service key. Default null, for the store that is registered without a key.</param>
     /// <remarks>
-    /// The check <c>raftkv-live</c> is unhealthy when the member can only be helped by starting the process anew. The check <c>raftkv-ready</c> is
-    /// unhealthy until the member serves, has caught up and is counted (<see cref="KeyValueStoreStatus.IsReady"/>). <c>raftkv-quorum</c> asks the
-    /// leader, and is degraded while a member does not answer (<see cref="Node.ClusterHealth"/>), which a new start would not mend. With a key the
-    /// names are <c>raftkv-KEY-live</c> and so on. Live settings and replicated objects must have caught up too before <c>raftkv-ready</c> first
-    /// passes. An object that has stopped fails it, and one with a warning degrades it. A store with <see cref="RaftKvOptions.Backup"/> also gets
-    /// <c>raftkv-backup</c>, which is degraded while backups fail or are overdue.
+    /// <c>raftkv-live</c> is unhealthy if the member has stopped, so the process needs a restart. <c>raftkv-ready</c> is unhealthy until the member
+    /// is ready (<see cref="KeyValueStoreStatus.IsReady"/>) and its live settings and replicated objects have caught up. A stopped object fails that
+    /// check, and an object with a warning degrades it. <c>raftkv-quorum</c> contacts the leader, and is degraded while a member is unreachable
+    /// (<see cref="Node.ClusterHealth"/>). Do not use it as a liveness probe, because a restart does not help. With
+    /// <see cref="RaftKvOptions.Backup"/>, the additional check <c>raftkv-backup</c> is degraded while backups fail or are overdue. For a store with
+    /// a key, the names are <c>raftkv-KEY-live</c> and so on.
     /// </remarks>
     public static IHealthChecksBuilder AddRaftKv(this IHealthChecksBuilder checks, string? key = null)
     {

@@ -9,11 +9,11 @@ using RaftKv.Hosting.Setup;
 
 namespace RaftKv.Hosting;
 
-/// <summary>Adds stores to applications.</summary>
+/// <summary>Adds stores to .NET applications.</summary>
 /// <remarks>
-/// Then <see cref="IKeyValueStore"/> and <see cref="KeyValueStore"/> can be injected everywhere, also before the store is open: it is opened beside
-/// the start of the application, which waits for no other member, or by a request that comes earlier. When all other services have stopped, the
-/// member hands leadership over, ends what is under way and closes.
+/// You can inject <see cref="IKeyValueStore"/> and <see cref="KeyValueStore"/> anywhere, even before the store is open. The store opens in the
+/// background, so startup does not wait for other members. An earlier call opens it on demand. At shutdown, the member drains its requests and closes
+/// after all other services have stopped.
 /// </remarks>
 public static class HostingExtensions
 {
@@ -23,9 +23,9 @@ public static class HostingExtensions
     // The second one belongs to AddRaftKvClient.
     private static readonly string[] OtherSections = [Clusters, "Client"];
 
-    /// <summary>Adds a store that is set up by the section <c>RaftKv</c> of the configuration.</summary>
+    /// <summary>Adds a store that is configured by the section <c>RaftKv</c>.</summary>
     /// <param name="builder">The application.</param>
-    /// <param name="configure">Sets options by code, after the configuration.</param>
+    /// <param name="configure">Sets options in code. These override the configuration.</param>
     public static RaftKvBuilder AddRaftKv(this IHostApplicationBuilder builder, Action<RaftKvOptions>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(builder);
@@ -35,9 +35,10 @@ public static class HostingExtensions
     /// <summary>Adds a store with a key, for applications that belong to several clusters.</summary>
     /// <param name="builder">The application.</param>
     /// <param name="key">
-    /// The key: constructors ask for <c>[FromKeyedServices("billing")] IKeyValueStore</c>, and the section is <c>RaftKv:Clusters:billing</c>.
+    /// The service key. With the key <c>billing</c>, inject <c>[FromKeyedServices("billing")] IKeyValueStore</c>, and configure the section
+    /// <c>RaftKv:Clusters:billing</c>.
     /// </param>
-    /// <param name="configure">Sets options by code, after the configuration.</param>
+    /// <param name="configure">Sets options in code. These override the configuration.</param>
     public static RaftKvBuilder AddRaftKv(this IHostApplicationBuilder builder, string key, Action<RaftKvOptions>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(builder);
@@ -46,7 +47,7 @@ public static class HostingExtensions
 
     /// <inheritdoc cref="AddRaftKv(IHostApplicationBuilder, Action{RaftKvOptions})"/>
     /// <param name="services">The application's services.</param>
-    /// <param name="configure">Sets options by code, after the configuration.</param>
+    /// <param name="configure">Sets options in code. These override the configuration.</param>
     public static RaftKvBuilder AddRaftKv(this IServiceCollection services, Action<RaftKvOptions>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(services);
@@ -56,7 +57,7 @@ public static class HostingExtensions
     /// <inheritdoc cref="AddRaftKv(IHostApplicationBuilder, string, Action{RaftKvOptions})"/>
     /// <param name="services">The application's services.</param>
     /// <param name="key">The key.</param>
-    /// <param name="configure">Sets options by code, after the configuration.</param>
+    /// <param name="configure">Sets options in code. These override the configuration.</param>
     public static RaftKvBuilder AddRaftKv(this IServiceCollection services, string key, Action<RaftKvOptions>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(services);

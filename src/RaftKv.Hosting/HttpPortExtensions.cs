@@ -6,18 +6,18 @@ using RaftKv.Hosting.HttpPort;
 
 namespace RaftKv.Hosting;
 
-/// <summary>Lets members talk over the port of their web application.</summary>
+/// <summary>Lets members communicate over their web application's port.</summary>
 public static class HttpPortExtensions
 {
     /// <summary>
-    /// Members talk over the application's own Kestrel port and open none of their own. The addresses in <see cref="RaftKvOptions.Peers"/> or
-    /// <see cref="RaftKvOptions.Members"/> are those of that port, be it HTTP or HTTPS, HTTP/1.1 or HTTP/2.
+    /// Makes members communicate over the application's Kestrel port instead of a separate port. Use that port in <see cref="RaftKvOptions.Peers"/>
+    /// or <see cref="RaftKvOptions.Members"/>. It can serve HTTP or HTTPS, and HTTP/1.1 or HTTP/2.
     /// </summary>
     /// <param name="builder">The store.</param>
     /// <remarks>
-    /// It needs <see cref="RaftKvOptions.SharedSecret"/> or certificates, by which members authenticate each other and encrypt. Their requests, to
-    /// <c>/raftkv-peer</c>, are answered before all middleware of the application. Kestrel needs the thread pool: while that is blocked, this member
-    /// is not heard. Nor is it before Kestrel listens, so the start of the application must not wait for a write or a linearizable read.
+    /// It requires <see cref="RaftKvOptions.SharedSecret"/> or certificates, which authenticate the members and encrypt their traffic. Requests to
+    /// <c>/raftkv-peer</c> are handled before the application's middleware. The member is unreachable while the thread pool is blocked, and until
+    /// Kestrel is listening. Therefore, startup code must not wait for a write or a linearizable read.
     /// </remarks>
     public static RaftKvBuilder UseHttpPort(this RaftKvBuilder builder)
     {
@@ -36,7 +36,8 @@ public static class HttpPortExtensions
             .Validate(
                 static options => options.InMemory || options.SharedSecret is not null || options.Certificates is not null
                     || !string.IsNullOrEmpty(options.CertificateFile),
-                "UseHttpPort lets in whoever reaches the application, as a member with all data: set SharedSecret or certificates.");
+                "UseHttpPort requires SharedSecret or certificates. Without them, any client that reaches the application could join as a member "
+                + "and read all data.");
         services.AddSingleton<IHostedService>(provider => new HttpPortService(
             builder.GetStore(provider), provider.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(name), provider));
         return builder;

@@ -15,17 +15,17 @@ using RaftKv.Hosting.Setup;
 
 namespace RaftKv.Hosting;
 
-/// <summary>What applications and their packages already ask for, served by a store.</summary>
+/// <summary>Implements common .NET abstractions with a store: locks, caching, configuration and data protection.</summary>
 public static class IntegrationExtensions
 {
     /// <summary>
-    /// Serves <see cref="IDistributedLockProvider"/>, <see cref="IDistributedReaderWriterLockProvider"/> and
-    /// <see cref="IDistributedSemaphoreProvider"/> of DistributedLock.
+    /// Registers DistributedLock's <see cref="IDistributedLockProvider"/>, <see cref="IDistributedReaderWriterLockProvider"/> and
+    /// <see cref="IDistributedSemaphoreProvider"/>.
     /// </summary>
     /// <param name="builder">The store.</param>
     /// <remarks>
-    /// A holder that dies or cannot reach the cluster is followed by the next one after ten seconds; its handle's lost token is cancelled before. For
-    /// fencing tokens use <c>store.Locks</c>.
+    /// If a holder crashes or loses contact with the cluster, its lock expires after ten seconds. The handle's lost token is canceled before that.
+    /// For fencing tokens, use <c>store.Locks</c>.
     /// </remarks>
     public static RaftKvBuilder AddDistributedLocks(this RaftKvBuilder builder)
     {
@@ -37,14 +37,14 @@ public static class IntegrationExtensions
         return builder;
     }
 
-    /// <summary>Serves <see cref="IDistributedCache"/>: sessions, <c>HybridCache</c> and what else asks for it.</summary>
+    /// <summary>Registers an <see cref="IDistributedCache"/>, for sessions, <c>HybridCache</c> and other users of that interface.</summary>
     /// <param name="builder">The store.</param>
-    /// <param name="prefix">Where the entries are: the beginning of their keys.</param>
+    /// <param name="prefix">The key prefix of the cache entries.</param>
     /// <remarks>
-    /// Every instance sees at once what another one has set. An entry without an expiration stays until it is removed. The largest value is somewhat
-    /// less than <see cref="RaftKvOptions.RequestBytesMax"/>. <c>HybridCache</c> also keeps copies in each process, which a change on another
-    /// instance does not reach before <c>LocalCacheExpiration</c>. Output caching does not use this interface, and stays in each process.
-    /// Old entries are not kept in the history (<see cref="KeyValueStore.DropOldValuesAsync"/>).
+    /// Every replica sees a change immediately. An entry without an expiration stays until it is removed. The maximum value size is slightly less
+    /// than <see cref="RaftKvOptions.RequestBytesMax"/>. <c>HybridCache</c> also keeps a copy in each process, which can be stale until
+    /// <c>LocalCacheExpiration</c>. Output caching does not use this interface. Old entries are not kept in the history
+    /// (<see cref="KeyValueStore.DropOldValuesAsync"/>).
     /// </remarks>
     public static RaftKvBuilder AddDistributedCache(this RaftKvBuilder builder, string prefix = "cache/")
     {
@@ -56,16 +56,16 @@ public static class IntegrationExtensions
     }
 
     /// <summary>
-    /// Brings keys of the store into the application's configuration, and every change of them within moments: <c>settings/Shop/Title</c> is
-    /// <c>Shop:Title</c> there.
+    /// Adds keys of the store to the application's configuration, and reloads them when they change. For example, the key <c>settings/Shop/Title</c>
+    /// becomes <c>Shop:Title</c>.
     /// </summary>
     /// <param name="builder">The store.</param>
-    /// <param name="configuration">The application's: <c>builder.Configuration</c>. What comes from the store replaces what is there.</param>
-    /// <param name="prefix">Where the settings are: the beginning of their keys.</param>
+    /// <param name="configuration">The application's <c>builder.Configuration</c>. Values from the store override the existing values.</param>
+    /// <param name="prefix">The key prefix of the settings.</param>
     /// <remarks>
-    /// They are there once the store is open, moments after the application has started, also without a majority of the members.
-    /// Read them through <see cref="IOptionsMonitor{TOptions}"/> or from the configuration itself. A value from which the application's options
-    /// cannot be made, or at which a listener fails, is logged with its key, and the last good one holds.
+    /// The settings are loaded when the store opens, shortly after startup, even without a quorum. Read them through
+    /// <see cref="IOptionsMonitor{TOptions}"/> or from the configuration. If a value cannot be bound to your options, or makes a listener throw, the
+    /// error is logged with the key and the last valid value stays in effect.
     /// </remarks>
     public static RaftKvBuilder AddLiveConfiguration(this RaftKvBuilder builder, IConfigurationBuilder configuration, string prefix = "settings/")
     {
@@ -86,16 +86,13 @@ public static class IntegrationExtensions
         return builder;
     }
 
-    /// <summary>
-    /// Keeps the keys of data protection in a store, so that cookies and tokens of one instance are good on all: <c>services.AddDataProtection()
-    /// .PersistKeysToRaftKv()</c>.
-    /// </summary>
-    /// <param name="protection">The application's data protection.</param>
-    /// <param name="key">The store's key; null, the default, for the one without a key.</param>
-    /// <param name="prefix">Where the keys are: the beginning of their names.</param>
+    /// <summary>Stores the data protection keys in a store, so that all replicas accept each other's cookies and tokens.</summary>
+    /// <param name="protection">The result of <c>services.AddDataProtection()</c>.</param>
+    /// <param name="key">The store's service key. Default null, for the store that is registered without a key.</param>
+    /// <param name="prefix">The key prefix under which the data protection keys are stored.</param>
     /// <remarks>
-    /// They are marked by a <see cref="ConfidentialPrefix"/>. Who reads the store's files or backups reads the keys, unless they are encrypted as
-    /// well (<c>ProtectKeysWithCertificate</c>).
+    /// The keys are marked with a <see cref="ConfidentialPrefix"/>. Anyone with access to the store's files or backups can read them, unless you
+    /// encrypt them, for example with <c>ProtectKeysWithCertificate</c>.
     /// </remarks>
     public static IDataProtectionBuilder PersistKeysToRaftKv(
         this IDataProtectionBuilder protection, string? key = null, string prefix = "data-protection/")

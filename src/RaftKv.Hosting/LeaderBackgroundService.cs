@@ -5,26 +5,26 @@ using RaftKv.Objects;
 
 namespace RaftKv.Hosting;
 
-/// <summary>A hosted service that runs on one instance of the application at a time; the others stand by.</summary>
+/// <summary>A hosted service that runs on one replica of the application at a time. The other replicas stand by.</summary>
 /// <remarks>
-/// Added as any other: <c>services.AddHostedService&lt;Invoices&gt;()</c>. When the instance stops, hangs or cannot reach the cluster, another one
-/// takes over: at once when it stops in order, else after <see cref="TimeToLive"/>. While the cluster cannot be asked the service waits; if
-/// <see cref="LeadAsync"/> fails for that reason, only the turn ends. Whatever else it throws is handled as with any
-/// <see cref="BackgroundService"/>, after another instance was let in. If it fails because a replicated object has a fault on this instance,
-/// the instance leaves the election until the object runs again.
+/// Register it like any hosted service: <c>services.AddHostedService&lt;Invoices&gt;()</c>. Another replica takes over immediately after a graceful
+/// shutdown, and after <see cref="TimeToLive"/> if the leader crashes, is paused or loses contact with the cluster. While the cluster is unavailable,
+/// the service waits. If <see cref="LeadAsync"/> throws because the cluster is unavailable, only the leadership ends. If it throws because a
+/// replicated object has a fault on this replica, the replica leaves the election until the object runs again. Any other exception releases the
+/// leadership, and is then handled as in any <see cref="BackgroundService"/>.
 /// </remarks>
-/// <param name="store">The store through which the instances agree.</param>
+/// <param name="store">The store that runs the election.</param>
 public abstract class LeaderBackgroundService(IKeyValueStore store) : BackgroundService
 {
-    /// <summary>The store through which the instances agree.</summary>
+    /// <summary>The store that runs the election.</summary>
     protected IKeyValueStore Store { get; } = store;
 
-    /// <summary>The name of the election: instances of one name take turns.</summary>
+    /// <summary>The name of the election. Of all services with the same name, one runs at a time.</summary>
     /// <value>Default <c>services/</c> and the type's full name. The assembly versions in the name of a generic type are ignored.</value>
     protected virtual string ElectionName => $"services/{GetType().FullName}";
 
-    /// <summary>How long an instance that is silent keeps the others out.</summary>
-    /// <value>Default 10 s; 100 ms to a day. Too short: an election or a pause of the process costs the turn.</value>
+    /// <summary>How long the leadership lasts after the leader crashes or loses contact with the cluster.</summary>
+    /// <value>Default 10 s; 100 ms to one day. If it is too short, a failover or a process pause ends the leadership.</value>
     protected virtual TimeSpan TimeToLive => Usual.TimeToLive;
 
     // Work that is over at once would make the turns follow each other as fast as the cluster writes.
@@ -32,12 +32,13 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
 
     private static HoldOptions Usual { get; } = new();
 
-    /// <summary>Does the work, while this instance is the one.</summary>
+    /// <summary>Does the work while this replica is the leader.</summary>
     /// <param name="leadership">
-    /// The turn: what must not be written by two carries its <see cref="Hold.FencingToken"/>, or goes through <see cref="Hold.TransactAsync"/>.
+    /// The leadership. To keep a former leader from writing, use <see cref="Hold.TransactAsync"/> for this store, and pass
+    /// <see cref="Hold.FencingToken"/> to other systems.
     /// </param>
-    /// <param name="stoppingToken">Cancelled when the turn is over or the application stops, before another instance begins.</param>
-    /// <remarks>When it returns before that, the turn goes to the next instance a second later, and this one stands in the line again.</remarks>
+    /// <param name="stoppingToken">Canceled when the leadership ends or the application stops, before another replica takes over.</param>
+    /// <remarks>If the method returns earlier, the next replica takes over one second later, and this replica campaigns again.</remarks>
     protected abstract Task LeadAsync(Leadership leadership, CancellationToken stoppingToken);
 
     /// <inheritdoc/>

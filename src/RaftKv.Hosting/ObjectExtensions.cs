@@ -11,8 +11,8 @@ namespace RaftKv.Hosting;
 
 /// <summary>Adds replicated objects to a store.</summary>
 /// <remarks>
-/// Then <see cref="ReplicatedObject{TState}"/> can be injected: the first one of its type without a key, and each with its name as the key. The check
-/// <c>raftkv-ready</c> covers it, and its keys in the store are marked by a <see cref="ConfidentialPrefix"/>.
+/// You can then inject <see cref="ReplicatedObject{TState}"/>, with the object's name as the service key. The first object of each type is also
+/// registered without a key. The check <c>raftkv-ready</c> covers the object, and its keys are marked with a <see cref="ConfidentialPrefix"/>.
 /// </remarks>
 public static class ObjectExtensions
 {
@@ -20,18 +20,18 @@ public static class ObjectExtensions
 
     /// <summary>Adds an object whose state and commands are JSON; see <see cref="KeyValueStore.OpenObject{TState, TContext}"/>.</summary>
     /// <typeparam name="TState">The state.</typeparam>
-    /// <typeparam name="TContext">A generated context with the state and all commands.</typeparam>
+    /// <typeparam name="TContext">A source-generated JSON context that lists the state and all commands.</typeparam>
     /// <param name="builder">The store.</param>
-    /// <param name="name">What all replicas know the object by.</param>
+    /// <param name="name">The object's name, the same on all replicas.</param>
     public static RaftKvBuilder AddObject<TState, [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] TContext>(
         this RaftKvBuilder builder, string name)
         where TState : class, new()
         where TContext : JsonSerializerContext => Add(builder, name, store => store.OpenObject<TState, TContext>(name));
 
-    /// <summary>Adds an object with a serializer of its own.</summary>
+    /// <summary>Adds an object that has a custom serializer.</summary>
     /// <typeparam name="TState">The state.</typeparam>
     /// <param name="builder">The store.</param>
-    /// <param name="name">What all replicas know the object by.</param>
+    /// <param name="name">The object's name, the same on all replicas.</param>
     /// <param name="serializer">Writes and reads the state and the commands.</param>
     public static RaftKvBuilder AddObject<TState>(this RaftKvBuilder builder, string name, IObjectSerializer<TState> serializer)
         where TState : class, new()
@@ -49,7 +49,7 @@ public static class ObjectExtensions
         if (services.Any(service => service.ServiceType.IsGenericType && service.ServiceKey as string == name
             && service.ServiceType.GetGenericTypeDefinition() == typeof(ReplicatedObject<>)))
         {
-            throw new ArgumentException($"The application has an object '{name}' already: give each a name of its own.", nameof(name));
+            throw new ArgumentException($"The application already has an object named '{name}'. Give each object a unique name.", nameof(name));
         }
         services.AddKeyedSingleton(name, (provider, _) => open(builder.GetStore(provider)));
         services.TryAddSingleton(Get);

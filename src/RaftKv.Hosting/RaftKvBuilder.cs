@@ -2,13 +2,13 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace RaftKv.Hosting;
 
-/// <summary>A store that was added to an application; what is to use it is added by further calls.</summary>
+/// <summary>A store that was added to an application. Its extension methods add features that use the store.</summary>
 public sealed class RaftKvBuilder
 {
-    /// <summary>Lets what is added by further calls use whichever <see cref="IKeyValueStore"/> the services have, such as a client.</summary>
+    /// <summary>Creates a builder for an <see cref="IKeyValueStore"/> that is already registered, such as a client.</summary>
     /// <param name="services">The application's services.</param>
-    /// <param name="key">The key by which the store is got from them; null for the one without a key.</param>
-    /// <remarks>For a store within the application <c>AddRaftKv</c> returns the builder.</remarks>
+    /// <param name="key">The store's service key, or null for the store that is registered without a key.</param>
+    /// <remarks>For an embedded store, use the builder that <c>AddRaftKv</c> returns.</remarks>
     public RaftKvBuilder(IServiceCollection services, string? key = null)
     {
         ArgumentNullException.ThrowIfNull(services);
@@ -18,11 +18,11 @@ public sealed class RaftKvBuilder
     /// <summary>The application's services.</summary>
     public IServiceCollection Services { get; }
 
-    /// <summary>The key by which the store is got from the services; null for the one without a key.</summary>
+    /// <summary>The store's service key, or null for the store that is registered without a key.</summary>
     public string? Key { get; }
 
-    /// <summary>The store, out of the services of the running application.</summary>
-    /// <exception cref="InvalidOperationException">The application has a client instead.</exception>
+    /// <summary>Resolves the store from the running application's services.</summary>
+    /// <exception cref="InvalidOperationException">The application has a client instead of an embedded store.</exception>
     public KeyValueStore GetStore(IServiceProvider provider) => provider.GetRequiredKeyedService<KeyValueStore>(Key);
 
     /// <summary>The store, or whatever stands for it.</summary>

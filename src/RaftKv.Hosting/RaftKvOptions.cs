@@ -7,24 +7,24 @@ using RaftKv.Storage.Wal;
 
 namespace RaftKv.Hosting;
 
-/// <summary>How the store of an application is set up: by configuration, section <c>RaftKv</c>, and by code, which has the last word.</summary>
+/// <summary>The settings of an application's store. They come from the configuration section <c>RaftKv</c>, and code can override them.</summary>
 /// <remarks>
-/// In a configuration each option is a key of the same name. All are checked when the application starts; the message names the key of each mistake
-/// and what to write there. What follows from them is the store's <see cref="KeyValueStoreOptions"/>.
+/// Each option is a configuration key with the same name. The options are validated at startup, and each error includes the key and the expected
+/// value. They are then converted to <see cref="KeyValueStoreOptions"/>.
 /// </remarks>
 public sealed class RaftKvOptions
 {
     private static readonly KeyValueStoreOptions Defaults = new();
 
-    /// <summary>The directory with this member's identity, log and store; created when absent.</summary>
+    /// <summary>The directory for this member's identity, log and store. It is created if necessary.</summary>
     /// <value>
-    /// Default <c>data/CLUSTER-NUMBER</c>, such as <c>data/raftkv-1</c>, which it is with <see cref="Peers"/> too. What is not an absolute path
-    /// begins at the application's content root. In a container it should be a volume that outlives the container.
+    /// Default <c>data/CLUSTER-NUMBER</c>, such as <c>data/raftkv-1</c>, also with <see cref="Peers"/>. A relative path starts at the application's
+    /// content root. In a container, use a persistent volume.
     /// </value>
     public string? DataDirectory { get; set; }
 
     /// <inheritdoc cref="KeyValueStoreOptions.LogDirectory"/>
-    /// <value>Default none: the log is in the data directory. What is not an absolute path begins at the application's content root.</value>
+    /// <value>By default, the log is in the data directory. A relative path starts at the application's content root.</value>
     public string? LogDirectory { get; set; }
 
     /// <inheritdoc cref="KeyValueStoreOptions.OpenLog"/>
@@ -34,10 +34,10 @@ public sealed class RaftKvOptions
     /// <value>1 to 64 printable ASCII characters without spaces; default <c>raftkv</c>, or the key of a store that has one.</value>
     public string? ClusterId { get; set; }
 
-    /// <summary>This member's number within the cluster.</summary>
+    /// <summary>This member's ID in the cluster.</summary>
     /// <value>
-    /// 1 or more. Default 0: that of the member in <see cref="Members"/> whose host is called as this machine is, as in a StatefulSet of Kubernetes;
-    /// without members 1. Not set with <see cref="Peers"/>.
+    /// 1 or more. Default 0, which selects the entry in <see cref="Members"/> that has this machine's host name, as in a Kubernetes StatefulSet.
+    /// Without members, the ID is 1. Do not set it with <see cref="Peers"/>.
     /// </value>
     public long NodeId { get; set; }
 
@@ -56,21 +56,21 @@ public sealed class RaftKvOptions
     /// <inheritdoc cref="RaftNodeOptions.MayFound"/>
     public bool MayFound { get; set; } = Defaults.MayFound;
 
-    /// <summary>Every voting member with its number and address, this one included; the same on all members.</summary>
+    /// <summary>The ID and address of every voter, including this member. Use the same list on all members.</summary>
     /// <value>
-    /// Default none: this member is the only one. Else for example <c>1=orders-0.orders:7001,2=orders-1.orders:7001,3=orders-2.orders:7001</c>; in a
-    /// configuration also a section with the numbers as keys.
+    /// By default, the cluster has one member. Example: <c>1=orders-0.orders:7001,2=orders-1.orders:7001,3=orders-2.orders:7001</c>. In
+    /// configuration, you can also use a section whose keys are the IDs.
     /// </value>
     /// <remarks>
-    /// Names are looked up again for each new connection. After the cluster was founded this stays the founding list; later members are added while
-    /// it runs (<see cref="KeyValueStore.Members"/>).
+    /// Host names are resolved for each new connection. The list only bootstraps the cluster. Add later members at run time, with
+    /// <see cref="KeyValueStore.Members"/>.
     /// </remarks>
     public string? Members { get; set; }
 
-    /// <summary>Where the other members reach this one: an IP address with a port.</summary>
+    /// <summary>The IP address and port on which this member listens for the other members.</summary>
     /// <value>
-    /// Default: where <see cref="Members"/> has this member; on all addresses of the machine if that is a name other than <c>localhost</c>. A sole
-    /// member listens nowhere.
+    /// By default, this member's address in <see cref="Members"/>. If that is a host name other than <c>localhost</c>, the member listens on all
+    /// addresses. A single member does not listen.
     /// </value>
     public string? Listen { get; set; }
 
@@ -78,7 +78,7 @@ public sealed class RaftKvOptions
     /// <value>Default none. IP addresses with ports, separated by commas; in a configuration also an array.</value>
     public string? AlsoListen { get; set; }
 
-    /// <summary>A bound socket to listen on instead of <see cref="Listen"/>; only by code. The store closes it.</summary>
+    /// <summary>A bound socket to listen on instead of <see cref="Listen"/>. It can be set only in code. The store closes it.</summary>
     public Socket? ListenSocket { get; set; }
 
     /// <inheritdoc cref="KeyValueStoreOptions.AlternativeAddresses"/>
@@ -99,22 +99,24 @@ public sealed class RaftKvOptions
     /// <inheritdoc cref="KeyValueStoreOptions.PreviousSharedSecret"/>
     public string? PreviousSharedSecret { get; set; }
 
-    /// <summary>This member's certificate, a PEM file, for connections between members that are secured by TLS. Read again when it changes.</summary>
-    /// <value>Default null: no TLS. Else <see cref="CertificateKeyFile"/> and <see cref="TrustedRootsFile"/> are needed too.</value>
+    /// <summary>A PEM file with this member's certificate, for TLS between members. It is reloaded when it changes.</summary>
+    /// <value>
+    /// Default null, for no certificate. If it is set, <see cref="CertificateKeyFile"/> and <see cref="TrustedRootsFile"/> are required.
+    /// </value>
     public string? CertificateFile { get; set; }
 
-    /// <summary>The private key of <see cref="CertificateFile"/>, a PEM file that is not encrypted.</summary>
+    /// <summary>A PEM file with the unencrypted private key of <see cref="CertificateFile"/>.</summary>
     public string? CertificateKeyFile { get; set; }
 
-    /// <summary>The roots that members' certificates must come from, a PEM file.</summary>
+    /// <summary>A PEM file with the CA certificates that the members' certificates are verified against.</summary>
     public string? TrustedRootsFile { get; set; }
 
     /// <summary>
-    /// Whether opening the store is tried again when it fails, once a second, while the application runs without it. What is asked of the store
-    /// meanwhile fails with the reason.
+    /// Whether the application keeps running if the store cannot be opened. Opening is then retried every second, and requests fail with the reason
+    /// in the meantime.
     /// </summary>
     /// <value>
-    /// Default false: the failure ends the hosted service, and with it the application, unless that is told otherwise by
+    /// Default false: the failure stops the application, unless you change
     /// <see cref="Microsoft.Extensions.Hosting.HostOptions.BackgroundServiceExceptionBehavior"/>.
     /// </value>
     public bool KeepsTrying { get; set; }
@@ -195,21 +197,25 @@ public sealed class RaftKvOptions
     public TimeSpan AttestationInterval { get; set; } = Defaults.AttestationInterval;
 
     /// <inheritdoc cref="KeyValueStoreOptions.Backup"/>
-    /// <value>Default none. In a configuration a section, such as <c>RaftKv:Backup:Folder</c>. The folder begins at the content root.</value>
+    /// <value>
+    /// Default null. In configuration, it is a section, as in <c>RaftKv:Backup:Folder</c>. A relative folder starts at the content root.
+    /// </value>
     public BackupOptions? Backup { get; set; }
 
     /// <inheritdoc cref="KeyValueStoreOptions.Restore"/>
-    /// <value>Default none. In a configuration a section, such as <c>RaftKv:Restore:Folder</c>. The folder begins at the content root.</value>
+    /// <value>
+    /// Default null. In configuration, it is a section, as in <c>RaftKv:Restore:Folder</c>. A relative folder starts at the content root.
+    /// </value>
     public RestoreOptions? Restore { get; set; }
 
-    /// <summary>For tests: whether the store is alone and in memory, whatever is set for directories, members and addresses.</summary>
-    /// <value>Default false. When true all data goes with the application, and any number of them can run beside each other.</value>
+    /// <summary>Whether to run a single member in memory, for tests. The settings for directories, members and addresses are then ignored.</summary>
+    /// <value>Default false. If true, all data is lost when the application stops, and any number of instances can run in parallel.</value>
     public bool InMemory { get; set; }
 
-    /// <summary>The directory as an object, in place of <see cref="DataDirectory"/>; only by code.</summary>
+    /// <summary>A storage directory to use instead of <see cref="DataDirectory"/>. It can be set only in code.</summary>
     public IStorageDirectory? Storage { get; set; }
 
-    /// <summary>The certificates as an object, in place of the files; only by code.</summary>
+    /// <summary>A certificate source to use instead of the certificate files. It can be set only in code.</summary>
     public ICertificateSource? Certificates { get; set; }
 
     /// <inheritdoc cref="KeyValueStoreOptions.OpenTransport"/>
@@ -221,8 +227,8 @@ public sealed class RaftKvOptions
     /// <inheritdoc cref="KeyValueStoreOptions.TimeProvider"/>
     public TimeProvider TimeProvider { get; set; } = Defaults.TimeProvider;
 
-    /// <summary>The clock by which leases, locks and entries of the cache end; only by code.</summary>
-    /// <value>Default null: <see cref="TimeProvider"/> if that is set, else the one among the application's services, if there is one.</value>
+    /// <summary>The clock by which leases, locks and cache entries expire. It can be set only in code.</summary>
+    /// <value>Default null, which uses <see cref="TimeProvider"/> if it is set, and otherwise the one in the application's services, if any.</value>
     public TimeProvider? LeaseTimeProvider { get; set; }
 
     /// <summary>The section that the options were read from.</summary>

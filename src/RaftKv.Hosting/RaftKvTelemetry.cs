@@ -1,15 +1,15 @@
 namespace RaftKv.Hosting;
 
-/// <summary>Under which names stores are observed. docs/operating/metrics.md lists what there is.</summary>
+/// <summary>The names of RaftKv's meters and activity source. docs/operating/metrics.md lists the instruments.</summary>
 /// <remarks>
 /// With OpenTelemetry: <c>builder.Services.AddOpenTelemetry().WithMetrics(metrics => metrics.AddMeter(RaftKvTelemetry.Meters)).WithTracing(traces =>
 /// traces.AddSource(RaftKvTelemetry.ActivitySource))</c>.
 /// </remarks>
 public static class RaftKvTelemetry
 {
-    /// <summary>The meters, of the store and of the node beneath it, in one pattern.</summary>
+    /// <summary>A pattern that matches the meters of the store and of its node.</summary>
     public const string Meters = "RaftKv*";
 
-    /// <summary>The source of activities.</summary>
+    /// <summary>The name of the activity source.</summary>
     public const string ActivitySource = "RaftKv.Node";
 }

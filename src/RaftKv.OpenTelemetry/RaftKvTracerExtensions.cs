@@ -1,10 +1,10 @@
 namespace OpenTelemetry.Trace;
 
-/// <summary>Adds RaftKv to what is traced.</summary>
+/// <summary>Adds RaftKv to OpenTelemetry tracing.</summary>
 public static class RaftKvTracerExtensions
 {
-    /// <summary>Takes up the activities of all nodes in this process.</summary>
-    /// <param name="builder">What is traced.</param>
+    /// <summary>Collects the activities of all nodes in this process.</summary>
+    /// <param name="builder">The tracer provider builder.</param>
     public static TracerProviderBuilder AddRaftKv(this TracerProviderBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);

@@ -27,7 +27,7 @@ internal sealed class ProtocolRunner
         }
         catch (InvariantViolationException violation)
         {
-            throw new ArgumentException($"What was restored contradicts itself: {violation.Message}", nameof(restored), violation);
+            throw new ArgumentException($"The restored state is inconsistent: {violation.Message}", nameof(restored), violation);
         }
         _dispatcher = new Dispatcher(_protocol);
     }

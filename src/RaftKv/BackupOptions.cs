@@ -3,7 +3,7 @@ using Microsoft.Extensions.Configuration;
 
 namespace RaftKv;
 
-/// <summary>Where and how often the leader saves backups. Set them alike on all members.</summary>
+/// <summary>Where and how often the leader saves backups. Use the same settings on all members.</summary>
 public sealed record BackupOptions
 {
     private static readonly TimeSpan Shortest = TimeSpan.FromMilliseconds(10);
@@ -12,27 +12,32 @@ public sealed record BackupOptions
     // A string, because records compare their fields.
     private string? _unreadable;
 
-    /// <summary>The folder; created when absent. Best one that all members share, on other disks than theirs. Or set <see cref="Target"/>.</summary>
+    /// <summary>
+    /// The backup folder, which is created if necessary. Prefer a folder that all members share, on a different disk than their data. Set either this
+    /// or <see cref="Target"/>.
+    /// </summary>
     public string? Folder { get; set; }
 
-    /// <summary>Another place, in place of <see cref="Folder"/>.</summary>
+    /// <summary>A backup target to use instead of <see cref="Folder"/>.</summary>
     public IBackupTarget? Target { get; set; }
 
-    /// <summary>How often what has changed is saved. About this much is lost with all disks.</summary>
-    /// <value>Default 10 s; 10 ms to a year. Each interval with a change makes one file.</value>
+    /// <summary>How often changes are saved. If all members' disks are lost, you lose about this much time of writes.</summary>
+    /// <value>Default 10 s; 10 ms to one year. Each interval that has changes creates one file.</value>
     [ConfigurationKeyName(ConfiguredOptions.NoKey)]
     public TimeSpan Interval { get; set; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>How often the whole store is saved, measured in time for which the cluster has run.</summary>
-    /// <value>Default one day; 10 ms to a year. Too large: a restore has many changes to apply.</value>
+    /// <summary>How often the whole store is saved. Only the time during which the cluster runs is counted.</summary>
+    /// <value>Default one day; 10 ms to one year. If it is too long, a restore has to replay many changes.</value>
     [ConfigurationKeyName(ConfiguredOptions.NoKey)]
     public TimeSpan FullInterval { get; set; } = TimeSpan.FromDays(1);
 
-    /// <summary>How many planned full backups are kept, with everything that was saved after the oldest of them.</summary>
-    /// <value>Default 3; 1 or more. Leave room for one more, and for up to 20 unplanned ones that follow gaps.</value>
+    /// <summary>The number of scheduled full backups to keep. Everything that was saved after the oldest of them is kept too.</summary>
+    /// <value>
+    /// Default 3; at least 1. Allow space for one more, and for up to 20 unscheduled full backups, which are taken after a gap in the changes.
+    /// </value>
     public int Keep { get; set; } = 3;
 
-    /// <summary>How long the target may make no progress before the backup is given up, and how long automatic compaction waits for one.</summary>
+    /// <summary>How long the target may make no progress before the backup fails. Automatic compaction waits this long for a backup.</summary>
     /// <value>Default 30 s; 10 ms to a year.</value>
     [ConfigurationKeyName(ConfiguredOptions.NoKey)]
     public TimeSpan Timeout { get; set; } = TimeSpan.FromSeconds(30);

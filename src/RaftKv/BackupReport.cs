@@ -2,22 +2,22 @@ using RaftKv.Backups;
 
 namespace RaftKv;
 
-/// <summary>What a place with backups holds, found by reading all of it.</summary>
+/// <summary>The result of verifying all files in a backup folder or target.</summary>
 public sealed class BackupReport
 {
     private BackupReport(IReadOnlyList<BackupRange> ranges, IReadOnlyList<string> defects) => (Ranges, Defects) = (ranges, defects);
 
-    /// <summary>What can be restored from the files that are sound, oldest first.</summary>
+    /// <summary>The revisions that can be restored from the intact files, oldest first.</summary>
     public IReadOnlyList<BackupRange> Ranges { get; }
 
-    /// <summary>A sentence for each file that is cut, damaged, or missing between others.</summary>
+    /// <summary>One message for each file that is truncated, damaged or missing.</summary>
     public IReadOnlyList<string> Defects { get; }
 
-    /// <summary>Reads every file and checks its sums. It waits for the target.</summary>
-    /// <param name="options">Only the place counts.</param>
-    /// <param name="progress">Hears how many files of how many are done; null for nobody.</param>
-    /// <param name="cancellationToken">Gives up.</param>
-    /// <exception cref="ArgumentException">The options name no place.</exception>
+    /// <summary>Reads every backup file and verifies its checksums. The call blocks until it is done.</summary>
+    /// <param name="options">The folder or target to verify. The other options are ignored.</param>
+    /// <param name="progress">Receives the number of files processed and the total number. May be null.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    /// <exception cref="ArgumentException">The options specify neither a folder nor a target.</exception>
     public static BackupReport Examine(RestoreOptions options, Action<long, long>? progress = null, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(options);

@@ -1,11 +1,11 @@
 namespace RaftKv;
 
-/// <summary>What a backup holds.</summary>
+/// <summary>The result of a backup.</summary>
 public sealed class BackupResult
 {
-    /// <summary>The newest revision in it.</summary>
+    /// <summary>The latest revision in the backup.</summary>
     public required long Revision { get; init; }
 
-    /// <summary>Its length in bytes.</summary>
+    /// <summary>The size of the backup, in bytes.</summary>
     public required long Bytes { get; init; }
 }

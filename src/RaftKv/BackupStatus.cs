@@ -2,28 +2,32 @@ using System.Globalization;
 
 namespace RaftKv;
 
-/// <summary>How the cluster's backups are, as one member knows it. All members learn it from the leader that saves them.</summary>
+/// <summary>The status of the cluster's backups, as known on one member. The leader saves the backups and reports to all members.</summary>
 public sealed class BackupStatus
 {
-    /// <summary>When the backups were last known to hold all that had been written; null if never. It moves on while nothing is written.</summary>
+    /// <summary>
+    /// The last time at which the backups were known to contain all writes, or null if there is none. It also advances while the store is idle.
+    /// </summary>
     public required DateTimeOffset? LastGood { get; init; }
 
-    /// <summary>The newest revision that could be restored then; 0 for none.</summary>
+    /// <summary>The latest revision that could be restored at <see cref="LastGood"/>, or 0 if there is none.</summary>
     public required long Revision { get; init; }
 
-    /// <summary>The time since <see cref="LastGood"/>; without one, since this member was opened.</summary>
+    /// <summary>The time since <see cref="LastGood"/>. If there is no backup yet, the time since this member was opened.</summary>
     public required TimeSpan Age { get; init; }
 
-    /// <summary>Whether <see cref="Age"/> exceeds three times <see cref="BackupOptions.Interval"/> and <see cref="BackupOptions.Timeout"/>.</summary>
+    /// <summary>
+    /// Whether <see cref="Age"/> exceeds three times <see cref="BackupOptions.Interval"/>, plus <see cref="BackupOptions.Timeout"/>.
+    /// </summary>
     public required bool IsOverdue { get; init; }
 
-    /// <summary>What went wrong; null once a later try was good.</summary>
+    /// <summary>Why the last backup failed, or null if it succeeded.</summary>
     public string? Failure { get; init; }
 
-    /// <summary>When that was.</summary>
+    /// <summary>When the last backup failed.</summary>
     public DateTimeOffset? FailedAt { get; init; }
 
-    /// <summary>The same in words.</summary>
+    /// <summary>Describes the status in a sentence.</summary>
     public override string ToString() => (LastGood is null
         ? "There is no backup yet."
         : string.Create(CultureInfo.InvariantCulture, $"The last good backup, of revision {Revision}, is {Age.TotalSeconds:F0} s old."))

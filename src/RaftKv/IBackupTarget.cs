@@ -1,30 +1,30 @@
 namespace RaftKv;
 
-/// <summary>A place for backups other than a folder, such as a bucket: named files that are written once.</summary>
+/// <summary>Stores backups somewhere other than a folder, such as a bucket. A target holds named files, and each file is written once.</summary>
 /// <remarks>
-/// Calls come from threads that may wait, several at a time. Any exception counts as a failure of that backup, which is tried again. Names have
-/// up to 128 ASCII letters, digits, dots and hyphens.
+/// Calls can be concurrent, and may block their thread. Any exception fails the current backup, which is retried later. A file name has up to 128
+/// ASCII letters, digits, dots and hyphens.
 /// </remarks>
 public interface IBackupTarget
 {
-    /// <summary>Stores a file durably, whole or not at all.</summary>
-    /// <param name="name">A name that was never used.</param>
-    /// <param name="content">To be read to its end; it cannot seek, and its length is not known.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <summary>Stores a file durably and atomically.</summary>
+    /// <param name="name">The file name. A name is never reused.</param>
+    /// <param name="content">The content, which must be read to its end. The stream is not seekable, and its length is unknown.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
     Task WriteAsync(string name, Stream content, CancellationToken cancellationToken);
 
-    /// <summary>Opens a file to be read from its beginning.</summary>
-    /// <param name="name">Its name.</param>
-    /// <param name="cancellationToken">Gives up.</param>
-    /// <exception cref="FileNotFoundException">There is none of that name.</exception>
+    /// <summary>Opens a file for reading.</summary>
+    /// <param name="name">The file name.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    /// <exception cref="FileNotFoundException">The file does not exist.</exception>
     Task<Stream> OpenAsync(string name, CancellationToken cancellationToken);
 
-    /// <summary>Lists the names of all files, in any order. Those that are no backups do no harm.</summary>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <summary>Lists the names of all files, in any order. Files that are not backups are ignored.</summary>
+    /// <param name="cancellationToken">Cancels the call.</param>
     Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken);
 
-    /// <summary>Deletes a file if there is one.</summary>
-    /// <param name="name">Its name.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <summary>Deletes a file, if it exists.</summary>
+    /// <param name="name">The file name.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
     Task DeleteAsync(string name, CancellationToken cancellationToken);
 }

@@ -12,11 +12,11 @@ using RaftKv.Storage.Wal;
 
 namespace RaftKv;
 
-/// <summary>How a store is set up. With <see cref="DataDirectory"/> alone it is the only member of its cluster.</summary>
+/// <summary>The settings of a store. If only <see cref="DataDirectory"/> is set, the store is a cluster with one member.</summary>
 /// <remarks>
-/// It can be bound from configuration (<c>configuration.GetSection("Store").Get&lt;KeyValueStoreOptions&gt;()</c>). Addresses are texts such
-/// as <c>127.0.0.1:7001</c> or <c>db1.example:7001</c>, and <see cref="Members"/> is a section with the members' numbers as keys. What cannot
-/// be read is named when the store is opened. The binder that is generated at compile time sets none of these options, for they are init-only.
+/// You can bind the options from configuration: <c>configuration.GetSection("Store").Get&lt;KeyValueStoreOptions&gt;()</c>. Write addresses as
+/// <c>127.0.0.1:7001</c> or <c>db1.example:7001</c>, and <see cref="Members"/> as a section whose keys are member IDs. Invalid values are reported
+/// when the store is opened. The source-generated configuration binder is not supported, because the properties are init-only.
 /// </remarks>
 public sealed class KeyValueStoreOptions
 {
@@ -69,10 +69,11 @@ public sealed class KeyValueStoreOptions
     /// <inheritdoc cref="RaftNodeOptions.MayFound"/>
     public bool MayFound { get; init; } = NodeDefaults.MayFound;
 
-    /// <summary>Every voting member with its address, this one included; the same on all members.</summary>
-    /// <value>Default empty: this member is the only one.</value>
+    /// <summary>The ID and address of every voter, including this member. Use the same list on all members.</summary>
+    /// <value>Default empty, for a cluster with one member.</value>
     /// <remarks>
-    /// They found the cluster; in a directory that is in use they are compared with those on record, as at <see cref="RaftNodeOptions.Members"/>.
+    /// These members bootstrap the cluster. On later starts, the list is compared with the recorded members; see
+    /// <see cref="RaftNodeOptions.Members"/>.
     /// </remarks>
     public IReadOnlyDictionary<NodeId, EndPoint> Members
     {
@@ -81,109 +82,114 @@ public sealed class KeyValueStoreOptions
         init => _members = value ?? _members;
     }
 
-    /// <summary>The unit of the protocol's time; elections start after ten of these without a word from the leader.</summary>
-    /// <value>Default 100 ms; 1 ms to 10 s. Too small: elections during pauses. Too large: slow fail-over.</value>
+    /// <summary>The protocol's unit of time. A follower starts an election after at least ten ticks without a heartbeat from the leader.</summary>
+    /// <value>Default 100 ms; 1 ms to 10 s. If it is too short, process pauses cause elections. If it is too long, failover is slow.</value>
     [ConfigurationKeyName(ConfiguredOptions.NoKey)]
     public TimeSpan TickInterval { get; init; } = NodeDefaults.TickInterval;
 
     /// <summary>
-    /// Units of <see cref="TickInterval"/> that this member waits beyond the others before it campaigns, so that others lead if any can.
+    /// The additional ticks that this member waits before it starts an election, so that other members are preferred as the leader.
     /// </summary>
-    /// <value>Default 0, which means no preference; up to 10,000; 20 for a member that should lead only if no other can.</value>
+    /// <value>Default 0, for no preference; at most 10,000. Use 20 for a member that should be the leader only if no other member can.</value>
     public int ElectionDelayTicks { get; init; }
 
-    /// <summary>How long one request may take before it fails. What fails in passing, busy or without a leader, is tried again until then.</summary>
-    /// <value>Default 5 s. Too small: writes end as <see cref="WriteOutcome.Unknown"/> during a fail-over.</value>
+    /// <summary>How long a request may take. Transient failures, such as a busy member or a missing leader, are retried until then.</summary>
+    /// <value>Default 5 s. If it is too short, writes fail with <see cref="WriteOutcome.Unknown"/> during a failover.</value>
     [ConfigurationKeyName(ConfiguredOptions.NoKey)]
     public TimeSpan RequestTimeout { get; init; } = NodeDefaults.RequestTimeout;
 
-    /// <summary>The longest key that may be written.</summary>
+    /// <summary>The maximum key size.</summary>
     /// <value>Bytes; default 32 KiB; 1 to 32 KiB.</value>
     public int KeyBytesMax { get; init; } = KeyBytesLimit;
 
-    /// <summary>The largest request, encoded: its keys, its values and a few bytes for each operation.</summary>
-    /// <value>Bytes; default 1.5 MiB; 1 KiB to 16 MiB. Larger requests hold up the smaller ones behind them.</value>
+    /// <summary>The maximum encoded size of a request: its keys, its values and a few bytes per operation.</summary>
+    /// <value>Bytes; default 1.5 MiB; 1 KiB to 16 MiB. A large request delays the requests behind it.</value>
     public int RequestBytesMax { get; init; } = NodeDefaults.PayloadBytesMax;
 
-    /// <summary>Most comparisons, or operations in one branch, of a transaction together with those it is nested in.</summary>
+    /// <summary>
+    /// The maximum number of conditions in a transaction, and of operations in one branch. Enclosing transactions count toward the limit.
+    /// </summary>
     /// <value>Default 128, as in etcd; 1 to 10,000.</value>
     public int TransactionOperationsMax { get; init; } = 128;
 
     /// <summary>
-    /// How much memory the member may hold in all. <see cref="MemoryBytesMax"/>, <see cref="CacheBytes"/> and <see cref="WatchCacheBytes"/> shrink to
-    /// fit it while they are at their defaults; the rest is for large requests and answers. <see cref="KeyValueStore.Memory"/> shows the parts.
+    /// The total memory that the member may use. <see cref="MemoryBytesMax"/>, <see cref="CacheBytes"/> and <see cref="WatchCacheBytes"/> shrink to
+    /// fit, unless you set them. The rest is for large requests and responses. <see cref="KeyValueStore.Memory"/> shows the split.
     /// </summary>
     /// <value>
-    /// Bytes; at least 64 MiB. Default 0: half of what the runtime may use, which in a container is three quarters of its limit. The other half is
-    /// for garbage, the runtime and the application. Set it if the application needs more, or has several stores.
+    /// Bytes; at least 64 MiB. Default 0, for half of the memory that is available to the runtime. In a container, three quarters of its limit are
+    /// available to the runtime. Set a budget if your application needs more than the other half, or has several stores.
     /// </value>
     public long MemoryBudgetBytes { get; init; }
 
-    /// <summary>How much may be held in memory for requests, messages and log entries; beyond it requests are refused as busy.</summary>
+    /// <summary>The maximum memory for requests, messages and log entries. Beyond it, requests are rejected as busy.</summary>
     /// <value>
-    /// Bytes; default 256 MiB; at least sixteen times <see cref="RequestBytesMax"/> and a mebibyte, and six times for each other member.
-    /// Beside it come <see cref="CacheBytes"/> and the runtime's own. See <see cref="RaftNodeOptions.MemoryBytesMax"/>.
+    /// Bytes; default 256 MiB. It must be at least 16 times the sum of <see cref="RequestBytesMax"/> and 1 MiB, and at least 6 times that sum for
+    /// each other member. It does not include <see cref="CacheBytes"/>. See <see cref="RaftNodeOptions.MemoryBytesMax"/>.
     /// </value>
     public long MemoryBytesMax { get; init; } = NodeDefaults.MemoryBytesMax;
 
-    /// <summary>Memory for pages of the store.</summary>
-    /// <value>Bytes; default 64 MiB; at least 1 MiB. Too small: reads go to the disk.</value>
+    /// <summary>The size of the store's page cache.</summary>
+    /// <value>Bytes; default 64 MiB; at least 1 MiB. If it is too small, reads go to the disk.</value>
     public long CacheBytes { get; init; } = CacheBytesDefault;
 
-    /// <summary>Memory for the newest changes, from which watches are served together.</summary>
-    /// <value>Bytes; default 8 MiB; 0 or more. Too small: watches that come a little late each read the history for themselves.</value>
+    /// <summary>The size of the cache of recent changes, which all watches share.</summary>
+    /// <value>Bytes; default 8 MiB; 0 or more. If it is too small, each watch that lags slightly reads the history separately.</value>
     public long WatchCacheBytes { get; init; } = WatchCacheBytesDefault;
 
-    /// <summary>How much is applied before the store writes a checkpoint of itself.</summary>
+    /// <summary>How much data is applied between two checkpoints of the store.</summary>
     /// <value>
-    /// Bytes of commands, and a quarter of the pages that a restart would have to read to apply them again; default 64 MiB; at least 64 KiB.
-    /// Too small: more writing. Too large: slower restarts, more log.
+    /// Bytes; default 64 MiB; at least 64 KiB. It counts the commands, plus a quarter of the pages that a restart would read to replay them. A
+    /// smaller value causes more disk writes. A larger value causes slower restarts and a longer log.
     /// </value>
     public long CheckpointBytes { get; init; } = 64L * 1024 * 1024;
 
     /// <summary>
-    /// How large the store may become, history included. When seven eighths are used, puts and grants of leases are refused with
-    /// <see cref="RaftKvError.NoSpace"/> until keys were deleted and the history compacted; the last eighth is kept for that.
+    /// The store's quota, including its history. At seven eighths of the quota, puts and new leases fail with <see cref="RaftKvError.NoSpace"/> until
+    /// you delete keys and compact the history. The last eighth is reserved for that cleanup.
     /// </summary>
     /// <value>
-    /// Bytes of the store's file that are in use; default 0: as large as the disk allows; else at least 1 MiB. Set it alike on all members. What is
-    /// under way when it is reached is stored yet, and the file may be larger for a while by what was written since the last checkpoint.
+    /// Bytes in use in the store's file. Default 0, for no quota; otherwise at least 1 MiB. Use the same value on all members. Writes that are in
+    /// flight when the limit is reached still succeed. The file can be larger temporarily, by the data written since the last checkpoint.
     /// </value>
     public long StoreBytesMax { get; init; }
 
-    /// <summary>
-    /// Whether alarms that the leader raises stay until somebody ends them with <see cref="Housekeeping.StoreAlarms.EndAsync"/>, for operators who
-    /// want to look first.
-    /// </summary>
-    /// <value>Default false: they end by themselves when their cause has gone.</value>
+    /// <summary>Whether the leader's alarms stay active until an operator clears them with <see cref="Housekeeping.StoreAlarms.EndAsync"/>.</summary>
+    /// <value>Default false: an alarm is cleared automatically when its cause is gone.</value>
     public bool AlarmsStay { get; init; }
 
     /// <summary>
-    /// Whether <c>raftkv</c> may operate this member on its port for members. It has to show <see cref="SharedSecret"/> or a certificate of the
-    /// cluster, and may then read and change everything. Without either nobody is let in.
+    /// Whether <c>raftkv</c> can administer this member through its peer port. The tool must present <see cref="SharedSecret"/> or a certificate of
+    /// the cluster, and then has full access. If neither is configured, the tool cannot connect.
     /// </summary>
     /// <value>Default true.</value>
     public bool ServesOperators { get; init; } = true;
 
-    /// <summary>How many revisions of history are kept. The leader gives up older ones by itself; reads and watches from there are refused.</summary>
-    /// <value>Default 0: all. Up to an eighth more are there at times. With <see cref="HistoryTimeMax"/> whatever gives up more counts.</value>
+    /// <summary>The number of revisions to keep in the history. The leader compacts older revisions automatically.</summary>
+    /// <value>
+    /// Default 0, for no limit. Up to one eighth more are kept temporarily. If <see cref="HistoryTimeMax"/> is also set, the stricter limit applies.
+    /// </value>
     public long HistoryRevisionsMax { get; init; }
 
-    /// <summary>How long history is kept. The leader gives up older revisions by itself; reads and watches from there are refused.</summary>
-    /// <value>Default 0: for ever; else at least a second. Some are kept a sixteenth longer, or longer still after members were restarted.</value>
+    /// <summary>How long to keep the history. The leader compacts older revisions automatically.</summary>
+    /// <value>
+    /// Default 0, for no limit; otherwise at least one second. A revision may be kept one sixteenth longer, or more after members restart.
+    /// </value>
     [ConfigurationKeyName(ConfiguredOptions.NoKey)]
     public TimeSpan HistoryTimeMax { get; init; }
 
-    /// <summary>The least time between two compactions for <see cref="HistoryRevisionsMax"/> or <see cref="HistoryTimeMax"/>.</summary>
-    /// <value>Default 0: as soon as one is due. With more, a watch that was away for a moment goes on after a burst of writes too.</value>
+    /// <summary>The minimum time between two compactions for <see cref="HistoryRevisionsMax"/> or <see cref="HistoryTimeMax"/>.</summary>
+    /// <value>
+    /// Default 0, which compacts as soon as a limit is exceeded. An interval lets a briefly disconnected watch resume after a burst of writes.
+    /// </value>
     [ConfigurationKeyName(ConfiguredOptions.NoKey)]
     public TimeSpan CompactionInterval { get; init; }
 
-    /// <summary>How much space the history may take. The leader gives up the oldest revisions; reads and watches from there are refused.</summary>
+    /// <summary>The maximum size of the history. The leader compacts the oldest revisions automatically.</summary>
     /// <value>
-    /// Bytes; 0 for no bound, else at least 1 MiB. Default null: 256 MiB in a cluster that was founded by <see cref="Peers"/>, and in a store
-    /// without other bounds that got a replicated object while it had less than 64 MiB; none in any other. What is written in two
-    /// seconds may come on top.
+    /// Bytes; 0 for no limit, otherwise at least 1 MiB. The history can exceed it by about two seconds of writes. Default null, which means 256 MiB
+    /// in a cluster that was bootstrapped with <see cref="Peers"/>. It also means 256 MiB if the store has no other retention and was smaller than 64
+    /// MiB when it got its first replicated object. Otherwise null means no limit.
     /// </value>
     public long? HistoryBytesMax { get; init; }
 
@@ -191,15 +197,17 @@ public sealed class KeyValueStoreOptions
     [ConfigurationKeyName(ConfiguredOptions.NoKey)]
     public TimeSpan StopTimeout { get; init; } = NodeDefaults.StopTimeout;
 
-    /// <summary>Whether this member founds nothing but waits until a cluster that exists adds it (<see cref="KeyValueStore.Members"/>).</summary>
-    /// <value>Default false. Needs an address to listen on.</value>
+    /// <summary>
+    /// Whether this member waits to be added to an existing cluster (<see cref="KeyValueStore.Members"/>) instead of bootstrapping one.
+    /// </summary>
+    /// <value>Default false. It requires an address to listen on.</value>
     public bool JoinsExisting { get; init; }
 
     /// <summary>
-    /// A member of a cluster that exists, any one of them, through which this member asks to be added; it goes on asking until it is.
-    /// Implies <see cref="JoinsExisting"/>.
+    /// The address of any member of an existing cluster. This member asks it to be added, and retries until it succeeds. Implies
+    /// <see cref="JoinsExisting"/>.
     /// </summary>
-    /// <value>Default null. In the directory of a member that was added before it changes nothing, so that it can stay.</value>
+    /// <value>Default null. It is ignored after the member has joined, so you can leave it set.</value>
     public EndPoint? JoinThrough { get; init; }
 
     /// <inheritdoc cref="RaftNodeOptions.Address"/>
@@ -220,7 +228,7 @@ public sealed class KeyValueStoreOptions
     /// <inheritdoc cref="RaftNodeOptions.AlternativeAddresses"/>
     public Func<EndPoint, IEnumerable<EndPoint>>? AlternativeAddresses { get; init; }
 
-    /// <summary>How much of the log is kept for members that lag; one further behind gets a copy of the store instead.</summary>
+    /// <summary>How much of the log is kept for lagging members. A member that is further behind receives a snapshot instead.</summary>
     /// <value>Bytes; default 256 MiB; 0 or more.</value>
     public long LogBytesKeptMax { get; init; } = NodeDefaults.LogBytesKeptMax;
 
@@ -244,38 +252,38 @@ public sealed class KeyValueStoreOptions
     [ConfigurationKeyName(ConfiguredOptions.NoKey)]
     public TimeSpan RemoveMemberAfter { get; init; } = NodeDefaults.RemoveMemberAfter;
 
-    /// <summary>
-    /// How often the members compare a slice of their stores, of a few megabytes; one whose store differs from that of the majority is rebuilt.
-    /// </summary>
-    /// <value>Default 5 s; 0 for never, up to one day. Too large: it takes longer until the whole store was compared.</value>
+    /// <summary>How often the members compare a few megabytes of their stores. A member whose store differs from the majority's is rebuilt.</summary>
+    /// <value>Default 5 s; 0 to disable; at most one day. With a longer interval, it takes longer to compare the whole store.</value>
     [ConfigurationKeyName(ConfiguredOptions.NoKey)]
     public TimeSpan AttestationInterval { get; init; } = NodeDefaults.AttestationInterval;
 
-    /// <summary>Has the leader save full backups and the changes between them, to a folder or another target.</summary>
-    /// <value>Default null: none. <see cref="KeyValueStore.BackupStatus"/> tells how they are.</value>
+    /// <summary>Enables automatic backups. The leader saves full backups, and the changes between them, to a folder or another target.</summary>
+    /// <value>Default null, for no backups. <see cref="KeyValueStore.BackupStatus"/> reports their status.</value>
     public BackupOptions? Backup { get; init; }
 
-    /// <summary>Has a new cluster begin with a state that <see cref="Backup"/> saved. Set it alike on all members.</summary>
-    /// <value>Default null: a new cluster begins empty. In a cluster that has ever held a key it changes nothing, so that it can stay.</value>
-    /// <remarks>A member with an empty store is open only once it has its cluster's state. It fails to open if it leads and cannot restore.</remarks>
+    /// <summary>Restores a state that <see cref="Backup"/> saved when a new cluster is bootstrapped. Use the same settings on all members.</summary>
+    /// <value>Default null: a new cluster starts empty. A cluster that has ever held a key ignores it, so you can leave it set.</value>
+    /// <remarks>
+    /// A member with an empty store does not open until it has the cluster's state. If it is the leader and cannot restore, opening fails.
+    /// </remarks>
     public RestoreOptions? Restore { get; init; }
 
-    /// <summary>Where time comes from.</summary>
+    /// <summary>The source of time.</summary>
     /// <value>
-    /// Default <see cref="TimeProvider.System"/>. A store that is alone, without an address, takes only the time of leases and the age of its history
-    /// from it, and so works while it stands still.
+    /// Default <see cref="TimeProvider.System"/>. A single member without an address uses it only for leases and for the age of the history, so it
+    /// also works with a stopped fake clock.
     /// </value>
     public TimeProvider TimeProvider { get; init; } = NodeDefaults.TimeProvider;
 
     /// <summary>
-    /// The clock by which leases end, and with them locks and other holds. For tests: advancing it ends them, while elections and the deadlines of
-    /// requests go on by <see cref="TimeProvider"/>. All members of a cluster get the same one.
+    /// The clock for leases and locks, for use in tests. Advancing it expires leases, while Raft elections and request timeouts still use
+    /// <see cref="TimeProvider"/>. Give all members of a cluster the same instance.
     /// </summary>
-    /// <value>Default null: <see cref="TimeProvider"/>.</value>
+    /// <value>Default null, which uses <see cref="TimeProvider"/>.</value>
     public TimeProvider? LeaseTimeProvider { get; init; }
 
-    /// <summary>Where log messages go.</summary>
-    /// <value>Default null: nowhere.</value>
+    /// <summary>The factory for the store's loggers.</summary>
+    /// <value>Default null, for no logging.</value>
     public ILoggerFactory? LoggerFactory { get; init; }
 
     /// <summary><see cref="NodeId"/> in a configuration. Not for programs.</summary>
@@ -437,8 +445,8 @@ public sealed class KeyValueStoreOptions
         LoggerFactory = LoggerFactory,
     };
 
-    /// <summary>Looks for mistakes, as opening a store does first; nothing is touched.</summary>
-    /// <returns>One sentence for each mistake, with the names of the options; empty when there is none.</returns>
+    /// <summary>Validates the options without opening the store.</summary>
+    /// <returns>One message for each error, with the names of the options. The list is empty if the options are valid.</returns>
     public IReadOnlyList<string> FindMistakes() => [.. Mistakes(), .. ForNode().FindMistakes()];
 
     /// <summary>One sentence for each mistake among the options that the façade adds; the node checks its own.</summary>

@@ -3,29 +3,31 @@ using Microsoft.Extensions.Configuration;
 
 namespace RaftKv;
 
-/// <summary>Which state of the backups that <see cref="BackupOptions"/> saved is restored. By default it is the newest.</summary>
+/// <summary>Selects the state to restore from the backups that <see cref="BackupOptions"/> saved. The default is the latest state.</summary>
 public sealed record RestoreOptions
 {
     // A string, because records compare their fields.
     private string? _unreadable;
 
-    /// <summary>The folder with the backups; it is only read. Or set <see cref="Target"/>.</summary>
+    /// <summary>The backup folder, which is not modified. Set either this or <see cref="Target"/>.</summary>
     public string? Folder { get; set; }
 
-    /// <summary>Another place, in place of <see cref="Folder"/>.</summary>
+    /// <summary>A backup target to use instead of <see cref="Folder"/>.</summary>
     public IBackupTarget? Target { get; set; }
 
-    /// <summary>The last revision that is restored.</summary>
-    /// <value>Default 0: the newest.</value>
+    /// <summary>The revision to restore.</summary>
+    /// <value>Default 0, for the latest revision.</value>
     public long Revision { get; set; }
 
     /// <summary>Restores the last state that was saved at or before this time, by the clock of the member that saved it.</summary>
-    /// <value>Default null: the newest.</value>
+    /// <value>Default null, for the latest state.</value>
     [ConfigurationKeyName(ConfiguredOptions.NoKey)]
     public DateTimeOffset? Time { get; set; }
 
-    /// <summary>Whose backups are meant, where several clusters wrote to one place: the 16 digits that their names begin with.</summary>
-    /// <value>Default null: there must be no doubt.</value>
+    /// <summary>
+    /// Selects a cluster if several have saved backups to the same folder or target. It is the 16 digits at the start of the file names.
+    /// </summary>
+    /// <value>Default null. The restore then fails if the choice is ambiguous.</value>
     public string? History { get; set; }
 
     /// <summary><see cref="Time"/> in a configuration. Not for programs.</summary>
@@ -50,6 +52,6 @@ public sealed record RestoreOptions
         if (Revision < 0)
             yield return $"Restore:Revision is {Revision}, but must be 0 or more.";
         if (Revision != 0 && Time is not null)
-            yield return "Restore:Revision and Restore:Time are both set, but only one can count.";
+            yield return "Restore:Revision and Restore:Time are both set. Set only one of them.";
     }
 }

@@ -4,8 +4,10 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv;
 
-/// <summary>One state among the backups that <see cref="BackupOptions"/> saved, from which the directories of a new cluster are made.</summary>
-/// <remarks>Its calls wait for disks and the target. <see cref="KeyValueStoreOptions.Restore"/> does the same when a cluster is founded.</remarks>
+/// <summary>A state in the backups that <see cref="BackupOptions"/> saved. Use it to create the data directories of a new cluster.</summary>
+/// <remarks>
+/// The methods block on the disk and the target. To restore automatically during bootstrap, use <see cref="KeyValueStoreOptions.Restore"/>.
+/// </remarks>
 public sealed class RestorePoint
 {
     private readonly BackupPlace _place;
@@ -13,10 +15,10 @@ public sealed class RestorePoint
 
     private RestorePoint(BackupPlace place, RestorePlan plan) => (_place, _plan) = (place, plan);
 
-    /// <summary>The last revision in it.</summary>
+    /// <summary>The revision of the state.</summary>
     public long Revision => _plan.Revision;
 
-    /// <summary>When the file that holds it was saved.</summary>
+    /// <summary>When the file with this revision was saved.</summary>
     public DateTimeOffset Time => _plan.Last.Time;
 
     /// <inheritdoc cref="BackupRange.History"/>
@@ -25,9 +27,9 @@ public sealed class RestorePoint
     /// <summary>The file that holds it.</summary>
     internal BackupName File => _plan.Last;
 
-    /// <summary>Chooses a state by the names of the files.</summary>
-    /// <param name="options">Which one.</param>
-    /// <param name="cancellationToken">Gives up this, and what is done with the result.</param>
+    /// <summary>Finds a state by the names of the backup files.</summary>
+    /// <param name="options">The state to find.</param>
+    /// <param name="cancellationToken">Cancels this call, and later calls on the result.</param>
     /// <exception cref="RaftKvException">There is no such state, or the request is ambiguous. The message lists the alternatives.</exception>
     public static RestorePoint Find(RestoreOptions options, CancellationToken cancellationToken = default) =>
         Find(options, TimeProvider.System.GetUtcNow(), cancellationToken);
@@ -42,20 +44,20 @@ public sealed class RestorePoint
     }
 
     /// <summary>
-    /// Makes the directory of one member, as <see cref="StoreRecovery.Restore"/> does. Make all members from this one object: one that is found
-    /// later may be another state.
+    /// Creates the data directory of one member, like <see cref="StoreRecovery.Restore"/>. Use the same instance for all members, because a later
+    /// search may find a different state.
     /// </summary>
-    /// <param name="options">How the member will be opened; the directory must be empty.</param>
+    /// <param name="options">The options that the member will be opened with. Its directory must be empty.</param>
     /// <param name="revisionBump">
-    /// How far the revision is raised above the newest one in any of the cluster's backups. 0 keeps <see cref="Revision"/> and the history: only for
-    /// a cluster whose clients have all forgotten what they saw.
+    /// How far to raise the revision above the latest one in any of the cluster's backups. 0 keeps <see cref="Revision"/> and the history, which is
+    /// safe only if no client remembers a revision.
     /// </param>
-    /// <param name="progress">Hears how many files of how many are done; null for nobody.</param>
-    /// <returns>The revision with which the member begins.</returns>
+    /// <param name="progress">Receives the number of files processed and the total number. May be null.</param>
+    /// <returns>The revision at which the member starts.</returns>
     /// <exception cref="RaftKvException">
-    /// <see cref="RaftKvError.Storage"/>: a file is truncated or damaged, or the revision cannot be restored exactly. The message names a state that
-    /// can be restored, and what was written to the directory is removed.
-    /// <see cref="RaftKvError.WrongDirectory"/>: the directory is not empty; it was left alone.
+    /// With <see cref="RaftKvError.Storage"/>, a file is truncated or damaged, or the revision cannot be restored exactly. The message suggests a
+    /// state that can be restored, and the partial result is removed. With <see cref="RaftKvError.WrongDirectory"/>, the directory is not empty, and
+    /// is unchanged.
     /// </exception>
     public long Restore(KeyValueStoreOptions options, long revisionBump = StoreRecovery.RevisionBump, Action<long, long>? progress = null)
     {

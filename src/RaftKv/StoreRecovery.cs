@@ -7,10 +7,10 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv;
 
-/// <summary>What is done to the directories of a store's members that do not run, when a cluster has lost more than it survives.</summary>
+/// <summary>Disaster recovery for a cluster that has permanently lost its quorum. The methods work on the directories of stopped members.</summary>
 public static class StoreRecovery
 {
-    /// <summary>How far <see cref="Restore"/> raises the revision unless told otherwise: more than any store writes after a backup.</summary>
+    /// <summary>The default revision increase of <see cref="Restore"/>. It is chosen to exceed the number of writes after any backup.</summary>
     public const long RevisionBump = 1_000_000_000;
 
     private const int PieceBytes = 1024 * 1024;
@@ -22,24 +22,24 @@ public static class StoreRecovery
     private static ReadOnlySpan<byte> EtcdMagic => [0xED, 0xDA, 0x0C, 0xED];
 
     /// <summary>
-    /// Makes one survivor a cluster of its own under a new name, with all that it has:
+    /// Turns a surviving member into a new single-member cluster with all of its data. See
     /// <see cref="ClusterRecovery.ForceNewCluster(string, string, Func{GroupId, IStorageDirectory, LogPosition}?)"/>.
     /// </summary>
     /// <param name="dataDirectory">The member's directory.</param>
-    /// <param name="newClusterId">The new cluster's name, another one than before.</param>
-    /// <returns>What was found and what it has become.</returns>
-    /// <exception cref="RaftKvException">Nothing was changed; the message says why.</exception>
+    /// <param name="newClusterId">The name of the new cluster. It must differ from the old name.</param>
+    /// <returns>A description of the old and the new cluster.</returns>
+    /// <exception cref="RaftKvException">The directory is unchanged. The message gives the reason.</exception>
     public static ForcedCluster ForceNewCluster(string dataDirectory, string newClusterId) =>
         ClusterRecovery.ForceNewCluster(dataDirectory, newClusterId, Applied);
 
-    /// <summary>The same for a directory given as an object, which the caller keeps.</summary>
+    /// <summary>Turns the surviving member in a storage directory into a new single-member cluster. The caller disposes the directory.</summary>
     /// <inheritdoc cref="ForceNewCluster(string, string)"/>
     public static ForcedCluster ForceNewCluster(IStorageDirectory storage, string newClusterId) =>
         ClusterRecovery.ForceNewCluster(storage, newClusterId, Applied);
 
-    /// <summary>The same for the member that some options open, wherever they say that its log is.</summary>
-    /// <param name="options">Only the places of data and log are looked at.</param>
-    /// <param name="newClusterId">The new cluster's name, another one than before.</param>
+    /// <summary>Turns a surviving member into a new single-member cluster. Use this overload if the member has a separate log directory.</summary>
+    /// <param name="options">The member's options. Only the locations of the data and the log are used.</param>
+    /// <param name="newClusterId">The name of the new cluster. It must differ from the old name.</param>
     /// <inheritdoc cref="ForceNewCluster(string, string)"/>
     public static ForcedCluster ForceNewCluster(KeyValueStoreOptions options, string newClusterId)
     {
@@ -48,27 +48,26 @@ public static class StoreRecovery
     }
 
     /// <summary>
-    /// Makes the directory of one member of a new cluster from a backup (<see cref="KeyValueStore.BackupAsync"/>). Every member of the new
-    /// cluster, however many they are, is made so from the same backup; then each is opened with the same options.
+    /// Restores a backup from <see cref="KeyValueStore.BackupAsync"/> into the directory of one member of a new cluster. Call it for every member
+    /// with the same backup, and then open each member with the options that you passed.
     /// </summary>
     /// <param name="options">
-    /// How the member will be opened. <see cref="KeyValueStoreOptions.ClusterId"/> must be a new name where members of the old cluster may
-    /// still run; the directory must be empty.
+    /// The options that the member will be opened with. Its directory must be empty. If members of the old cluster may still be running, use a new
+    /// <see cref="KeyValueStoreOptions.ClusterId"/>.
     /// </param>
     /// <param name="backup">The backup, read to its end.</param>
     /// <param name="revisionBump">
-    /// How far the revision is raised above the backup's, the same for all members; default <see cref="RevisionBump"/>. The history up to
-    /// there counts as compacted, so that a client that had seen a revision which the backup lacks is told so
-    /// (<see cref="CompactedException"/>) and never sees its number again for something else. 0 leaves revisions and history as they are in
-    /// the backup: only for a cluster whose clients have all forgotten what they saw. In etcd's terms it is <c>--bump-revision</c> with
-    /// <c>--mark-compacted</c>.
+    /// How far to raise the revision above the backup's. Use the same value for all members; the default is <see cref="RevisionBump"/>. Earlier
+    /// revisions count as compacted, so a client that saw a revision after the backup gets a <see cref="CompactedException"/> instead of different
+    /// data. 0 keeps the backup's revision and history, which is safe only if no client remembers a revision. This corresponds to etcd's
+    /// <c>--bump-revision</c> with <c>--mark-compacted</c>.
     /// </param>
-    /// <returns>The newest revision, with which the member begins.</returns>
-    /// <remarks>A call that was interrupted may be repeated; a member can be opened only after one that returned.</remarks>
+    /// <returns>The revision at which the member starts.</returns>
+    /// <remarks>If the call is interrupted, repeat it. The member cannot be opened until a call has completed.</remarks>
     /// <exception cref="RaftKvException">
-    /// <see cref="RaftKvError.WrongDirectory"/>: the directory is not empty; it was left alone. <see cref="RaftKvError.Storage"/>: the backup
-    /// is damaged, incomplete, or a snapshot in the form of etcd.
-    /// <see cref="RaftKvError.DirectoryLocked"/>, <see cref="RaftKvError.InvalidOptions"/>: as the message says.
+    /// With <see cref="RaftKvError.WrongDirectory"/>, the directory is not empty, and is unchanged. With <see cref="RaftKvError.Storage"/>, the
+    /// backup is damaged, incomplete, or an etcd snapshot. Other errors are <see cref="RaftKvError.DirectoryLocked"/> and
+    /// <see cref="RaftKvError.InvalidOptions"/>.
     /// </exception>
     public static long Restore(KeyValueStoreOptions options, Stream backup, long revisionBump = RevisionBump)
     {
@@ -88,22 +87,22 @@ public static class StoreRecovery
     }
 
     /// <summary>
-    /// Makes the directory of one member of a cluster that was kept by another system of the same data model and the same protocol. Each member is
-    /// made so from what it had there itself, and all of them go on in place of that cluster.
+    /// Creates a member's directory from the data of another Raft-based system with the same data model, such as etcd. Convert each member from its
+    /// own data. Together, the converted members replace the old cluster.
     /// </summary>
-    /// <param name="options">How the member will be opened; the directory must be empty.</param>
-    /// <param name="learners">Those of <see cref="KeyValueStoreOptions.Members"/> that have no vote; mostly none.</param>
+    /// <param name="options">The options that the member will be opened with. Its directory must be empty.</param>
+    /// <param name="learners">The entries of <see cref="KeyValueStoreOptions.Members"/> that are learners. Usually empty.</param>
     /// <param name="fill">
-    /// Loads what the member had, up to <see cref="StoreLoad.BeginUndecided"/>, and then the entries that may not be committed. Returns the last
-    /// entry before those, and the last term in which the member was.
+    /// Loads the member's committed data, calls <see cref="StoreLoad.BeginUndecided"/>, and then loads the entries that might not be committed. It
+    /// returns the position of the last committed entry and the member's last term.
     /// </param>
     /// <remarks>
-    /// A call that was interrupted may be repeated; a member can be opened only after one that returned. What was acknowledged is there once a
-    /// majority of the members runs: whoever has most of it is elected.
+    /// If the call is interrupted, repeat it. The member cannot be opened until a call has completed. All acknowledged writes are available as soon
+    /// as a quorum of the members is running.
     /// </remarks>
     /// <exception cref="RaftKvException">
-    /// <see cref="RaftKvError.WrongDirectory"/>: the directory is not empty; it was left alone. <see cref="RaftKvError.Storage"/>: there is no
-    /// room, or the disk failed. <see cref="RaftKvError.DirectoryLocked"/>, <see cref="RaftKvError.InvalidOptions"/>: as the message says.
+    /// With <see cref="RaftKvError.WrongDirectory"/>, the directory is not empty, and is unchanged. With <see cref="RaftKvError.Storage"/>, the disk
+    /// is full or has failed. Other errors are <see cref="RaftKvError.DirectoryLocked"/> and <see cref="RaftKvError.InvalidOptions"/>.
     /// </exception>
     public static void Found(
         KeyValueStoreOptions options, IReadOnlyCollection<NodeId> learners, Func<StoreLoad, (LogPosition Known, Term Term)> fill)
@@ -137,8 +136,9 @@ public static class StoreRecovery
             if (offset == 0 && piece.AsSpan(EtcdMagicAt).StartsWith(EtcdMagic))
             {
                 throw new RaftKvException(
-                    "This is a snapshot in etcd's form, as raftkv snapshot save and etcdctl write it, and no backup of BackupAsync. Restore it with "
-                        + "raftkv snapshot restore FILE --embedded, or with EtcdTakeover.Restore of RaftKv.Etcd.", WriteOutcome.NotApplied)
+                    "This is a snapshot in etcd's format (from raftkv snapshot save or etcdctl), not a backup from BackupAsync. "
+                    + "Restore it with raftkv snapshot restore FILE --embedded, or with EtcdTakeover.Restore of RaftKv.Etcd.",
+                    WriteOutcome.NotApplied)
                 { Error = RaftKvError.Storage };
             }
             copy.Write(offset, piece.AsSpan(0, read));

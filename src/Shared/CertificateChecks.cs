@@ -24,7 +24,7 @@ internal static class CertificateChecks
         if (chain.Count > 0 && _unusableKeys.TryGetValue(chain[0].PublicKey.Oid.Value ?? "", out string? kind))
         {
             throw new CryptographicException(
-                $"{certificatePath} has an {kind} key, with which .NET cannot secure connections; issue it anew with an ECDSA or RSA key");
+                $"{certificatePath} has an {kind} key, which .NET does not support for TLS; reissue the certificate with an ECDSA or RSA key");
         }
         try
         {
@@ -88,7 +88,7 @@ internal static class CertificateChecks
     public static string? Distrust(X509Certificate? certificate, X509Chain? chain, SslPolicyErrors errors)
     {
         if (errors.HasFlag(SslPolicyErrors.RemoteCertificateNotAvailable) || certificate is not X509Certificate2 shown)
-            return "it showed no certificate";
+            return "it presented no certificate";
         if (!errors.HasFlag(SslPolicyErrors.RemoteCertificateChainErrors))
             return null;
         X509ChainStatusFlags found = chain is null ? X509ChainStatusFlags.PartialChain : Flaws(chain);
@@ -125,9 +125,9 @@ internal static class CertificateChecks
             return "its certificate does not lead to a trusted root";
         if (found.HasFlag(X509ChainStatusFlags.NotTimeValid))
         {
-            return "its certificate, or one that it leads to, is not valid now; its own is from "
-                + $"{shown.NotBefore.ToUniversalTime():u} to {shown.NotAfter.ToUniversalTime():u}";
+            return "its certificate, or one in its chain, is not valid now; "
+                + $"its own is valid from {shown.NotBefore.ToUniversalTime():u} to {shown.NotAfter.ToUniversalTime():u}";
         }
-        return $"its certificate is not good: {found}";
+        return $"its certificate is invalid: {found}";
     }
 }

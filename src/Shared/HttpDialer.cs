@@ -35,7 +35,7 @@ internal sealed class HttpDialer(string clusterId)
             _known[address] = way;
             return opened;
         }
-        throw new IOException("its port answers neither HTTP nor HTTPS, or asks for a client certificate");
+        throw new IOException("its port responds to neither HTTP nor HTTPS, or requires a client certificate");
     }
 
     // Null when the port does not speak this way. Each stream has a socket of its own, so that a dead one is never used again.
@@ -120,7 +120,7 @@ internal sealed class HttpDialer(string clusterId)
 
     private static string Describe(HttpStatusCode status) => status == HttpStatusCode.ServiceUnavailable
         ? "its application runs, but its store has stopped"
-        : $"its port answers {HttpTunnel.Path} with HTTP status {(int)status}: the application there must call UseHttpPort";
+        : $"its port responds to {HttpTunnel.Path} with HTTP status {(int)status}: that application must call UseHttpPort";
 
     private sealed record Way(string Scheme, Version Version);
 }

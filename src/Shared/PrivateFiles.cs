@@ -83,6 +83,6 @@ internal static class PrivateFiles
     private static void Require(int error, string path)
     {
         if (error != 0)
-            throw new IOException($"Flushing {path} failed, what it holds is unknown: {Marshal.GetPInvokeErrorMessage(error)}.", error);
+            throw new IOException($"Flushing {path} failed, so its content on disk is unknown: {Marshal.GetPInvokeErrorMessage(error)}.", error);
     }
 }

@@ -87,7 +87,7 @@ internal abstract class Reply<T> : IValueTaskSource<T>, IValueTaskSource
         (_next, _state) = (continuation, state);
         int before = Interlocked.CompareExchange(ref _phase, Awaited, Open);
         if (before == Awaited)
-            throw new InvalidOperationException("A value task was awaited twice at a time.");
+            throw new InvalidOperationException("A ValueTask was awaited twice concurrently. Await it once, or call AsTask.");
         if (before == Over)
             Schedule(isPlaceForAnybody: false);
     }

@@ -131,7 +131,7 @@ public sealed class FailureTests(Homes homes)
 
     [Theory]
     [InlineData("ftp://a", "endpoint 'ftp://a'")]
-    [InlineData("", "names no endpoint")]
+    [InlineData("", "EndPoints is empty")]
     [InlineData("a:2379/path", "endpoint 'a:2379/path'")]
     public void Wrong_options_are_named_at_once(string endPoints, string named)
     {
@@ -169,7 +169,7 @@ public sealed class FailureTests(Homes homes)
     [InlineData("etcd://a?RequestTimeout=soon", "'RequestTimeout'")]
     [InlineData("etcd://user:secret@a/b", "endpoint 'a/b'")]
     [InlineData("http://user:secret@a", "endpoint 'a'")]
-    [InlineData("etcd://", "names no endpoint")]
+    [InlineData("etcd://", "EndPoints is empty")]
     public void A_wrong_connection_string_is_refused_without_telling_its_password(string text, string named)
     {
         RaftKvException wrong = Assert.Throws<RaftKvException>(() => new RaftKvClient(text));

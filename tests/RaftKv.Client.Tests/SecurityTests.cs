@@ -38,9 +38,9 @@ public sealed class SecurityTests
     }
 
     [Theory]
-    [InlineData(null, "it showed no certificate")]
+    [InlineData(null, "it presented no certificate")]
     [InlineData("foreign", "its certificate does not lead to a trusted root")]
-    [InlineData("expired", "its certificate, or one that it leads to, is not valid now")]
+    [InlineData("expired", "its certificate, or one in its chain, is not valid now")]
     public async Task A_client_whose_certificate_is_refused_is_told_why_and_is_served_nothing(string? shown, string reason)
     {
         using CertificateFolder files = new();

@@ -84,7 +84,7 @@ public sealed class BrowserTests
         await page.GetByRole(AriaRole.Link, new() { Name = "accounts/" }).ClickAsync();
         await Assertions.Expect(names).ToHaveTextAsync(["eu/", "next", "us/"]);
         await Browser.SaveAsync(page, "console-keys");
-        await page.GetByLabel("Fold by /").UncheckAsync();
+        await page.GetByLabel("Group by /").UncheckAsync();
         await Assertions.Expect(names).ToHaveTextAsync(["accounts/eu/1001", "accounts/eu/1002", "accounts/next", "accounts/us/2001"]);
     }
 
@@ -98,7 +98,7 @@ public sealed class BrowserTests
         IPage page = await browser.NewPageAsync(width: 390, height: 780, isDark: true);
 
         await page.GotoAsync($"{host.Address}#/keys");
-        await page.GetByLabel("Fold by /").UncheckAsync();
+        await page.GetByLabel("Group by /").UncheckAsync();
         await page.GetByRole(AriaRole.Link, new() { Name = Hostile }).FocusAsync();
         await page.Keyboard.PressAsync("Enter");
         ILocator value = page.GetByLabel("Value");

@@ -17,6 +17,6 @@ public sealed class LedgerSimulationTests
         SimulationException found = Assert.Throws<SimulationException>(() => simulation.Check(1, 100));
 
         TestContext.Current.TestOutputHelper?.WriteLine(found.Message);
-        Assert.Contains("The shortest story found", found.Message, StringComparison.Ordinal);
+        Assert.Contains("The shortest failing scenario", found.Message, StringComparison.Ordinal);
     }
 }

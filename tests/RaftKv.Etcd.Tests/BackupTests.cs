@@ -80,15 +80,15 @@ public sealed class BackupTests : IAsyncDisposable
         string data = Path.Combine(_folder.Path, "application");
         string[] restore = ["snapshot", "restore", Backups, "--embedded", $"--data-dir={data}"];
 
-        Assert.Contains("made at once", await RefusalAsync([.. restore, "--members=1=a:1,2=b:1", "--node-id=1"]), StringComparison.Ordinal);
+        Assert.Contains("members at once", await RefusalAsync([.. restore, "--members=1=a:1,2=b:1", "--node-id=1"]), StringComparison.Ordinal);
         Assert.Contains("has no state of 2001-", await RefusalAsync([.. restore, "--time=2001-01-01T00:00:00Z"]), StringComparison.Ordinal);
         Assert.Equal(2 + StoreRecovery.RevisionBump, (long?)JsonNode.Parse(await Tool.SucceedAsync([.. restore, "-o", "json"]))!["revision"]);
         Assert.Contains("already", await RefusalAsync(restore), StringComparison.Ordinal);
         await using (KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions { DataDirectory = data }))
             Assert.NotNull(await store.GetAsync("key"));
         string full = Directory.GetFiles(Backups, "*.full")[0];
-        Assert.Contains("name its folder", await RefusalAsync("snapshot", "status", full), StringComparison.Ordinal);
-        Assert.Contains("name its folder", await RefusalAsync("snapshot", "restore", full, $"--data-dir={data}-2"), StringComparison.Ordinal);
+        Assert.Contains("specify its folder", await RefusalAsync("snapshot", "status", full), StringComparison.Ordinal);
+        Assert.Contains("specify its folder", await RefusalAsync("snapshot", "restore", full, $"--data-dir={data}-2"), StringComparison.Ordinal);
         await File.WriteAllBytesAsync(full, (await File.ReadAllBytesAsync(full))[..100]);
         Assert.Contains($"{Path.GetFileName(full)}: it is cut off", await RefusalAsync("snapshot", "status", Backups), StringComparison.Ordinal);
     }

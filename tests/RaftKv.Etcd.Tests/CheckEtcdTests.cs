@@ -52,8 +52,8 @@ public sealed class CheckEtcdTests
         foreach ((string url, string reason) in (ValueTuple<string, string>[])
         [
             (etcd.Url, $"{Path.Combine(data.Path, "member", "snap", "db")} holds a key of 40000 bytes"),
-            (other.Url, "name that one by --endpoints"),
-            ($"http://127.0.0.1:{TestServer.FreePort()}", "name it by --endpoints"),
+            (other.Url, "give that member's URL in --endpoints"),
+            ($"http://127.0.0.1:{TestServer.FreePort()}", "give its URL in --endpoints"),
         ])
         {
             (int exitCode, string output) = await Tool.RunAsync("check-etcd", $"--data-dir={data.Path}", $"--endpoints={url}");

@@ -31,7 +31,7 @@ public sealed class EmbeddedToolTests
 
         IPEndPoint fourth = new(IPAddress.Loopback, TestServer.FreePort());
         await cluster.FailAsync("needs --id", "member", "add", $"{fourth}");
-        await cluster.FailAsync("is no address of a member", "member", "add", $"http://{fourth}", "--id=4");
+        await cluster.FailAsync("is not a valid member address", "member", "add", $"http://{fourth}", "--id=4");
         await cluster.SucceedAsync("member", "add", $"{fourth}", "--id=4", "--learner");
         await cluster.FailAsync("is no voter", "move-leader", "4");
         await cluster.OpenAsync(4, fourth);
@@ -39,7 +39,7 @@ public sealed class EmbeddedToolTests
         await cluster.SucceedAsync("status", "--voters=4");
         await cluster.SucceedAsync("member", "demote", "2");
         await cluster.FailAsync("has no member '9'", "member", "remove", "9", "--yes");
-        await cluster.FailAsync("Say --yes", "member", "remove", "1");
+        await cluster.FailAsync("Add --yes", "member", "remove", "1");
         Assert.Equal(4, cluster.Stores[2].Members.List().Count);
         await cluster.SucceedAsync("member", "remove", "1", "--yes");
 
@@ -60,7 +60,7 @@ public sealed class EmbeddedToolTests
         Assert.Equal(1, exitCode);
         Assert.StartsWith("Cluster raftkv has 2 voters, and no leader.", status, StringComparison.Ordinal);
         Assert.Matches($"{cluster.AddressOf(2)} +unreachable", status);
-        Assert.Contains("Waited in vain for 0 s", (await cluster.RunAsync("status", "--wait", "--timeout=0")).Output, StringComparison.Ordinal);
+        Assert.Contains("Timed out after 0 s", (await cluster.RunAsync("status", "--wait", "--timeout=0")).Output, StringComparison.Ordinal);
         Assert.Equal("1", await cluster.SucceedAsync("get", "kept", "--serializable"));
         string file = Path.Combine(cluster.Folder, "last.backup");
         await cluster.SucceedAsync("snapshot", "save", file, "--serializable");
@@ -106,7 +106,7 @@ public sealed class EmbeddedToolTests
         await cluster.FailAsync("has another shared secret", "put", "a", "1", "--secret=a typing error");
         await cluster.FailAsync("is not of cluster orders", "status", "--cluster-id=orders");
         await cluster.FailAsync("cannot be reached", "status", $"--peers=127.0.0.1:{TestServer.FreePort()}");
-        await cluster.FailAsync("is no address of a member", "status", $"--peers=tcp://{cluster.AddressOf(1)}");
+        await cluster.FailAsync("is not a valid member address", "status", $"--peers=tcp://{cluster.AddressOf(1)}");
         cluster.Variables.Remove("RAFTKV_SECRET");
         await cluster.FailAsync("give RAFTKV_SECRET", "put", "a", "1");
         Assert.Equal(1, cluster.Stores[0].Status.Revision);

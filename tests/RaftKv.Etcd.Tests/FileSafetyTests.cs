@@ -60,6 +60,6 @@ public sealed class FileSafetyTests
     {
         (int exitCode, string output) = await Programs.RunAsync(new ProcessStartInfo(await Strace.RequireAsync()),
             [.. Strace.Injecting(call, $"error=EIO:when={failing}"), .. command]);
-        Assert.True(exitCode == 1 && output.Contains("what it holds is unknown", StringComparison.Ordinal), $"{call} {failing}: {output}");
+        Assert.True(exitCode == 1 && output.Contains("on disk is unknown", StringComparison.Ordinal), $"{call} {failing}: {output}");
     }
 }

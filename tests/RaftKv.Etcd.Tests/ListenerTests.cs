@@ -149,7 +149,7 @@ public sealed class ListenerTests
             string value = Convert.ToBase64String(System.Security.Cryptography.RandomNumberGenerator.GetBytes(1_400_000));
             for (int i = 0; i < 50; i++)
                 await a.SucceedAsync("kv/put", $$"""{"key":"aw==","value":"{{value}}"}""");
-            await run.SaysAsync("silent or new ones are closed");
+            await run.SaysAsync("idle or new ones are closed");
         }
         finally
         {

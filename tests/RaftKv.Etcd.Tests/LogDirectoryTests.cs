@@ -91,7 +91,7 @@ public sealed class LogDirectoryTests : IDisposable
 
         Assert.Equal(2, await PutAsync("b", Wal("wal")));
         Assert.Equal((true, false), (HoldsLog("wal/raftkv"), HoldsLog("data/member")));
-        Assert.Contains("Its log was not there", await Tool.SucceedAsync("discard-etcd", Data), StringComparison.Ordinal);
+        Assert.Contains("log was not found", await Tool.SucceedAsync("discard-etcd", Data), StringComparison.Ordinal);
         Assert.Equal(3, await PutAsync("c", Wal("wal")));
     }
 
@@ -184,7 +184,7 @@ public sealed class LogDirectoryTests : IDisposable
         await Tool.SucceedAsync(
             "snapshot", "restore", At("saved.db"), $"--data-dir={At("x")}", Wal("other"), "--name=x", "--initial-cluster=x=http://127.0.0.1:1");
 
-        Assert.Contains("log of another member", (await Tool.RunAsync("discard-etcd", Data, Wal("other"))).Output, StringComparison.Ordinal);
+        Assert.Contains("a different member", (await Tool.RunAsync("discard-etcd", Data, Wal("other"))).Output, StringComparison.Ordinal);
 
         Assert.Equal((true, true), (HoldsLog("other"), HoldsLog("data/member/wal")));
         await Tool.SucceedAsync("discard-etcd", Data, Wal("data/member/wal"));

@@ -280,11 +280,11 @@ public sealed class MemberFolderTests : IDisposable
     public async Task A_server_founds_nothing_beside_the_data_that_is_meant()
     {
         await (await KeyValueStore.OpenAsync(new KeyValueStoreOptions { DataDirectory = Data })).DisposeAsync();
-        Assert.Contains("as an application has it", await RefuseAsync(), StringComparison.Ordinal);
+        Assert.Contains("is an application's data directory", await RefuseAsync(), StringComparison.Ordinal);
 
         Directory.Delete(Data, recursive: true);
         await (await TestServer.StartAsync($"--data-dir={Path.Combine(Data, "default")}")).DisposeAsync();
-        Assert.Contains("name that as --data-dir", await RefuseAsync(), StringComparison.Ordinal);
+        Assert.Contains("use that as --data-dir", await RefuseAsync(), StringComparison.Ordinal);
     }
 
     [Fact]

@@ -127,7 +127,7 @@ public sealed class OfflineToolTests : IDisposable
             "--members=1=127.0.0.1:1,2=127.0.0.1:2,3=127.0.0.1:3");
         string[] command = ["force-new-cluster", $"--data-dir={Named("one")}"];
         Assert.Contains("give --cluster-id", await FailAsync(command), StringComparison.Ordinal);
-        Assert.Contains("Say --yes", await FailAsync([.. command, "--cluster-id=alone"]), StringComparison.Ordinal);
+        Assert.Contains("Add --yes", await FailAsync([.. command, "--cluster-id=alone"]), StringComparison.Ordinal);
 
         Assert.Equal("raftkv", (string?)(await JsonAsync([.. command, "--cluster-id=alone", "--yes"]))["old cluster"]);
         await using KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions
@@ -160,12 +160,12 @@ public sealed class OfflineToolTests : IDisposable
     }
 
     [Theory]
-    [InlineData("check --data-dir=@", "but @app does; name that")]
+    [InlineData("check --data-dir=@", "but @app does; specify that directory")]
     [InlineData("inspect --data-dir=@snapshot", "use raftkv snapshot status")]
     [InlineData("inspect --data-dir=@none", "holds no member.")]
     [InlineData("export --data-dir=@app --output=@out", "is an application's")]
     [InlineData("snapshot status @app", "is a directory")]
-    [InlineData("snapshot restore @backup --data-dir=@new --members=1=a:1", "say --embedded too")]
+    [InlineData("snapshot restore @backup --data-dir=@new --members=1=a:1", "add --embedded")]
     [InlineData("snapshot restore @backup --data-dir=@new --embedded --name=a", "--name is for servers")]
     [InlineData("snapshot restore @backup --data-dir=@new --embedded --members=1=a:1,1=b:1", "Member 1 is there twice")]
     [InlineData("snapshot restore @backup --data-dir=@new --embedded --members=a=a:1", "--members cannot be read")]

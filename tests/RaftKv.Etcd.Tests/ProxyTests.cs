@@ -39,6 +39,6 @@ public sealed class ProxyTests
     {
         (int exitCode, string output) = await Tool.RunAsync(kind, "start");
         Assert.Equal(2, exitCode);
-        Assert.Contains("Run that of etcd", output, StringComparison.Ordinal);
+        Assert.Contains("Run etcd's", output, StringComparison.Ordinal);
     }
 }

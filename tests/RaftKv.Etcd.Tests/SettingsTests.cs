@@ -21,20 +21,20 @@ public sealed class SettingsTests : IDisposable
         Seat a = new(_folder.Path, "a");
         await using ServerRun run = ServerRun.Here(a.Places, new() { [variable] = "127.0.0.1:1" });
         Assert.Equal(1, await run.SettleAsync());
-        Assert.Contains("is not offered by this server; name the members in --initial-cluster", run.Log, StringComparison.Ordinal);
+        Assert.Contains("is not supported by this server; list the members in --initial-cluster", run.Log, StringComparison.Ordinal);
         Assert.False(Directory.Exists(a.DataDirectory));
     }
 
     [Theory]
-    [InlineData("discovery-config:\n  token: t", "--discovery-token is not offered")]
-    [InlineData("discovery-config:\n  client:\n    endpoints: ['127.0.0.1:1']", "--discovery-endpoints is not offered")]
+    [InlineData("discovery-config:\n  token: t", "--discovery-token is not supported")]
+    [InlineData("discovery-config:\n  client:\n    endpoints: ['127.0.0.1:1']", "--discovery-endpoints is not supported")]
     [InlineData("Initial-Cluster: b=http://127.0.0.1:1", "couldn't find local name")]
     [InlineData("shared: &all\n  initial-cluster: b=http://127.0.0.1:1\n<<: *all", "couldn't find local name")]
     [InlineData("initial-cluster: ''", "couldn't find local name")]
-    [InlineData("initial_cluster: b=http://127.0.0.1:1", "initial_cluster would be passed over")]
-    [InlineData("discoveryToken: t", "discoverytoken would be passed over")]
+    [InlineData("initial_cluster: b=http://127.0.0.1:1", "initial_cluster would be ignored")]
+    [InlineData("discoveryToken: t", "discoverytoken would be ignored")]
     [InlineData("initial-cluster:\n  b: http://127.0.0.1:1", "initial-cluster takes a value")]
-    [InlineData("---\ninitial-cluster: b=http://127.0.0.1:1", "first document counts")]
+    [InlineData("---\ninitial-cluster: b=http://127.0.0.1:1", "first document is used")]
     [InlineData("initial-cluster: a=http://127.0.0.1:1,b=http://127.0.0.1:1", "duplicate url")]
     public async Task What_a_file_says_of_the_members_is_never_passed_over(string lines, string said)
     {

@@ -54,7 +54,7 @@ public sealed class TakeoverRefusalTests
         string data = Path.Combine(disk.Path, "data");
         Directory.CreateDirectory(data);
         Assert.Equal(0, (await Programs.RunAsync("cp", "", "-r", Path.Combine(sample.Root, "r1", "member"), data)).ExitCode);
-        Assert.Contains("as much room as the database takes", await RefuseAsync(data, "--force-new-cluster"), StringComparison.Ordinal);
+        Assert.Contains("as much free space as the database takes", await RefuseAsync(data, "--force-new-cluster"), StringComparison.Ordinal);
         Assert.Equal(["member"], Directory.GetFileSystemEntries(data).Select(Path.GetFileName));
         Assert.Equal(["snap", "wal"], Directory.GetFileSystemEntries(Path.Combine(data, "member")).Select(Path.GetFileName).Order());
     }
@@ -69,8 +69,8 @@ public sealed class TakeoverRefusalTests
         Assert.Equal(0, (await Programs.RunAsync("cp", "", "-r", Path.Combine(sample.Root, "r1", "member"), data)).ExitCode);
         disk.Protect();
         string refusal = await RefuseAsync(data, "--force-new-cluster");
-        Assert.Contains($"{data} cannot take what the etcd in it had", refusal, StringComparison.Ordinal);
-        Assert.Contains("see to it that it can be written to", refusal, StringComparison.Ordinal);
+        Assert.Contains($"etcd's data cannot be converted in {data}", refusal, StringComparison.Ordinal);
+        Assert.Contains("make sure that the directory is writable", refusal, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -36,7 +36,7 @@ public sealed class TakeoverTests
 
     [Theory]
     [InlineData("3.7.0", "can be taken over: true")]
-    [InlineData("3.8.0", "is of etcd 3.8.0, and files up to 3.7 are known here")]
+    [InlineData("3.8.0", "is from etcd 3.8.0, but this release supports files up to 3.7")]
     public async Task A_snapshot_is_taken_up_to_3_7(string version, string answer)
     {
         using EtcdSample sample = new("snapshot-3.5.30");

@@ -57,7 +57,7 @@ public sealed class LivedLogTests : IDisposable
 
         LaterEtcd.ConvertDirectory(_directory, "3.6.0");
         EtcdFileException refused = Assert.Throws<EtcdFileException>(() => EtcdDirectory.Open(_directory));
-        Assert.Contains("start etcd once more", refused.Message, StringComparison.Ordinal);
+        Assert.Contains("start etcd again", refused.Message, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -84,7 +84,7 @@ public sealed class SnapshotTests
 
     [Theory]
     [InlineData(94240 - 1, "has no digest")]
-    [InlineData(94240 - 512, "another digest")]
+    [InlineData(94240 - 512, "does not match its digest")]
     public void A_snapshot_that_is_not_whole_is_refused(int length, string sentence)
     {
         using EtcdSample sample = new(Sample);

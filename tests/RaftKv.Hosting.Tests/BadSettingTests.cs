@@ -196,7 +196,7 @@ public sealed class BadSettingTests
 
         Assert.Equal(8, Monitor(host).CurrentValue.Max);
         Assert.Empty(Refusals(host));
-        Assert.Contains(host.Log.Lines, static line => line.Contains("whatever the settings", StringComparison.Ordinal));
+        Assert.Contains(host.Log.Lines, static line => line.Contains("regardless of the settings", StringComparison.Ordinal));
     }
 
     [Fact]

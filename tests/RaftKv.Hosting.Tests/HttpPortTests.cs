@@ -140,7 +140,7 @@ public sealed class HttpPortTests
 
         await cluster.StartFoundersAsync(2);
 
-        await cluster.UntilSaidAsync("HTTP status 404: the application there must call UseHttpPort");
+        await cluster.UntilSaidAsync("HTTP status 404: that application must call UseHttpPort");
         await cluster[2].PutAsync("in", "memory", cancellationToken: Token);
     }
 
@@ -152,7 +152,7 @@ public sealed class HttpPortTests
         OptionsValidationException refused =
             await Assert.ThrowsAsync<OptionsValidationException>(() => cluster.StartAsync(1, static options => options.SharedSecret = null));
 
-        Assert.Contains("set SharedSecret or certificates", refused.Message, StringComparison.Ordinal);
+        Assert.Contains("requires SharedSecret or certificates", refused.Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -164,7 +164,7 @@ public sealed class HttpPortTests
 
         InvalidOperationException refused = await Assert.ThrowsAsync<InvalidOperationException>(() => host.Host.StartAsync(Token));
 
-        Assert.StartsWith("UseHttpPort needs a web application", refused.Message, StringComparison.Ordinal);
+        Assert.StartsWith("UseHttpPort requires a web application", refused.Message, StringComparison.Ordinal);
     }
 
     // A stop that the members' connections hold up then never ends.

@@ -104,7 +104,7 @@ public sealed class LeaderServiceTests
         }
 
         await Until.True(
-            () => IsStopping(host) || host.Log.Lines.Any(static line => line.Contains("The turn of", StringComparison.Ordinal)), "the turn ends");
+            () => IsStopping(host) || host.Log.Lines.Any(static line => line.Contains("is campaigning", StringComparison.Ordinal)), "the turn ends");
         Assert.False(IsStopping(host));
         int turns = tokens.Count;
         await using TestHost back = Member(2, static _ => { });

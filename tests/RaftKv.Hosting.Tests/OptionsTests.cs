@@ -109,17 +109,17 @@ public sealed class OptionsTests
 
     [Theory]
     [InlineData("NodeId=two", "RaftKv:NodeId is 'two', but must be a whole number.")]
-    [InlineData("Memebers=x", "RaftKv:Memebers is no option of RaftKv; Members is the one of the nearest name.")]
+    [InlineData("Memebers=x", "RaftKv:Memebers is not a RaftKv option. Did you mean Members?")]
     [InlineData("Backup=saved", "RaftKv:Backup is 'saved', but must be a section; write RaftKv:Backup:Folder.")]
-    [InlineData("Backup:Foldr=saved", "RaftKv:Backup:Foldr is no option of RaftKv; Folder is the one of the nearest name.")]
+    [InlineData("Backup:Foldr=saved", "RaftKv:Backup:Foldr is not a RaftKv option. Did you mean Folder?")]
     [InlineData("Backup:Keep=2", "RaftKv:Backup needs either a Folder or a Target.")]
     [InlineData("Backup:Folder=saved Backup:Keep=0", "RaftKv:Backup:Keep is 0, but must be 1 or more.")]
     [InlineData("Restore:Folder=saved Restore:Time=12:00", "RaftKv:Restore:Time is '12:00', but must be a time with its zone, such as "
         + "2026-03-01T12:00:00Z or 2026-03-01T13:00:00+01:00.")]
     [InlineData("RequestTimeout=5", "RaftKv:RequestTimeout is '5', but must be a duration, such as 00:00:05, 5s, 24h or 7d.")]
     [InlineData("RequestTimeout=09:00:00", "RaftKv:RequestTimeout is 09:00:00, but must be at least RaftKv:TickInterval and at most one hour.")]
-    [InlineData("Members=" + Trio, "RaftKv:NodeId is missing, and not exactly one of the members is on a host called elsewhere: "
-        + "write this instance's number, one of 1, 2, 3.")]
+    [InlineData("Members=" + Trio, "RaftKv:NodeId is missing, and the host name elsewhere does not match exactly one member. "
+        + "Set it to this replica's ID, one of 1, 2, 3.")]
     [InlineData("Members=" + Trio + " NodeId=4", "RaftKv:Members does not contain this node's own number, 4.")]
     [InlineData("Members=orders-0:7001", "RaftKv:Members cannot be read: 'orders-0:7001' is no member, which is its number and its address, "
         + "such as 1=127.0.0.1:7001.")]

@@ -145,7 +145,7 @@ public sealed class StartTests
         Dictionary<string, string?> settings = new() { ["RaftKv:KeepsTrying"] = "true", ["RaftKv:RequestTimeout"] = "00:00:00.2" };
         await using TestHost second = TestHost.Build(folder, settings, builder => builder.AddRaftKv());
         await second.Host.StartAsync(TestContext.Current.CancellationToken);
-        await Until.True(() => second.Log.Lines.Any(line => line.Contains("tried again", StringComparison.Ordinal)), "it has tried");
+        await Until.True(() => second.Log.Lines.Any(line => line.Contains("is retried", StringComparison.Ordinal)), "it has tried");
         RaftKvException refusal = await Assert.ThrowsAsync<RaftKvException>(async () => await second.Store.GetAsync("k"));
         Assert.Equal(RaftKvError.NotOpen, refusal.Error);
         Assert.Contains(Path.Combine(folder.Path, "data"), refusal.Message, StringComparison.Ordinal);

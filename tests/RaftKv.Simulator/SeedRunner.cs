@@ -67,6 +67,6 @@ internal static class SeedRunner
         string what = options.Scenario is null ? $"--seed {scenario.Seed}" : $"--scenario {options.Scenario}";
         Console.WriteLine($"FAILED seed {scenario.Seed}: {failure}\nREPRODUCE: {Program} {what}");
         if (options.Shrink)
-            Console.WriteLine($"The shortest story found:\n{simulation.Shrink(scenario)}");
+            Console.WriteLine($"The shortest failing scenario:\n{simulation.Shrink(scenario)}");
     }
 }

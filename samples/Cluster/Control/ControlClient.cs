@@ -106,5 +106,5 @@ internal sealed class ControlClient : IDisposable
 
     private static async Task<T> ReadAsync<T>(HttpResponseMessage response, CancellationToken cancellationToken) =>
         await response.Content.ReadFromJsonAsync<T>(JsonSerializerOptions.Web, cancellationToken)
-        ?? throw new JsonException("The answer is empty.");
+        ?? throw new JsonException("The response is empty.");
 }

@@ -91,7 +91,7 @@ internal static class ControlEndpoints
         if (asked?.ToOrder() is not { } order)
         {
             await RefuseAsync(context, StatusCodes.Status400BadRequest,
-                new ErrorReply(nameof(WriteOutcome.NotApplied), nameof(RaftKvError.InvalidTarget), "This is no change of members."));
+                new ErrorReply(nameof(WriteOutcome.NotApplied), nameof(RaftKvError.InvalidTarget), "This is not a valid membership change."));
             return;
         }
         await store.Operations.ChangeMembersAsync(order, context.RequestAborted);

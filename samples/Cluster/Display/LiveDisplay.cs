@@ -63,7 +63,7 @@ internal sealed class LiveDisplay(IAnsiConsole console) : IDisplay
             new Text(Text($"puts      {state.Ledger.Acknowledged:N0} of {state.Keys:N0} acknowledged, ")
                 + Text($"{state.Ledger.UnknownCount} unknown, {state.Ledger.Retried} sent again")),
             new Text(Text($"watch     revision {state.Watcher.LastRevision:N0} on node {state.Watcher.MemberId}")),
-            new Text(Text($"fail-over {failOver}")),
+            new Text(Text($"failover  {failOver}")),
             new Text(Text($"{state.Elapsed.TotalSeconds,5:0.0} s   {state.Phase}")));
     }
 

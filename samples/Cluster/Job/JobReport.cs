@@ -26,7 +26,7 @@ internal sealed class JobReport
             Text($"{Acknowledged:N0} in {Writing.TotalSeconds:0.0} s ({Acknowledged / Writing.TotalSeconds:N0}/s)"));
         yield return ("puts with unknown outcome", Text($"{Unknown:N0}"));
         yield return ("puts refused and sent again", Text($"{Retried:N0}"));
-        yield return ("fail-over, kill to first acknowledged put", Text($"{FailOver.TotalMilliseconds:N0} ms"));
+        yield return ("failover, kill to first acknowledged put", Text($"{FailOver.TotalMilliseconds:N0} ms"));
         yield return ("restart of the killed node to caught up", Text($"{CatchUp.TotalMilliseconds:N0} ms"));
         yield return ("revisions watched", Text($"{Revisions:N0}, resumed {Resumed} times"));
         yield return ("total time", Text($"{Total.TotalSeconds:0.0} s"));

@@ -130,7 +130,7 @@ internal sealed class LoopJob
         faults.AddRange(_watcher.Faults);
         HashReply[] hashes = await Task.WhenAll(_cluster.Members.Select(member => member.Client!.HashAsync(revision, cancellationToken)));
         if (hashes.Select(reply => reply.Hash).Distinct().Count() > 1)
-            faults.Add($"The members do not hold the same up to revision {revision}.");
+            faults.Add($"The members' data differs up to revision {revision}.");
         foreach (string fault in faults)
             Say($"FAILED: {fault}");
         string verdict = faults.Count == 0 ? "0 lost, 0 doubled, the members are equal" : $"{faults.Count} faults";

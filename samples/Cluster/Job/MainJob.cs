@@ -114,7 +114,7 @@ internal sealed class MainJob
         _ledger.Release();
         await UntilAsync(() => _failOver.Duration is not null || _ledger.IsComplete, cancellationToken);
         Enter(_failOver.Duration is { } duration
-            ? $"the others went on: first acknowledged put {duration.TotalMilliseconds:N0} ms after the kill"
+            ? $"the other nodes continued: first acknowledged put {duration.TotalMilliseconds:N0} ms after the kill"
             : "no put was begun after the kill");
         return leader;
     }
@@ -165,7 +165,7 @@ internal sealed class MainJob
             .Select(number => $"'{_workload.Key(number)}' was acknowledged at {_ledger.Revision(number)} "
                 + $"and seen at {_watcher.RevisionOf(number)}.")
             .Take(10)]);
-        yield return new Check("puts went on after the kill",
+        yield return new Check("puts continued after the kill",
             _failOver.Duration is null ? ["No put that was begun after it was acknowledged."] : []);
     }
 

@@ -9,7 +9,7 @@ internal static class BackupCommand
     public static Command Create()
     {
         Option<IPEndPoint> at = Online.At();
-        Option<string> file = new("--file") { Description = "The file to write; it is there whole or not at all.", Required = true };
+        Option<string> file = new("--file") { Description = "The file to write; it is written atomically.", Required = true };
         Command command = new("backup", "Copy the store of a running cluster into a file.") { at, file };
         command.SetAction((parsed, cancellationToken) => Online.RunAsync(parsed.GetValue(at)!, async client =>
         {

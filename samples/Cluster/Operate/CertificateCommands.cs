@@ -10,8 +10,8 @@ internal static class CertificateCommands
     private static Command Authority()
     {
         Option<string> folder = Folder();
-        Option<bool> forget = new("--forget") { Description = "Make none, but trust the newest alone from now on." };
-        Command command = new("authority", "Make an authority, which is trusted beside those before it.") { folder, forget };
+        Option<bool> forget = new("--forget") { Description = "Do not create a certificate authority; trust only the newest one from now on." };
+        Command command = new("authority", "Create a certificate authority, which is trusted in addition to the earlier ones.") { folder, forget };
         command.SetAction((parsed, _) => Offline.RunAsync(() =>
         {
             CertificateFolder certificates = new(parsed.GetValue(folder)!);
@@ -27,9 +27,9 @@ internal static class CertificateCommands
     {
         Option<string> folder = Folder();
         Option<string> cluster = new("--cluster") { Description = "The cluster's name.", Required = true };
-        Option<int> id = new("--id") { Description = "The member's number.", Required = true };
+        Option<int> id = new("--id") { Description = "The member's ID.", Required = true };
         id.CustomParser = CommandLineTypes.Number("--id", 1, 1_000_000);
-        Command command = new("certify", "Make a member's key and certificate, signed by the newest authority.") { folder, cluster, id };
+        Command command = new("certify", "Create a member's key and certificate, signed by the newest authority.") { folder, cluster, id };
         command.SetAction((parsed, _) => Offline.RunAsync(
             () => new CertificateFolder(parsed.GetValue(folder)!).Certify(parsed.GetValue(cluster)!, parsed.GetValue(id))));
         return command;

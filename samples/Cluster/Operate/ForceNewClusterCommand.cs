@@ -9,9 +9,9 @@ internal static class ForceNewClusterCommand
 {
     public static Command Create()
     {
-        Option<string> data = new("--data") { Description = "The survivor's data directory; its member does not run.", Required = true };
-        Option<string> cluster = new("--cluster") { Description = "The new cluster's name, another one than before.", Required = true };
-        Command command = new("force-new-cluster", "Let one survivor go on alone when the majority is lost for good.") { data, cluster };
+        Option<string> data = new("--data") { Description = "The data directory of the stopped survivor.", Required = true };
+        Option<string> cluster = new("--cluster") { Description = "The new cluster's name; it must differ from the old one.", Required = true };
+        Command command = new("force-new-cluster", "Turn one survivor into a new cluster, after the quorum is permanently lost.") { data, cluster };
         command.SetAction((parsed, _) => Offline.RunAsync(() =>
         {
             ForcedCluster forced = StoreRecovery.ForceNewCluster(parsed.GetValue(data)!, parsed.GetValue(cluster)!);

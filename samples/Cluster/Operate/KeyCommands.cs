@@ -45,7 +45,7 @@ internal static class KeyCommands
     private static Command Stop()
     {
         Option<IPEndPoint> at = Online.At();
-        Command command = new("stop", "Stop a member in good order; a leader hands over first.") { at };
+        Command command = new("stop", "Stop a member gracefully; a leader transfers leadership first.") { at };
         command.SetAction((parsed, cancellationToken) => Online.RunAsync(parsed.GetValue(at)!, async client =>
         {
             StatusReply status = await client.StopAsync(cancellationToken);

@@ -26,11 +26,11 @@ internal static class MemberCommands
 
     private static Command Change()
     {
-        Command command = new("member", "Change who belongs to the cluster.");
+        Command command = new("member", "Change the cluster's membership.");
         command.Subcommands.Add(Change("add", "Add a member; it becomes a voter once it has caught up.", hasAddress: true));
-        command.Subcommands.Add(Change("replace", "Put a member in the place of another, in one step.", hasAddress: true, replaces: true));
-        command.Subcommands.Add(Change("remove", "Remove a member; it stops by itself."));
-        command.Subcommands.Add(Change("move", "Say that a member is reached elsewhere.", hasAddress: true));
+        command.Subcommands.Add(Change("replace", "Replace a member with a new one, in one step.", hasAddress: true, replaces: true));
+        command.Subcommands.Add(Change("remove", "Remove a member; it stops automatically."));
+        command.Subcommands.Add(Change("move", "Change a member's address.", hasAddress: true));
         command.Subcommands.Add(Change("promote", "Make a learner a voter once it has caught up."));
         command.Subcommands.Add(Change("demote", "Make a voter a learner."));
         return command;
@@ -39,11 +39,11 @@ internal static class MemberCommands
     private static Command Change(string change, string what, bool hasAddress = false, bool replaces = false)
     {
         Option<IPEndPoint> at = Online.At();
-        Option<int> id = new("--id") { Description = "The member's number.", Required = true };
+        Option<int> id = new("--id") { Description = "The member's ID.", Required = true };
         id.CustomParser = CommandLineTypes.Number("--id", 1, 1_000_000);
-        Option<IPEndPoint> address = new("--address") { Description = "Where the others reach it.", Required = hasAddress };
+        Option<IPEndPoint> address = new("--address") { Description = "The member's peer address.", Required = hasAddress };
         address.CustomParser = CommandLineTypes.Address("--address");
-        Option<int> replaced = new("--replaced") { Description = "The member that leaves.", Required = replaces };
+        Option<int> replaced = new("--replaced") { Description = "The member to replace.", Required = replaces };
         replaced.CustomParser = CommandLineTypes.Number("--replaced", 1, 1_000_000);
         Command command = new(change, what) { at, id };
         if (hasAddress)

@@ -10,15 +10,15 @@ internal static class RestoreCommand
     public static Command Create()
     {
         Option<string> file = new("--file") { Description = "The backup.", Required = true };
-        Option<int> id = new("--id") { Description = "The member's number.", Required = true };
+        Option<int> id = new("--id") { Description = "The member's ID.", Required = true };
         id.CustomParser = CommandLineTypes.Number("--id", 1, 1_000_000);
         Option<string> cluster = new("--cluster") { Description = "The new cluster's name.", Required = true };
-        Option<string> data = new("--data") { Description = "The member's data directory, absent or empty.", Required = true };
-        Option<SortedDictionary<int, IPEndPoint>> members = new("--member") { Description = "A member as number=address, once for each." };
+        Option<string> data = new("--data") { Description = "The member's data directory, which must be empty or not exist.", Required = true };
+        Option<SortedDictionary<int, IPEndPoint>> members = new("--member") { Description = "A member as ID=address; repeat it for each member." };
         members.CustomParser = CommandLineTypes.Members("--member");
         members.DefaultValueFactory = _ => [];
         members.Arity = ArgumentArity.OneOrMore;
-        Command command = new("restore", "Make one member's directory of a new cluster from a backup.") { file, id, cluster, data, members };
+        Command command = new("restore", "Restore a backup into the directory of one member of a new cluster.") { file, id, cluster, data, members };
         command.SetAction((parsed, _) => Offline.RunAsync(() =>
         {
             using FileStream backup = File.OpenRead(parsed.GetValue(file)!);

@@ -13,11 +13,11 @@ internal static class WaitCommand
         Option<IPEndPoint[]> at = new("--at") { Description = "The control addresses of the members, one or more.", Required = true };
         at.CustomParser = CommandLineTypes.Addresses("--at");
         at.AllowMultipleArgumentsPerToken = true;
-        Option<int> voters = new("--voters") { Description = "How many voters there are to be.", Required = true };
+        Option<int> voters = new("--voters") { Description = "The expected number of voters.", Required = true };
         voters.CustomParser = CommandLineTypes.Number("--voters", 1, 1000);
         Option<int> seconds = new("--seconds") { Description = "How long to wait.", DefaultValueFactory = _ => 60 };
         seconds.CustomParser = CommandLineTypes.Number("--seconds", 1, 3600);
-        Command command = new("wait", "Wait until members follow one leader, all vote, and hold the same.") { at, voters, seconds };
+        Command command = new("wait", "Wait until all members follow the same leader, are voters, and have identical data.") { at, voters, seconds };
         command.SetAction((parsed, cancellationToken) =>
             RunAsync(parsed.GetValue(at)!, parsed.GetValue(voters), TimeSpan.FromSeconds(parsed.GetValue(seconds)), cancellationToken));
         return command;
@@ -41,7 +41,7 @@ internal static class WaitCommand
         }
         catch (OperationCanceledException) when (deadline.IsCancellationRequested)
         {
-            await Console.Error.WriteLineAsync($"Waited in vain: {missing}");
+            await Console.Error.WriteLineAsync($"Timed out: {missing}");
             return ExitCodes.Failed;
         }
         finally
@@ -71,7 +71,7 @@ internal static class WaitCommand
                 return $"not all hold revision {revision}.";
             HashReply[] hashes = await Task.WhenAll(clients.Select(client => client.HashAsync(revision, cancellationToken)));
             if (hashes.Select(hash => hash.Hash).Distinct().Count() > 1)
-                return "the members do not hold the same.";
+                return "the members' data differs.";
             Console.WriteLine($"Node {all[0].Leader} leads; the voters are {told[0]}; all hold the same up to revision {revision}.");
             return "";
         }

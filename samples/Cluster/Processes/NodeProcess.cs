@@ -100,7 +100,7 @@ internal sealed class NodeProcess : IAsyncDisposable
                 _ready.TrySetResult(new Uri(line[NodeHost.ReadyPrefix.Length..]));
         }
         await _errors;
-        if (_ready.TrySetException(new IOException(Errors.Length > 0 ? Errors : "The process ended without a word.")))
+        if (_ready.TrySetException(new IOException(Errors.Length > 0 ? Errors : "The process exited without output.")))
             _ = _ready.Task.Exception;
     }
 

@@ -61,7 +61,7 @@ internal sealed class ProcessCluster : IAsyncDisposable
         foreach (Member member in _members)
         {
             if (member.Process is { HasExited: true } process)
-                throw new IOException($"Node {member.Id} ended by itself with exit code {process.ExitCode}: {process.Errors}");
+                throw new IOException($"Node {member.Id} exited unexpectedly with exit code {process.ExitCode}: {process.Errors}");
         }
     }
 

@@ -12,7 +12,7 @@ internal static class LogFolder
 {
     /// <summary>The option of the tools that names it.</summary>
     public static Option<string?> Option() =>
-        new("--wal-dir") { Description = "where its log is, if that or the data directory was moved or copied since the member ran" };
+        new("--wal-dir") { Description = "the log directory, if it or the data directory was moved or copied since the member last ran" };
 
     /// <summary>The folder; null without the flag, and where it would be in the way of the store or go with etcd's files.</summary>
     public static string? Of(string dataDirectory, string? walDirectory) =>

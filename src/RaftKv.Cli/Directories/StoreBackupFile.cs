@@ -45,7 +45,7 @@ internal sealed class StoreBackupFile(string path) : IStorageDirectory
     {
     }
 
-    private static StorageIoException Refusal(string path) => new($"{path} is a backup, which is only read.");
+    private static StorageIoException Refusal(string path) => new($"{path} is a backup, which is read-only.");
 
     private sealed class ReadOnlyFile(string path, SafeFileHandle handle) : IStorageFile
     {
@@ -59,7 +59,7 @@ internal sealed class StoreBackupFile(string path) : IStorageDirectory
             {
                 read = RandomAccess.Read(handle, destination, offset);
                 if (read == 0)
-                    throw new StorageCorruptException(path, offset, "the file ends there, so the backup is not whole");
+                    throw new StorageCorruptException(path, offset, "the file ends there, so the backup is incomplete");
             }
         }
 

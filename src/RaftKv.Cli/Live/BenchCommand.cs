@@ -14,13 +14,13 @@ internal static class BenchCommand
 
     public static Command Create(ToolOutput output, ServerOptions server)
     {
-        Argument<string> kind = new("kind") { Description = "put, or get" };
+        Argument<string> kind = new("kind") { Description = "put or get" };
         kind.AcceptOnlyFromAmong("put", "get");
-        Option<int> clients = new("--clients") { Description = "how many requests are under way at a time", DefaultValueFactory = _ => 100 };
-        Option<int> total = new("--total") { Description = "how many there are in all", DefaultValueFactory = _ => 10_000 };
-        Option<int> bytes = new("--val-size") { Description = "how long each value is, in bytes", DefaultValueFactory = _ => 256 };
+        Option<int> clients = new("--clients") { Description = "the number of concurrent requests", DefaultValueFactory = _ => 100 };
+        Option<int> total = new("--total") { Description = "the total number of requests", DefaultValueFactory = _ => 10_000 };
+        Option<int> bytes = new("--val-size") { Description = "the value size, in bytes", DefaultValueFactory = _ => 256 };
         Option<string> format = ToolOutput.Format();
-        Command command = new("bench", $"measure a running cluster; puts go to keys below {Prefix}") { kind, clients, total, bytes, format };
+        Command command = new("bench", $"benchmark a running cluster; puts use keys under {Prefix}") { kind, clients, total, bytes, format };
         server.AddTo(command);
         command.SetAction(async (parsed, cancellationToken) =>
         {

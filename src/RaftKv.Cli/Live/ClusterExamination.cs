@@ -76,7 +76,7 @@ internal sealed class ClusterExamination(IOperatedCluster cluster, ToolOutput ou
         }
         catch (JsonException e)
         {
-            throw new IOException($"The facts of {member.Address} cannot be read; use the raftkv of its release. {e.Message}", e);
+            throw new IOException($"The diagnostic data of {member.Address} cannot be read; use the raftkv of the same release. {e.Message}", e);
         }
     }
 }

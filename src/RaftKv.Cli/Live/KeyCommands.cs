@@ -13,15 +13,15 @@ internal static class KeyCommands
     // A server's answer has to hold a page of the largest values.
     private const int PageWithValues = 100;
 
-    private const string NoText = "The value is no text; use --file or -o json.";
+    private const string NoText = "The value is not text; use --file or -o json.";
 
     public static IReadOnlyList<string> Names { get; } = ["get", "list", "put", "delete"];
 
     public static Command Get(ToolOutput output, ClusterOptions options)
     {
         (Argument<string> key, Option<bool> isHex, Option<long> revision, Option<bool> isStale) = (Key(), Hex(), Revision(), Serializable());
-        Option<string?> file = new("--file") { Description = "write the value into this file, byte for byte" };
-        Command command = new("get", "read the value of a key; fails if there is none") { key, file, revision, isStale, isHex };
+        Option<string?> file = new("--file") { Description = "write the raw value to this file" };
+        Command command = new("get", "read the value of a key; fails if the key does not exist") { key, file, revision, isStale, isHex };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
             byte[] name = KeyText.Parse(parsed.GetValue(key)!, parsed.GetValue(isHex));
@@ -46,10 +46,10 @@ internal static class KeyCommands
     public static Command List(ToolOutput output, ClusterOptions options)
     {
         (Option<bool> isHex, Option<long> revision, Option<bool> isStale) = (Hex(), Revision(), Serializable());
-        Argument<string> prefix = new("prefix") { Description = "what the keys begin with", DefaultValueFactory = _ => "" };
-        Option<bool> hasValues = new("--values") { Description = "each key with its value, after a tab" };
-        Option<int> limit = new("--limit") { Description = "at most this many" };
-        Command command = new("list", "list keys, as of one revision") { prefix, hasValues, limit, revision, isStale, isHex };
+        Argument<string> prefix = new("prefix") { Description = "the key prefix", DefaultValueFactory = _ => "" };
+        Option<bool> hasValues = new("--values") { Description = "print each key with its value, separated by a tab" };
+        Option<int> limit = new("--limit") { Description = "the maximum number of keys" };
+        Command command = new("list", "list keys, all at one revision") { prefix, hasValues, limit, revision, isStale, isHex };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
             (bool values, bool hex, bool isJson, bool isFirst) = (parsed.GetValue(hasValues), parsed.GetValue(isHex), format == "json", true);
@@ -81,7 +81,7 @@ internal static class KeyCommands
     {
         (Argument<string> key, Option<bool> isHex) = (Key(), Hex());
         Argument<string?> text = new("value") { Description = "the value as text", Arity = ArgumentArity.ZeroOrOne };
-        Option<string?> file = new("--file") { Description = "a file with the value, byte for byte" };
+        Option<string?> file = new("--file") { Description = "a file with the raw value" };
         Command command = new("put", "store a value under a key") { key, text, file, isHex };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
@@ -100,8 +100,8 @@ internal static class KeyCommands
     public static Command Delete(ToolOutput output, ClusterOptions options)
     {
         (Argument<string> key, Option<bool> isHex, Option<bool> isSure) = (Key(), Hex(), ToolOutput.Yes());
-        Option<bool> isPrefix = new("--prefix") { Description = "all keys that begin with it" };
-        Command command = new("delete", "delete a key, or all with a prefix") { key, isPrefix, isSure, isHex };
+        Option<bool> isPrefix = new("--prefix") { Description = "delete all keys with this prefix" };
+        Command command = new("delete", "delete a key, or all keys with a prefix") { key, isPrefix, isSure, isHex };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
             byte[] name = KeyText.Parse(parsed.GetValue(key)!, parsed.GetValue(isHex));
@@ -131,7 +131,7 @@ internal static class KeyCommands
         {
             value.Write(piece, 0, count);
             if (value.Length > StoreLimits.RequestBytesMax)
-                throw new IOException($"{path} has more than {StoreLimits.RequestBytesMax} bytes, which no cluster takes as one value.");
+                throw new IOException($"{path} has more than {StoreLimits.RequestBytesMax} bytes, which exceeds the maximum value size.");
         }
         return value.ToArray();
     }
@@ -142,9 +142,12 @@ internal static class KeyCommands
 
     private static Argument<string> Key() => new("key") { Description = "the key" };
 
-    private static Option<bool> Hex() => new("--hex") { Description = "keys are written in hexadecimal digits" };
+    private static Option<bool> Hex() => new("--hex") { Description = "keys are hexadecimal" };
 
-    private static Option<long> Revision() => new("--revision") { Description = "as it was at this revision" };
+    private static Option<long> Revision() => new("--revision") { Description = "read at this revision" };
 
-    private static Option<bool> Serializable() => new("--serializable") { Description = "what one member has, even without a leader; may be old" };
+    private static Option<bool> Serializable() => new("--serializable")
+    {
+        Description = "read one member's local copy; works without a quorum, but may be stale",
+    };
 }

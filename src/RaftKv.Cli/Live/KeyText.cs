@@ -17,7 +17,7 @@ internal static class KeyText
         }
         catch (FormatException)
         {
-            throw new IOException($"With --hex a key is pairs of hexadecimal digits, and '{text}' is not.");
+            throw new IOException($"With --hex, a key must be pairs of hexadecimal digits, and '{text}' is not.");
         }
     }
 

@@ -13,18 +13,19 @@ internal static class MaintenanceCommands
     {
         Argument<long> revision = new("revision") { Description = "the oldest revision that stays readable" };
         Option<bool> isSure = ToolOutput.Yes();
-        Command command = new("compact", "give up the history before a revision") { revision, isSure };
+        Command command = new("compact", "discard the history before a revision") { revision, isSure };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
             long kept = parsed.GetValue(revision) is > 0 and var given ? given : throw new IOException("Revisions begin at 1.");
-            output.Confirm(parsed.GetValue(isSure), $"All history before revision {kept} is lost, and watches that are further behind end.");
+            output.Confirm(parsed.GetValue(isSure),
+                $"All history before revision {kept} will be lost, and watches that are further behind will fail.");
             await cluster.CompactAsync(kept, cancellationToken).ConfigureAwait(false);
             output.Report(format, new JsonObject { ["compacted"] = kept }, $"History is kept from revision {kept} on.");
         });
     }
 
     public static Command Disarm(ToolOutput output, ClusterOptions options) => options.Bind(
-        new Command("disarm", "end all alarms; one whose cause is still there comes back"),
+        new Command("disarm", "clear all alarms; an alarm is raised again if its cause persists"),
         async (cluster, _, format, cancellationToken) =>
         {
             IReadOnlyList<string> ended = await cluster.DisarmAsync(cancellationToken).ConfigureAwait(false);
@@ -34,7 +35,7 @@ internal static class MaintenanceCommands
     public static Command ActivateFormat(ToolOutput output, ClusterOptions options)
     {
         Option<bool> isSure = ToolOutput.Yes();
-        Command command = new("activate-format", "applications with ActivatesFormats off: end an upgrade") { isSure };
+        Command command = new("activate-format", "applications with ActivatesFormats off: complete an upgrade") { isSure };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
             output.Confirm(parsed.GetValue(isSure), "Older releases may not be able to open the members afterwards.");

@@ -15,8 +15,8 @@ internal static class TopCommand
 
     public static Command Create(ToolOutput output, ClusterOptions options)
     {
-        Option<bool> once = new("--once") { Description = "tell it once and end" };
-        Command command = new("top", "watch the members of a running cluster") { once };
+        Option<bool> once = new("--once") { Description = "print once and exit" };
+        Command command = new("top", "monitor the members of a running cluster") { once };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
             using PeriodicTimer timer = new(TimeSpan.FromSeconds(1));

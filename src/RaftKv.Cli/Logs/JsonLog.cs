@@ -79,7 +79,7 @@ internal sealed class JsonLog(LogLevel least, IReadOnlyList<TextWriter> outputs,
                 if (Try(write, output) is not { } failure)
                     _failing.Remove(output);
                 else if (_failing.Add(output))
-                    Try(other => other.WriteLine($"the log cannot be written, and loses lines until it can: {failure}"), errors);
+                    Try(other => other.WriteLine($"the log cannot be written, so lines are being dropped: {failure}"), errors);
             }
         }
     }

@@ -51,7 +51,7 @@ internal sealed class LogFile : TextWriter
         if (_tidying.Exception?.InnerException is { } failure)
         {
             _tidying = Task.CompletedTask;
-            throw new IOException($"old files beside {_path} could not be packed or removed: {failure.Message}", failure);
+            throw new IOException($"rotated files of {_path} could not be compressed or removed: {failure.Message}", failure);
         }
     }
 

@@ -16,7 +16,7 @@ internal static class CheckCommand
         Option<string> directory = MemberFiles.Option();
         Option<string?> logs = LogFolder.Option();
         Option<string> format = ToolOutput.Format();
-        Command command = new("check", "look for damage in the files of a stopped member") { directory, logs, format };
+        Command command = new("check", "check the files of a stopped member for damage") { directory, logs, format };
         command.SetAction(parsed =>
         {
             using MemberFiles files = MemberFiles.Open(parsed.GetValue(directory)!);

@@ -12,17 +12,20 @@ namespace RaftKv.Cli.Offline;
 /// <summary><c>raftkv force-new-cluster</c>: a survivor goes on alone.</summary>
 internal static class ForceNewClusterCommand
 {
-    private const string Warning = "Writes that only the other members have are lost, and those members can never join with their data. "
-        + "Do this for one survivor only, and only if the majority is gone for good.";
+    private const string Warning = "Writes that only the other members have will be lost, and those members can never rejoin with their data. "
+        + "Do this on one survivor only, and only if the quorum is permanently lost.";
 
     public static Command Create(ToolOutput output)
     {
-        Option<string> directory = new("--data-dir") { Description = "the data directory of the survivor, which does not run", Required = true };
+        Option<string> directory = new("--data-dir") { Description = "the data directory of the stopped survivor", Required = true };
         Option<string?> logs = LogFolder.Option();
-        Option<string?> name = new("--cluster-id") { Description = "for an application: the new cluster's name, with which it is started then" };
+        Option<string?> name = new("--cluster-id")
+        {
+            Description = "applications: the ClusterId of the new cluster; start the member with it afterward",
+        };
         Option<bool> isSure = ToolOutput.Yes();
         Option<string> format = ToolOutput.Format();
-        Command command = new("force-new-cluster", "make one survivor a cluster of its own, when the majority is lost for good")
+        Command command = new("force-new-cluster", "turn one survivor into a new cluster, after the quorum is permanently lost")
         {
             directory, logs, name, isSure, format,
         };
@@ -33,7 +36,7 @@ internal static class ForceNewClusterCommand
             MemberIdentity? server = store == data ? null : MemberIdentityFile.Read(data);
             Require(data, store, server, cluster);
             string log = LogFolder.Find(store, parsed.GetValue(logs)) ?? throw new IOException(
-                $"The application keeps the log of {data} in a store of its own, so only it can do this: StoreRecovery.ForceNewCluster.");
+                $"The member in {data} uses a custom log store, so the application must call StoreRecovery.ForceNewCluster itself.");
             output.Confirm(parsed.GetValue(isSure), Warning);
             JsonObject done = server is null
                 ? Describe(StoreRecovery.ForceNewCluster(new KeyValueStoreOptions { DataDirectory = store, LogDirectory = log }, cluster!))
@@ -50,11 +53,11 @@ internal static class ForceNewClusterCommand
     private static void Require(string data, string store, MemberIdentity? server, string? cluster)
     {
         if (server is null && File.Exists(Path.Combine(store, DataLayout.IdentityName)))
-            throw new SettingsException($"{store} is a part of a server's data directory; name the whole of that.");
+            throw new SettingsException($"{store} is only part of a server's data directory; specify the whole data directory.");
         if (server is null && cluster is null)
-            throw new SettingsException("An application's new cluster needs a new name, which keeps the old members out; give --cluster-id.");
+            throw new SettingsException("An application's new cluster needs a new name, so that the old members cannot join it; give --cluster-id.");
         if (server is not null && cluster is not null)
-            throw new SettingsException("A server names its new cluster itself; leave --cluster-id out.");
+            throw new SettingsException("A server generates its new cluster ID; remove --cluster-id.");
         if (server is not null && EtcdLeftovers.AreNew(data, null))
             throw new IOException($"The files of etcd in {data} are newer than its store; start raftkv serve --force-new-cluster on it.");
     }

@@ -16,7 +16,7 @@ internal static class InspectCommand
         Option<string> directory = MemberFiles.Option();
         Option<string?> logs = LogFolder.Option();
         Option<string> format = ToolOutput.Format();
-        Command command = new("inspect", "tell what the log and the store of a stopped member hold") { directory, logs, format };
+        Command command = new("inspect", "summarize the log and the store of a stopped member") { directory, logs, format };
         command.SetAction(parsed =>
         {
             using MemberFiles files = MemberFiles.Open(parsed.GetValue(directory)!);

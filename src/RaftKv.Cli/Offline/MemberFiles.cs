@@ -29,7 +29,7 @@ internal sealed class MemberFiles : IDisposable
     /// <summary>The option that names the data directory.</summary>
     public static Option<string> Option() => new("--data-dir")
     {
-        Description = "the data directory of a server or an application that does not run, or the file of a store's backup",
+        Description = "the data directory of a stopped server or application, or a store's backup file",
         Required = true,
     };
 
@@ -44,10 +44,10 @@ internal sealed class MemberFiles : IDisposable
         if (File.Exists(dataDirectory))
             throw new IOException($"{dataDirectory} is a file. If it is a snapshot, use raftkv snapshot status or raftkv snapshot restore.");
         if (EtcdDirectory.Exists(dataDirectory))
-            throw new IOException($"{dataDirectory} holds files of etcd that were not taken over yet; raftkv check-etcd examines those.");
+            throw new IOException($"{dataDirectory} holds files of etcd that were not taken over yet; use raftkv check-etcd for those.");
         string[] below = Directory.Exists(dataDirectory) ? Directory.GetDirectories(dataDirectory) : [];
         string? meant = below.Order(StringComparer.Ordinal).FirstOrDefault(one => DataLayout.IsStore(one) || DataLayout.HoldsMember(one));
-        throw new IOException($"{dataDirectory} holds no member{(meant is null ? "" : $", but {meant} does; name that")}.");
+        throw new IOException($"{dataDirectory} holds no member{(meant is null ? "" : $", but {meant} does; specify that directory")}.");
     }
 
     /// <summary>Opens the files below a data directory, or a backup.</summary>
@@ -81,8 +81,8 @@ internal sealed class MemberFiles : IDisposable
     /// <summary>The one key-value store.</summary>
     /// <exception cref="IOException">There is none, or there are several.</exception>
     public IStorageDirectory RequireStore() => _stores is [var only] ? only.Files : throw new IOException(_stores.Count == 0
-        ? $"{Path} holds no {MvccStore.FileName}: its state machine is no key-value store, or the file is lost."
-        : $"{Path} holds the stores of several groups; name one's {MvccStore.FileName}, such as that in {_stores[^1].Files.Path}.");
+        ? $"{Path} holds no {MvccStore.FileName}: either its state machine is not a key-value store, or the file is lost."
+        : $"{Path} holds the stores of several groups; specify the {MvccStore.FileName} of one, such as the one in {_stores[^1].Files.Path}.");
 
     public void Dispose()
     {

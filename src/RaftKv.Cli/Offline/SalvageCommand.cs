@@ -13,9 +13,9 @@ internal static class SalvageCommand
     public static Command Create(ToolOutput output)
     {
         Option<string> directory = MemberFiles.Option();
-        Option<string> target = new("--output") { Description = "the folder that takes the copy, which snapshot restore reads", Required = true };
+        Option<string> target = new("--output") { Description = "the output folder; restore it with raftkv snapshot restore", Required = true };
         Option<string> format = ToolOutput.Format();
-        Command command = new("salvage", "copy what is readable of a damaged store, when no other member and no snapshot is left")
+        Command command = new("salvage", "copy the readable data out of a damaged store; a last resort without other members or backups")
         {
             directory, target, format,
         };
@@ -25,7 +25,7 @@ internal static class SalvageCommand
             IStorageDirectory store = files.RequireStore();
             using IStorageDirectory copy = OsDirectory.Open(parsed.GetValue(target)!);
             if (copy.Exists(MvccStore.FileName))
-                throw new IOException($"{copy.Path} holds a store already; name another folder.");
+                throw new IOException($"{copy.Path} already holds a store; specify another folder.");
             StoreSalvageReport report = StoreSalvage.Copy(store, copy, progress => output.Progress("copying", progress.Done, progress.Total));
             StoreSalvageLoss[] losses = [.. report.Losses.Where(loss => !files.IsBackup || !IsUnwrittenMeta(store, loss))];
             output.Write(parsed.GetValue(format)!, new JsonObject

@@ -14,7 +14,7 @@ internal static class HelpText
             Usage:
               raftkv serve [flags]    run a server that speaks the etcd v3 API
 
-            Each flag can be set as an environment variable too, --data-dir as ETCD_DATA_DIR.
+            You can also set each flag as an environment variable, such as ETCD_DATA_DIR for --data-dir.
 
 
             """);

@@ -81,8 +81,8 @@ internal sealed class Server(ServerSettings settings, JsonLog log, CancellationT
     private void TellThatLogStays()
     {
         string remedy = LogFolder.Of(settings.DataDirectory, settings.LogDirectory) is { } folder
-            ? $"to move it there, make the folder {folder} and start the server again"
-            : "name a directory apart from the member's own files";
+            ? $"to move it there, create the folder {folder} and restart the server"
+            : "specify a directory outside the member's own files";
         log.Warn($"the log stays in the data directory although --wal-dir is given; {remedy}", ("wal-dir", settings.LogDirectory!));
     }
 
@@ -167,7 +167,7 @@ internal sealed class Server(ServerSettings settings, JsonLog log, CancellationT
             log.Warn("the member has been permanently removed from the cluster", ("error", cause.Message));
             return 0;
         }
-        log.Fatal("the member cannot go on", ("error", cause?.Message));
+        log.Fatal("the member has stopped with a fault", ("error", cause?.Message));
         return 1;
     }
 

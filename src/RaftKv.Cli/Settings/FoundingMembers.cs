@@ -23,7 +23,7 @@ internal sealed class FoundingMembers
         string name = values.Text("name");
         string[] own = AdvertisedUrls.ForPeers(values);
         if (own.Length == 0)
-            throw new SettingsException("--initial-advertise-peer-urls is empty; name an address, or leave the flag out");
+            throw new SettingsException("--initial-advertise-peer-urls is empty; give an address, or remove the flag");
         bool isSole = !values.IsSet("initial-cluster") || values.Text("initial-cluster") == $"default={FlagTable.DefaultPeerUrls}";
         Dictionary<string, SortedSet<string>> cluster = isSole
             ? new() { [name] = new SortedSet<string>(own, StringComparer.Ordinal) }
@@ -31,7 +31,7 @@ internal sealed class FoundingMembers
         if (!cluster.TryGetValue(name, out SortedSet<string>? listed))
             throw new SettingsException($"couldn't find local name \"{name}\" in the initial cluster configuration");
         if (cluster.Values.SelectMany(urls => urls).CountBy(url => url).FirstOrDefault(url => url.Value > 1).Key is { } twice)
-            throw new SettingsException($"--initial-cluster has the duplicate url {twice}; give each member an address of its own");
+            throw new SettingsException($"--initial-cluster has the duplicate url {twice}; give each member a unique address");
         // One that joins told its address when it was added.
         bool keepsDefault = !values.IsSet("initial-advertise-peer-urls") && listed.SetEquals([FlagTable.DefaultPeerUrls]);
         if (values.Text("initial-cluster-state") != "existing" && !keepsDefault)
@@ -65,14 +65,15 @@ internal sealed class FoundingMembers
     private static void RequireNoOtherSource(FlagValues values)
     {
         if (FlagTable.Discovery().FirstOrDefault(flag => values.Text(flag.Name).Length > 0) is { } asked)
-            throw new SettingsException($"--{asked.Name} is not offered by this server; name the members in --initial-cluster");
+            throw new SettingsException($"--{asked.Name} is not supported by this server; list the members in --initial-cluster");
         if (values.File is null || values.IsSet("initial-cluster"))
             return;
         static string Letters(string name) => string.Concat(name.Where(char.IsLetter)).ToUpperInvariant();
         foreach (string meant in FlagTable.Discovery().Select(flag => flag.Name).Append("discovery-config").Append("initial-cluster"))
         {
             if (values.PassedOver.Find(other => Letters(other.Name) == Letters(meant) || other.Name == Flag.Variable(meant)) is ({ } name, var why))
-                throw new SettingsException($"{name} would be passed over ({why}), but decides who belongs; set initial-cluster in {values.File}");
+                throw new SettingsException(
+                    $"{name} would be ignored ({why}), but it determines the cluster's members; set initial-cluster in {values.File}");
         }
     }
 

@@ -19,7 +19,7 @@ internal sealed record Listener(EndPoint Address, bool IsSecure, string Traffic)
     {
         string[] http = values.Urls("listen-client-http-urls");
         if (values.Urls("listen-client-urls").Length == 0)
-            throw new SettingsException("--listen-client-urls is empty; name an address, or leave the flag out");
+            throw new SettingsException("--listen-client-urls is empty; give an address, or remove the flag");
         Listener[] all =
         [
             .. values.Urls("listen-client-urls").Select(url => Of(url, http.Length == 0 ? Everything : Grpc)),
@@ -60,7 +60,7 @@ internal sealed record Listener(EndPoint Address, bool IsSecure, string Traffic)
         }
         catch (ArgumentOutOfRangeException)
         {
-            throw new SettingsException($"the path of a unix socket has 1 to about 100 bytes; name another one than {url}");
+            throw new SettingsException($"the path of a unix socket must have 1 to about 100 bytes; use a different path than {url}");
         }
     }
 }

@@ -24,7 +24,7 @@ internal sealed class PeerUrls
                 .OrderBy(place => IPAddress.IsLoopback(place.Address)),
         ];
         if (Listen.Count == 0)
-            throw new SettingsException("--listen-peer-urls is empty; name an address, or leave the flag out");
+            throw new SettingsException("--listen-peer-urls is empty; give an address, or remove the flag");
     }
 
     /// <summary>Where this member listens; first where other machines can reach it.</summary>

@@ -241,7 +241,7 @@ internal sealed class ServerSettings
             throw new SettingsException(mistake);
         }
         if (_values.Text("proxy") is not ("off" or ""))
-            throw new SettingsException("--proxy is not offered by this server");
+            throw new SettingsException("--proxy is not supported by this server");
         if (_values.File is null && _values.IsSet("listen-client-urls") && !_values.IsSet("advertise-client-urls"))
             throw new SettingsException("--advertise-client-urls is required when --listen-client-urls is set explicitly");
         long heartbeat = _values.Number("heartbeat-interval");

@@ -19,7 +19,7 @@ internal static class TokenSettings
         foreach (string[] option in parts.Skip(1).Select(part => part.Split('=', 2)))
         {
             if (option.Length < 2 || !Known.Contains(option[0]))
-                throw new SettingsException($"--auth-token has the option \"{option[0]}\", which is none of {string.Join(", ", Known)}");
+                throw new SettingsException($"--auth-token has the unknown option \"{option[0]}\"; the options are {string.Join(", ", Known)}");
             options[option[0]] = option[1];
         }
         return new JwtOptions
@@ -30,7 +30,7 @@ internal static class TokenSettings
             PrivateKeyFile = options.GetValueOrDefault("priv-key"),
             PublicKeyFile = options.GetValueOrDefault("pub-key"),
             TimeToLive = GoValues.Duration(options.GetValueOrDefault("ttl", "5m"))
-                ?? throw new SettingsException($"--auth-token has the ttl \"{options["ttl"]}\", which is no duration"),
+                ?? throw new SettingsException($"--auth-token has the ttl \"{options["ttl"]}\", which is not a duration"),
         };
     }
 }

@@ -39,7 +39,7 @@ internal static class UrlList
     {
         Uri parsed = new(url);
         if (parsed.Scheme is "unix" or "unixs")
-            throw new SettingsException($"unix sockets are offered for clients only; listen on an IP address instead of {url}");
+            throw new SettingsException($"unix sockets are supported only for clients; listen on an IP address instead of {url}");
         if (parsed.IdnHost == "localhost")
             return new IPEndPoint(IPAddress.Loopback, parsed.Port);
         return IPAddress.TryParse(parsed.IdnHost, out IPAddress? address)

@@ -16,9 +16,15 @@ namespace RaftKv.Cli.Snapshots;
 /// <summary>What <c>raftkv snapshot</c> does with a folder to which a cluster saves its backups.</summary>
 internal sealed class BackupFolder
 {
-    private readonly Option<long?> _revision = new("--revision") { Description = "folders: the last revision to restore; default the newest" };
-    private readonly Option<string?> _time = new("--time") { Description = "folders: the last state saved by then, such as 2026-03-01T12:00:00Z" };
-    private readonly Option<string?> _history = new("--history") { Description = "folders: whose backups, if there are those of several clusters" };
+    private readonly Option<long?> _revision = new("--revision") { Description = "folders: the revision to restore; default the latest" };
+    private readonly Option<string?> _time = new("--time")
+    {
+        Description = "folders: restore the last state that was saved by this time, such as 2026-03-01T12:00:00Z",
+    };
+    private readonly Option<string?> _history = new("--history")
+    {
+        Description = "folders: which cluster to restore, if the folder has backups of several",
+    };
 
     /// <summary>Reads every file, and says what can be restored.</summary>
     /// <exception cref="IOException">There is no backup, or a file is damaged or missing.</exception>
@@ -49,7 +55,7 @@ internal sealed class BackupFolder
     public static void RequireNoPartOfChain(string file)
     {
         if (Path.GetExtension(file) is ".full" or ".changes" && Path.GetFileName(file).Split('-') is [{ Length: 16 }, [.., 'Z'], _, _, ..])
-            throw new SettingsException($"{file} is one file of a backup chain; name its folder, {Path.GetDirectoryName(Path.GetFullPath(file))}");
+            throw new SettingsException($"{file} is one file of a backup chain; specify its folder, {Path.GetDirectoryName(Path.GetFullPath(file))}");
     }
 
     public static string? Describe(RestorePoint? point) =>
@@ -60,8 +66,8 @@ internal sealed class BackupFolder
     {
         if (isOneOfSeveral)
         {
-            throw new SettingsException($"from a folder all members are made at once, so that they are equal; leave out {one.Name} and copy each "
-                + "directory to its machine, or start the members empty with the setting that restores");
+            throw new SettingsException("a backup folder is restored for all members at once, so that they are identical; "
+                + $"remove {one.Name} and copy each directory to its machine, or start the members with empty directories and the restore setting");
         }
     }
 
@@ -108,7 +114,7 @@ internal sealed class BackupFolder
         {
             RequireNoPartOfChain(source);
             return Array.Find<Option>([_revision, _time, _history], option => parsed.GetResult(option) is not null) is { } given
-                ? throw new SettingsException($"{given.Name} is for a folder with backups, and {source} is none")
+                ? throw new SettingsException($"{given.Name} applies only to a backup folder, and {source} is not one")
                 : null;
         }
         if (parsed.GetValue(_revision) <= 0)

@@ -20,16 +20,16 @@ internal sealed class RestoreCommand(ToolOutput output)
     // Leaves room for the revisions before and after.
     private const long BumpMax = long.MaxValue / 2;
 
-    private readonly Argument<string> _file = new("file") { Description = "a snapshot in etcd's form, a store's backup, or a backup folder" };
+    private readonly Argument<string> _file = new("file") { Description = "an etcd snapshot, a store's backup, or a backup folder" };
     private readonly BackupFolder _backups = new();
 
     private readonly Option<string> _folder = new("--data-dir")
     {
-        Description = "the member's directory to make; for all members the folder that takes theirs",
+        Description = "the data directory to create; for several members, the parent folder of their directories",
         Required = true,
     };
 
-    private readonly Option<string?> _name = new("--name") { Description = "servers: make the directory of this member alone" };
+    private readonly Option<string?> _name = new("--name") { Description = "servers: create only this member's directory" };
 
     private readonly Option<string> _cluster = new("--initial-cluster")
     {
@@ -38,36 +38,45 @@ internal sealed class RestoreCommand(ToolOutput output)
     };
 
     private readonly Option<string> _token =
-        new("--initial-cluster-token") { Description = "servers: tells clusters apart", DefaultValueFactory = _ => "etcd-cluster" };
+        new("--initial-cluster-token")
+        {
+            Description = "servers: distinguishes clusters that have the same URLs", DefaultValueFactory = _ => "etcd-cluster",
+        };
 
-    private readonly Option<string?> _log = new("--wal-dir") { Description = "servers: the empty --wal-dir with which one member is started" };
+    private readonly Option<string?> _log = new("--wal-dir")
+    {
+        Description = "servers: the empty --wal-dir that a single member will be started with",
+    };
 
     // The cluster says it already.
     private readonly Option<string?> _own = new("--initial-advertise-peer-urls") { Hidden = true };
 
-    private readonly Option<bool> _isEmbedded = new("--embedded") { Description = "make the directories of applications, not of servers" };
+    private readonly Option<bool> _isEmbedded = new("--embedded") { Description = "create directories for an application instead of for servers" };
 
     private readonly Option<string> _clusterId =
         new("--cluster-id") { Description = "applications: their ClusterId", DefaultValueFactory = _ => new KeyValueStoreOptions().ClusterId };
 
     private readonly Option<string?> _members =
-        new("--members") { Description = "applications: their Members, 1=host:port,2=host:port; without it one member that others can join" };
+        new("--members") { Description = "applications: their Members, 1=host:port,2=host:port; by default, one member that others can join" };
 
-    private readonly Option<long?> _nodeId = new("--node-id") { Description = "applications: make the directory of this member alone" };
-    private readonly Option<bool> _skipsDigest = new("--skip-hash-check") { Description = "take a database that was copied, which has no digest" };
+    private readonly Option<long?> _nodeId = new("--node-id") { Description = "applications: create only this member's directory" };
+    private readonly Option<bool> _skipsDigest = new("--skip-hash-check") { Description = "accept a copied database, which has no digest" };
 
     private readonly Option<long?> _bump = new("--bump-revision")
     {
-        Description = "how far to raise the revision, so that no client sees one twice; "
-            + $"default for folders and applications {StoreRecovery.RevisionBump}",
+        Description = "how far to raise the revision, so that no client sees a revision twice; "
+            + $"for folders and applications, the default is {StoreRecovery.RevisionBump}",
     };
 
-    private readonly Option<bool> _mark = new("--mark-compacted") { Description = "goes with --bump-revision: history up to there is compacted" };
+    private readonly Option<bool> _mark = new("--mark-compacted")
+    {
+        Description = "required with --bump-revision: marks the earlier history as compacted",
+    };
     private readonly Option<string> _format = ToolOutput.Format();
 
     public Command Create()
     {
-        Command command = new("restore", "make the data directories of a new cluster from a snapshot or a backup")
+        Command command = new("restore", "create the data directories of a new cluster from a snapshot or a backup")
         {
             _file, _folder, _log, _name, _cluster, _token, _own, _isEmbedded, _clusterId, _members, _nodeId, _skipsDigest, _bump, _mark, _format,
         };
@@ -91,15 +100,15 @@ internal sealed class RestoreCommand(ToolOutput output)
         if (Array.Find(foreign, option => parsed.GetResult(option) is { Implicit: false }) is { } given)
         {
             throw new SettingsException(isEmbedded
-                ? $"{given.Name} is for servers; applications are named by --cluster-id, --members and --node-id"
-                : $"{given.Name} is for applications; say --embedded too");
+                ? $"{given.Name} is for servers; for an application, use --cluster-id, --members and --node-id"
+                : $"{given.Name} is for applications; add --embedded");
         }
         if (parsed.GetValue(_bump) is < 0 or > BumpMax)
             throw new SettingsException($"--bump-revision must be 0 to {BumpMax}");
         if (parsed.GetValue(_nodeId) <= 0)
             throw new SettingsException("--node-id must be 1 or more");
         if (!isEmbedded && !Directory.Exists(parsed.GetValue(_file)) && parsed.GetValue(_bump) > 0 != parsed.GetValue(_mark))
-            throw new SettingsException("--bump-revision and --mark-compacted go together");
+            throw new SettingsException("--bump-revision and --mark-compacted must be given together");
     }
 
     private (EtcdMemberInfo[] All, EtcdMemberInfo? Self) ReadServers(ParseResult parsed)
@@ -128,7 +137,7 @@ internal sealed class RestoreCommand(ToolOutput output)
         string folder = parsed.GetValue(_folder)!;
         string[] directories = [.. members.Select(member => members.Length == 1 ? folder : Path.Combine(folder, member.Name))];
         if (Array.Find(directories, directory => DataLayout.HoldsMember(directory) || DataLayout.IsStore(directory)) is { } taken)
-            throw new IOException($"{taken} holds the data of a member; name a directory that is not there yet.");
+            throw new IOException($"{taken} holds the data of a member; specify a directory that does not exist yet.");
         long revision = 0;
         foreach ((EtcdMemberInfo member, string directory) in members.Zip(directories))
             revision = BackupFolder.MakeServer(directory, member, members, options => Restore(parsed, point, options));
@@ -168,7 +177,7 @@ internal sealed class RestoreCommand(ToolOutput output)
             throw new SettingsException($"--members names no member {made[0]}");
         string[] directories = [.. made.Select(member => made.Length == 1 ? folder : Path.Combine(folder, member.ToString()))];
         if (Array.Find(directories, DataLayout.HoldsMember) is { } taken)
-            throw new IOException($"{taken} holds the data of a server; name a directory that is not there yet.");
+            throw new IOException($"{taken} holds the data of a server; specify a directory that does not exist yet.");
         BackupFolder.RequireAllAtOnce(_nodeId, point is not null && made.Length < members.Count);
         bool isBackup = StoreBackupFile.IsOne(file);
         using EtcdSnapshotFile? snapshot = isBackup || point is not null

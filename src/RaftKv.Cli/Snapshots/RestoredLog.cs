@@ -14,9 +14,9 @@ internal sealed class RestoredLog
     public static RestoredLog Plan(string place, int members)
     {
         if (members > 1)
-            throw new SettingsException("--wal-dir is for one member; name that with --name");
+            throw new SettingsException("--wal-dir is for one member; select the member with --name");
         if (Directory.Exists(place) && Directory.EnumerateFileSystemEntries(place).Any(entry => Path.GetFileName(entry) != "lost+found"))
-            throw new IOException($"{place} is not empty; empty it, or name another --wal-dir.");
+            throw new IOException($"{place} is not empty; empty it, or specify another --wal-dir.");
         return new RestoredLog(place);
     }
 

@@ -12,7 +12,7 @@ namespace RaftKv.Cli.Snapshots;
 /// <summary><c>raftkv snapshot</c>: what etcd's tools do with snapshots, in their form, and with the backups of a store.</summary>
 internal static class SnapshotCommands
 {
-    public static Command Create(ToolOutput output, ClusterOptions cluster) => new("snapshot", "save, examine and restore snapshots and backups")
+    public static Command Create(ToolOutput output, ClusterOptions cluster) => new("snapshot", "save, inspect and restore snapshots and backups")
     {
         Save(output, cluster),
         Status(output),
@@ -21,9 +21,12 @@ internal static class SnapshotCommands
 
     private static Command Save(ToolOutput output, ClusterOptions options)
     {
-        Argument<string> file = new("file") { Description = "the file to write; it is there whole or not at all" };
-        Option<bool> isStale = new("--serializable") { Description = "applications: take what the member has, even without a leader" };
-        Command command = new("save", "write what a running member has into a file") { file, isStale };
+        Argument<string> file = new("file") { Description = "the file to write; it is written atomically" };
+        Option<bool> isStale = new("--serializable")
+        {
+            Description = "applications: save the member's local copy; works without a quorum, but may be stale",
+        };
+        Command command = new("save", "save the data of a running member to a file") { file, isStale };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
             string path = parsed.GetValue(file)!;
@@ -35,7 +38,8 @@ internal static class SnapshotCommands
             }
             catch (RaftKvException busy) when (busy.Error == RaftKvError.Busy)
             {
-                throw new IOException($"{busy.Message}. A member with little memory makes one snapshot or hash at a time: ask later, or another.");
+                throw new IOException(
+                    $"{busy.Message}. A member with little memory computes one snapshot or hash at a time: try again later, or use another member.");
             }
             output.Report(format, new JsonObject { ["file"] = path, ["bytes"] = new FileInfo(path).Length }, $"Snapshot saved at {path}");
         });
@@ -43,9 +47,9 @@ internal static class SnapshotCommands
 
     private static Command Status(ToolOutput output)
     {
-        Argument<string> file = new("file") { Description = "a snapshot in etcd's form, an etcd's database, a store's backup, or a backup folder" };
+        Argument<string> file = new("file") { Description = "an etcd snapshot, an etcd database, a store's backup, or a backup folder" };
         Option<string> format = ToolOutput.Format();
-        Command command = new("status", "tell what a snapshot holds") { file, format };
+        Command command = new("status", "summarize a snapshot or a backup") { file, format };
         command.SetAction(parsed =>
         {
             if (Directory.Exists(parsed.GetValue(file)))

@@ -16,9 +16,9 @@ internal static class CheckEtcdCommand
     public static Command Create(ToolOutput output, ServerOptions server)
     {
         Option<string> folder = new("--data-dir") { Description = "the data directory of an etcd", Required = true };
-        Option<string?> logFolder = new("--wal-dir") { Description = "where its log is, if it has a place of its own" };
+        Option<string?> logFolder = new("--wal-dir") { Description = "etcd's log directory, if it is separate" };
         Option<string> format = ToolOutput.Format();
-        Command command = new("check-etcd", "try the take-over of an etcd, which may still run, without changing anything")
+        Command command = new("check-etcd", "check that an etcd member can be taken over; changes nothing, and etcd may be running")
         {
             folder, logFolder, format,
         };
@@ -77,14 +77,16 @@ internal static class CheckEtcdCommand
         }
         catch (IOException e)
         {
-            throw new IOException($"An etcd runs on {directory} and has to be asked for its database; name it by --endpoints. {e.Message}", e);
+            throw new IOException(
+                $"etcd is running on {directory}, so its database must be fetched over the API; give its URL in --endpoints. {e.Message}", e);
         }
         string copiedLog = Path.Combine(DataLayout.Member(scratch), "wal");
         StoreCopy.Copy(log ?? Path.Combine(DataLayout.Member(directory), "wal"), copiedLog, "*.wal");
         ulong owner = EtcdFiles.Log.EtcdLog.Read(copiedLog, static _ => false).NodeId;
         return owner == answering
             ? EtcdDirectory.Open(scratch)
-            : throw new IOException($"{asked.Url} is member {answering:x}, but {directory} is of member {owner:x}; name that one by --endpoints.");
+            : throw new IOException($"{asked.Url} is member {answering:x}, but {directory} belongs to member {owner:x}; "
+                + "give that member's URL in --endpoints.");
     }
 
     private static JsonObject Describe(EtcdDirectory source, EtcdSummary summary, string store) => new()

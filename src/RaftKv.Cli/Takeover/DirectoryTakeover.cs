@@ -47,11 +47,11 @@ internal sealed class DirectoryTakeover(ServerSettings settings, ICertificateSou
         if (DataLayout.IsStore(_data))
         {
             throw new IOException(
-                $"{_data} is the directory of a store, as an application has it, and not a server's; name the server's data directory, or make "
-                    + "one of a backup with raftkv snapshot restore.");
+                $"{_data} is an application's data directory, not a server's; "
+                + "specify the server's data directory, or create one from a backup with raftkv snapshot restore.");
         }
         if (Path.Combine(_data, settings.Name) is var own && DataLayout.HoldsMember(own))
-            throw new IOException($"{_data} holds no member, but {own} does; name that as --data-dir.");
+            throw new IOException($"{_data} holds no member, but {own} does; use that as --data-dir.");
     }
 
     private bool IsStoreAhead()
@@ -64,8 +64,8 @@ internal sealed class DirectoryTakeover(ServerSettings settings, ICertificateSou
         if (MemberIdentityFile.Read(_data) is null)
         {
             throw new IOException(
-                $"{Store} holds a member's data, but {MemberIdentityFile.Name} is missing; put that file back, or remove the folder to take over "
-                    + $"once more what the etcd in {_etcd} had.");
+                $"{Store} holds a member's data, but {MemberIdentityFile.Name} is missing; "
+                + $"restore that file, or remove the folder to take over etcd's data in {_etcd} again.");
         }
         if (EtcdLeftovers.Recognize(_data, settings.LogDirectory) is not { } origin)
             return false;
@@ -118,8 +118,9 @@ internal sealed class DirectoryTakeover(ServerSettings settings, ICertificateSou
         catch (Exception e) when (e is RaftKvException or UnauthorizedAccessException || (e is IOException and not EtcdFileException))
         {
             throw new IOException(
-                $"{_data} cannot take what the etcd in it had ({e.Message.TrimEnd('.')}); see to it that it can be written to and "
-                    + "has as much room as the database takes, and start again. Nothing of etcd was changed.", e);
+                $"etcd's data cannot be converted in {_data} ({e.Message.TrimEnd('.')}); "
+                + "make sure that the directory is writable and has as much free space as the database takes, and start again. "
+                + "Nothing of etcd was changed.", e);
         }
     }
 
@@ -179,7 +180,7 @@ internal sealed class DirectoryTakeover(ServerSettings settings, ICertificateSou
     {
         if (LayoutMigration.Run(_data) is { } hindrance)
         {
-            log.Warn("the store cannot be moved into the folder member; to wipe or copy this member, take the whole data directory",
+            log.Warn("the store cannot be moved into the folder member; to wipe or copy this member, use the whole data directory",
                 ("store", Store), ("error", hindrance));
         }
     }
@@ -194,7 +195,7 @@ internal sealed class DirectoryTakeover(ServerSettings settings, ICertificateSou
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            log.Warn("cannot remove what an interrupted take-over left", ("folder", _staged), ("error", e.Message));
+            log.Warn("cannot remove the files of an interrupted takeover", ("folder", _staged), ("error", e.Message));
         }
     }
 
@@ -210,8 +211,8 @@ internal sealed class DirectoryTakeover(ServerSettings settings, ICertificateSou
             if (versions[at] is { } version)
             {
                 throw new IOException(
-                    $"member {others[at].Name} at {others[at].PeerUrls[0]} still runs as etcd {version}, and members of both kinds cannot make one "
-                        + "cluster; stop all members, then start all of them as raftkv.");
+                    $"member {others[at].Name} at {others[at].PeerUrls[0]} still runs as etcd {version}, and etcd and raftkv members cannot form one "
+                    + "cluster; stop all members, then start all of them as raftkv.");
             }
         }
     }

@@ -16,13 +16,16 @@ internal static class DiscardCommand
     private const string Segments = "????????????????-????????????????.wal";
 
     private const string LogRemains =
-        "Its log was not there. Remove the files *.wal in its --wal-dir, and keep the folder raftkv: a backup must not be restored beside them.";
+        "etcd's log was not found. Remove the files *.wal in its --wal-dir, so that no backup is restored next to them, and keep the folder raftkv.";
 
     public static Command Create(ToolOutput output)
     {
         Option<string> folder = new("--data-dir") { Description = "the directory that was taken over", Required = true };
-        Option<string?> logFolder = new("--wal-dir") { Description = "where etcd's log is, if it has a place of its own; the server's stays" };
-        Option<bool> force = new("--force") { Description = "also when etcd has run since, or a backup was put there: what they hold is lost" };
+        Option<string?> logFolder = new("--wal-dir") { Description = "etcd's log directory, if it is separate; the server's own log is kept" };
+        Option<bool> force = new("--force")
+        {
+            Description = "remove them even if etcd has run since the takeover or a backup was restored there; that data is lost",
+        };
         Option<string> format = ToolOutput.Format();
         Command command = new("discard-etcd", "remove the files of an etcd whose data was taken over") { folder, logFolder, force, format };
         command.SetAction(parsed =>
@@ -37,12 +40,13 @@ internal static class DiscardCommand
             if (!parsed.GetValue(force) && EtcdLeftovers.AreNew(directory, log))
             {
                 throw new IOException(
-                    $"The files of etcd in {etcd} have changed since they were taken over; start raftkv serve on {directory} first, or say --force.");
+                    $"The files of etcd in {etcd} have changed since they were taken over; start raftkv serve on {directory} first, or add --force.");
             }
             bool isInside = HoldsLog(Path.Combine(etcd, "wal"));
             string? apart = HoldsLog(log) ? log : null;
             if (apart is not null && !parsed.GetValue(force) && EtcdIds.Node(EtcdLog.Read(apart, static _ => false).NodeId).Value != identity.NodeId)
-                throw new IOException($"{apart} holds the log of another member than {directory}; name this member's --wal-dir, or say --force.");
+                throw new IOException(
+                    $"{apart} holds the log of a different member than {directory}; specify this member's --wal-dir, or add --force.");
             Remove(directory);
             if (HoldsLog(apart))
                 RemoveLog(apart);

@@ -34,7 +34,7 @@ internal sealed record EtcdOrigin(long DatabaseBytes, DateTime DatabaseTime, str
         }
         catch (JsonException e)
         {
-            throw new IOException($"{path} is damaged ({e.Message}); to go on with the store, run raftkv discard-etcd --force.", e);
+            throw new IOException($"{path} is damaged ({e.Message}); to continue with the store, run raftkv discard-etcd --force.", e);
         }
     }
 

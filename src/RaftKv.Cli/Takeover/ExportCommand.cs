@@ -21,13 +21,16 @@ internal static class ExportCommand
     {
         Option<string> target = new("--output")
         {
-            Description = "the data directory to write; for several members the folder that takes theirs",
+            Description = "the data directory to write; for several members, the parent folder of their directories",
             Required = true,
         };
-        Option<string?> source = new("--data-dir") { Description = "the directory of a stopped member; without it a running one is asked" };
+        Option<string?> source = new("--data-dir")
+        {
+            Description = "the data directory of a stopped member; by default, the data comes from a running member",
+        };
         Option<string?> logs = LogFolder.Option();
         Option<string> format = ToolOutput.Format();
-        Command command = new("export", "write data directories for etcd: the way back") { target, source, logs, format };
+        Command command = new("export", "write data directories for etcd, to migrate back") { target, source, logs, format };
         server.AddTo(command);
         command.SetAction(async (parsed, cancellationToken) =>
         {
@@ -46,7 +49,8 @@ internal static class ExportCommand
         string directory, string? log, string folder, Action<long, long> progress, CancellationToken cancellationToken)
     {
         if (DataLayout.IsStore(directory))
-            throw new IOException($"{directory} is an application's. raftkv snapshot restore makes directories for etcd of a backup of its store.");
+            throw new IOException($"{directory} is an application's data directory. To create directories for etcd, back up its store and run raftkv "
+                + "snapshot restore.");
         MemberIdentity identity = MemberIdentityFile.Read(directory)
             ?? throw new IOException($"{directory} holds no member: there is no {MemberIdentityFile.Name} in it.");
         if (EtcdLeftovers.AreNew(directory, null))

@@ -19,7 +19,7 @@ internal static class StoreBuilder
         if (source.Members.Members.All(member => member.Id != source.Log.NodeId))
         {
             throw new EtcdFileException(
-                source.Database.Path, $"is of member {source.Log.NodeId:x}, which was removed from its cluster; start with an empty directory.");
+                source.Database.Path, $"belongs to member {source.Log.NodeId:x}, which was removed from its cluster; start with an empty directory.");
         }
         MemberIdentity identity = new(
             ClusterEntrance.FirstStoreName,

@@ -20,7 +20,10 @@ internal sealed class ToolOutput(TextWriter output, TextWriter errors)
     /// <summary>The option by which each command is asked for JSON.</summary>
     public static Option<string> Format()
     {
-        Option<string> format = new("--write-out", "-w", "-o") { Description = "simple, or json", DefaultValueFactory = _ => "simple" };
+        Option<string> format = new("--write-out", "-w", "-o")
+        {
+            Description = "the output format: simple or json", DefaultValueFactory = _ => "simple",
+        };
         format.AcceptOnlyFromAmong("simple", "json");
         return format;
     }
@@ -84,14 +87,14 @@ internal sealed class ToolOutput(TextWriter output, TextWriter errors)
     }
 
     /// <summary>The option by which scripts answer <see cref="Confirm"/>.</summary>
-    public static Option<bool> Yes() => new("--yes", "-y") { Description = "do not ask" };
+    public static Option<bool> Yes() => new("--yes", "-y") { Description = "do not ask for confirmation" };
 
     /// <summary>Asks whoever sits at the terminal; false where nobody does.</summary>
     public bool Confirms(string warning)
     {
         if (!_isWatched || Console.IsInputRedirected)
             return false;
-        errors.Write($"{TerminalText.Escape(warning, keepsLines: true)}\nGo on? [y/N] ");
+        errors.Write($"{TerminalText.Escape(warning, keepsLines: true)}\nContinue? [y/N] ");
         return Console.ReadLine()?.Trim() is "y" or "Y" or "yes";
     }
 
@@ -99,7 +102,7 @@ internal sealed class ToolOutput(TextWriter output, TextWriter errors)
     public void Confirm(bool isSure, string warning)
     {
         if (!isSure && !Confirms(warning))
-            throw new IOException($"{warning} Say --yes to go on; nothing was changed.");
+            throw new IOException($"{warning} Add --yes to continue; nothing was changed.");
     }
 
     /// <summary>Tells whoever watches what is being waited for, once for each reason.</summary>

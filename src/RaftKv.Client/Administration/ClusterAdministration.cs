@@ -8,8 +8,8 @@ using RaftKv.Etcd.Wire;
 
 namespace RaftKv.Client.Administration;
 
-/// <summary>What operators do to a cluster: members, state, alarms and backups. Compaction is <see cref="IKeyValueStore.CompactAsync"/>.</summary>
-/// <remarks>Calls fail with <see cref="RaftKvException"/>, which has the server's own words.</remarks>
+/// <summary>Administers a cluster: members, status, alarms and backups. For compaction, see <see cref="IKeyValueStore.CompactAsync"/>.</summary>
+/// <remarks>A failed call throws <see cref="RaftKvException"/> with the server's message.</remarks>
 public sealed class ClusterAdministration
 {
     private const int ChecksumBytes = 32;
@@ -24,16 +24,16 @@ public sealed class ClusterAdministration
         Users = new UserAdministration(calls);
     }
 
-    /// <summary>Who may do what.</summary>
+    /// <summary>Manages users, roles and permissions.</summary>
     public UserAdministration Users { get; }
 
-    /// <summary>The cluster's members.</summary>
+    /// <summary>Lists the cluster's members.</summary>
     public async Task<IReadOnlyList<ClusterMember>> ListMembersAsync(CancellationToken cancellationToken = default) =>
         await ListMembersAsync(serializable: false, cancellationToken).ConfigureAwait(false);
 
     /// <inheritdoc cref="ListMembersAsync(CancellationToken)"/>
-    /// <param name="serializable">Whether a member answers from what it has, possibly stale, even without a leader.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <param name="serializable">Whether to read a member's local list. This works without a quorum, but may return stale data.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     public async Task<IReadOnlyList<ClusterMember>> ListMembersAsync(bool serializable, CancellationToken cancellationToken = default)
     {
         MemberListRequest request = new() { Linearizable = !serializable };
@@ -44,10 +44,10 @@ public sealed class ClusterAdministration
         return [.. found.Members.Select(Read)];
     }
 
-    /// <summary>Adds a member, which is started afterwards.</summary>
-    /// <param name="peerUrl">Where the others will reach it.</param>
-    /// <param name="isLearner">Whether it gets no vote before <see cref="PromoteMemberAsync"/>.</param>
-    /// <param name="cancellationToken">Ends the wait; it may be added all the same.</param>
+    /// <summary>Adds a member. Start the member after this call.</summary>
+    /// <param name="peerUrl">The URL at which the other members will reach it.</param>
+    /// <param name="isLearner">Whether to add it as a learner, which does not vote until <see cref="PromoteMemberAsync"/>.</param>
+    /// <param name="cancellationToken">Cancels the wait. The member may still be added.</param>
     public async Task<ClusterMember> AddMemberAsync(string peerUrl, bool isLearner = false, CancellationToken cancellationToken = default)
     {
         MemberAddRequest request = new() { PeerURLs = { peerUrl }, IsLearner = isLearner };
@@ -57,25 +57,25 @@ public sealed class ClusterAdministration
         return Read(added.Member);
     }
 
-    /// <summary>Removes a member for good.</summary>
+    /// <summary>Removes a member permanently.</summary>
     public async Task RemoveMemberAsync(ulong id, CancellationToken cancellationToken = default) => await _calls.RunAsync(
         CallKind.Write,
         attempt => attempt.At.Members.MemberRemoveAsync(new MemberRemoveRequest { ID = id }, attempt.Options).ResponseAsync,
         cancellationToken).ConfigureAwait(false);
 
-    /// <summary>Gives a learner that has caught up a vote.</summary>
+    /// <summary>Promotes a learner that has caught up to a voter.</summary>
     public async Task PromoteMemberAsync(ulong id, CancellationToken cancellationToken = default) => await _calls.RunAsync(
         CallKind.Write,
         attempt => attempt.At.Members.MemberPromoteAsync(new MemberPromoteRequest { ID = id }, attempt.Options).ResponseAsync,
         cancellationToken).ConfigureAwait(false);
 
-    /// <summary>Tells all members that one is reached at another URL.</summary>
+    /// <summary>Changes a member's peer URL.</summary>
     public async Task MoveMemberAsync(ulong id, string peerUrl, CancellationToken cancellationToken = default) => await _calls.RunAsync(
         CallKind.Repeatable,
         attempt => attempt.At.Members.MemberUpdateAsync(new MemberUpdateRequest { ID = id, PeerURLs = { peerUrl } }, attempt.Options).ResponseAsync,
         cancellationToken).ConfigureAwait(false);
 
-    /// <summary>Makes a voter the leader. Only the leader takes this, so it must be among the client's endpoints.</summary>
+    /// <summary>Transfers leadership to a voter. The current leader must be one of the client's endpoints.</summary>
     public async Task MoveLeaderAsync(ulong id, CancellationToken cancellationToken = default)
     {
         IReadOnlyList<EndPointStatus> all = await GetStatusAsync(waits: false, cancellationToken).ConfigureAwait(false);
@@ -89,19 +89,19 @@ public sealed class ClusterAdministration
             .ConfigureAwait(false);
     }
 
-    /// <summary>Asks each endpoint of the client how it is, all at the same time. Those that do not answer are in the list too.</summary>
+    /// <summary>Gets the status of all of the client's endpoints, in parallel. The result includes unreachable endpoints.</summary>
     public async Task<IReadOnlyList<EndPointStatus>> GetStatusAsync(CancellationToken cancellationToken = default) =>
         await GetStatusAsync(waits: true, cancellationToken).ConfigureAwait(false);
 
     /// <inheritdoc cref="GetStatusAsync(CancellationToken)"/>
-    /// <param name="waits">Whether an endpoint that refuses the connection is tried again until the request's time is over.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <param name="waits">Whether to retry an endpoint that refuses the connection, until the request timeout.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     public async Task<IReadOnlyList<EndPointStatus>> GetStatusAsync(bool waits, CancellationToken cancellationToken = default) =>
         await Task.WhenAll(_connections.All.Select(at => AskAsync(at, waits, cancellationToken))).ConfigureAwait(false);
 
     /// <summary>Has a member collect facts about all members, as JSON, for <c>raftkv doctor</c>. An etcd has none.</summary>
     /// <param name="withHashes">Whether each hashes its store, which takes time.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     /// <exception cref="RaftKvException"><see cref="RaftKvError.FormatNotSpoken"/>: it is an etcd, or runs an older release.</exception>
     [EditorBrowsable(EditorBrowsableState.Never)]
     public async Task<string> CollectFactsAsync(bool withHashes, CancellationToken cancellationToken = default)
@@ -115,13 +115,13 @@ public sealed class ClusterAdministration
         }
         catch (RaftKvException e) when (e.InnerException is RpcException { StatusCode: StatusCode.Unimplemented })
         {
-            string message = "The server is an etcd, or runs an older release of RaftKv; neither tells the facts for a diagnosis.";
+            string message = "The server is etcd or an older release of RaftKv, so it provides no diagnostic data.";
             throw new RaftKvException(message, WriteOutcome.NotApplied, inner: e) { Error = RaftKvError.FormatNotSpoken };
         }
     }
 
-    /// <summary>Ends all alarms. An alarm whose cause is still there comes back.</summary>
-    /// <returns>The alarms that were on, in words.</returns>
+    /// <summary>Clears all alarms. An alarm is raised again if its cause persists.</summary>
+    /// <returns>A description of each alarm that was active.</returns>
     public async Task<IReadOnlyList<string>> DisarmAsync(CancellationToken cancellationToken = default)
     {
         AlarmResponse found = await AlarmAsync(new AlarmRequest(), cancellationToken).ConfigureAwait(false);
@@ -133,18 +133,18 @@ public sealed class ClusterAdministration
         return [.. found.Alarms.Select(alarm => $"{alarm.Alarm} of member {alarm.MemberID:x}")];
     }
 
-    /// <summary>Writes a backup of one member in etcd's format, which <c>etcdutl snapshot restore</c> takes.</summary>
-    /// <param name="destination">Receives it. What was written before an exception is no backup.</param>
-    /// <param name="cancellationToken">Gives up. There is no other limit of time.</param>
-    /// <returns>Its size in bytes.</returns>
-    /// <exception cref="InvalidDataException">It arrived damaged.</exception>
+    /// <summary>Writes a backup of one member in etcd's snapshot format, which <c>etcdutl snapshot restore</c> accepts.</summary>
+    /// <param name="destination">The stream to write to. If the call throws, the stream's content is not a valid backup.</param>
+    /// <param name="cancellationToken">Cancels the backup. The request timeout does not apply.</param>
+    /// <returns>The size of the backup, in bytes.</returns>
+    /// <exception cref="InvalidDataException">The backup's checksum does not match.</exception>
     public Task<long> BackupAsync(Stream destination, CancellationToken cancellationToken = default) =>
         BackupWithProgressAsync(destination, progress: null, cancellationToken);
 
     /// <inheritdoc cref="BackupAsync"/>
-    /// <param name="destination">Receives it. What was written before an exception is no backup.</param>
-    /// <param name="progress">Hears how many bytes of how many have come; null for none.</param>
-    /// <param name="cancellationToken">Gives up. There is no other limit of time.</param>
+    /// <param name="destination">The stream to write to. If the call throws, the stream's content is not a valid backup.</param>
+    /// <param name="progress">Receives the number of bytes transferred and the total size. May be null.</param>
+    /// <param name="cancellationToken">Cancels the backup. The request timeout does not apply.</param>
     public async Task<long> BackupWithProgressAsync(Stream destination, Action<long, long>? progress, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(destination);
@@ -181,7 +181,7 @@ public sealed class ClusterAdministration
         }
         return last.Length == ChecksumBytes && last.Span.SequenceEqual(hash.GetHashAndReset())
             ? length
-            : throw new InvalidDataException("The backup arrived damaged: its checksum does not fit. Take it again.");
+            : throw new InvalidDataException("The backup was damaged in transit: its checksum does not match. Take it again.");
     }
 
     private static ClusterMember Read(Member member) => new()

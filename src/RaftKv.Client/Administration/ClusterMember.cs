@@ -1,20 +1,20 @@
 namespace RaftKv.Client.Administration;
 
-/// <summary>A member of a cluster, as the cluster knows it.</summary>
+/// <summary>An entry in the cluster's member list.</summary>
 public sealed class ClusterMember
 {
-    /// <summary>Its id, which etcd's tools write in hexadecimal digits.</summary>
+    /// <summary>The member's ID. etcd's tools show it in hexadecimal.</summary>
     public required ulong Id { get; init; }
 
-    /// <summary>Its name; empty until it has started.</summary>
+    /// <summary>The member's name, or an empty string if it has never started.</summary>
     public required string Name { get; init; }
 
-    /// <summary>Where the other members reach it.</summary>
+    /// <summary>The URLs at which the other members reach this member.</summary>
     public required IReadOnlyList<string> PeerUrls { get; init; }
 
-    /// <summary>Where clients reach it.</summary>
+    /// <summary>The URLs at which clients reach this member.</summary>
     public required IReadOnlyList<string> ClientUrls { get; init; }
 
-    /// <summary>Whether it only learns, and has no vote.</summary>
+    /// <summary>Whether the member is a learner, which does not vote.</summary>
     public required bool IsLearner { get; init; }
 }

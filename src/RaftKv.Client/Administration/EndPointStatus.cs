@@ -1,44 +1,44 @@
 namespace RaftKv.Client.Administration;
 
-/// <summary>What one endpoint says of itself.</summary>
+/// <summary>The status of one endpoint.</summary>
 public sealed class EndPointStatus
 {
-    /// <summary>Its address.</summary>
+    /// <summary>The endpoint's address.</summary>
     public required string EndPoint { get; init; }
 
-    /// <summary>Why it does not answer; null when it does. Then the rest is empty.</summary>
+    /// <summary>Why the endpoint did not respond, or null if it did. If it is set, the member's status is empty.</summary>
     public RaftKvException? Failure { get; init; }
 
-    /// <summary>The cluster's id.</summary>
+    /// <summary>The cluster's ID.</summary>
     public ulong ClusterId { get; init; }
 
-    /// <summary>The member's id.</summary>
+    /// <summary>The member's ID.</summary>
     public ulong MemberId { get; init; }
 
-    /// <summary>The id of the member that leads; 0 for none.</summary>
+    /// <summary>The leader's ID, or 0 if the member knows of no leader.</summary>
     public ulong LeaderId { get; init; }
 
-    /// <summary>Whether the member has no vote.</summary>
+    /// <summary>Whether the member is a learner, which does not vote.</summary>
     public bool IsLearner { get; init; }
 
-    /// <summary>The term that the member is in.</summary>
+    /// <summary>The member's current Raft term.</summary>
     public ulong Term { get; init; }
 
-    /// <summary>The last entry of the log that the member has applied.</summary>
+    /// <summary>The index of the last log entry that the member has applied.</summary>
     public ulong Applied { get; init; }
 
     /// <summary>The server's version.</summary>
     public string Version { get; init; } = "";
 
-    /// <summary>The member's newest revision.</summary>
+    /// <summary>The member's latest revision.</summary>
     public long Revision { get; init; }
 
     /// <summary>The size of the member's store in bytes.</summary>
     public long StoreBytes { get; init; }
 
-    /// <summary>How many of those bytes hold something.</summary>
+    /// <summary>The number of bytes of the store that are in use.</summary>
     public long StoreBytesUsed { get; init; }
 
-    /// <summary>What is wrong with the member in the server's words, such as an alarm.</summary>
+    /// <summary>The errors that the member reports, such as active alarms.</summary>
     public IReadOnlyList<string> Errors { get; init; } = [];
 }

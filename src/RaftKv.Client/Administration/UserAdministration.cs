@@ -6,23 +6,23 @@ using RaftKv.Etcd.Wire;
 
 namespace RaftKv.Client.Administration;
 
-/// <summary>What a role may do with keys.</summary>
+/// <summary>A role's permission for a range of keys.</summary>
 public enum KeyAccess : byte
 {
-    /// <summary>Read and watch them.</summary>
+    /// <summary>Read and watch the keys.</summary>
     Read = 0,
 
-    /// <summary>Put and delete them.</summary>
+    /// <summary>Put and delete the keys.</summary>
     Write = 1,
 
-    /// <summary>Both.</summary>
+    /// <summary>Read, watch, put and delete the keys.</summary>
     ReadWrite = 2,
 }
 
-/// <summary>Users, their roles, and what roles may do.</summary>
+/// <summary>Manages users, roles and permissions.</summary>
 /// <remarks>
-/// Nothing is checked before <see cref="EnableAsync"/>, which needs a user <c>root</c> with the role <c>root</c>. Calls fail with
-/// <see cref="RaftKvException"/>, which has the server's own words.
+/// Permissions are enforced only after <see cref="EnableAsync"/>, which requires a user <c>root</c> with the role <c>root</c>. A failed call throws
+/// <see cref="RaftKvException"/> with the server's message.
 /// </remarks>
 public sealed class UserAdministration
 {
@@ -38,36 +38,36 @@ public sealed class UserAdministration
     public Task RemoveAsync(string user, CancellationToken cancellationToken = default) =>
         AskAsync(ask => ask.At.Users.UserDeleteAsync(new AuthUserDeleteRequest { Name = user }, ask.Options), cancellationToken);
 
-    /// <summary>Gives a user another password.</summary>
+    /// <summary>Changes a user's password.</summary>
     public Task ChangePasswordAsync(string user, string password, CancellationToken cancellationToken = default) => AskAsync(
         ask => ask.At.Users.UserChangePasswordAsync(new AuthUserChangePasswordRequest { Name = user, Password = password }, ask.Options),
         cancellationToken);
 
-    /// <summary>The names of all users.</summary>
+    /// <summary>Lists the names of all users.</summary>
     public async Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken = default) => [.. (await AskAsync(
         ask => ask.At.Users.UserListAsync(new AuthUserListRequest(), ask.Options), cancellationToken).ConfigureAwait(false)).Users];
 
-    /// <summary>The roles of a user.</summary>
+    /// <summary>Lists a user's roles.</summary>
     public async Task<IReadOnlyList<string>> ListRolesAsync(string user, CancellationToken cancellationToken = default) => [.. (await AskAsync(
         ask => ask.At.Users.UserGetAsync(new AuthUserGetRequest { Name = user }, ask.Options), cancellationToken).ConfigureAwait(false)).Roles];
 
-    /// <summary>Gives a user a role.</summary>
+    /// <summary>Grants a role to a user.</summary>
     public Task GrantRoleAsync(string user, string role, CancellationToken cancellationToken = default) =>
         AskAsync(ask => ask.At.Users.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = user, Role = role }, ask.Options), cancellationToken);
 
-    /// <summary>Takes a role from a user.</summary>
+    /// <summary>Revokes a role from a user.</summary>
     public Task RevokeRoleAsync(string user, string role, CancellationToken cancellationToken = default) =>
         AskAsync(ask => ask.At.Users.UserRevokeRoleAsync(new AuthUserRevokeRoleRequest { Name = user, Role = role }, ask.Options), cancellationToken);
 
-    /// <summary>Adds a role, which may do nothing yet.</summary>
+    /// <summary>Adds a role without permissions.</summary>
     public Task AddRoleAsync(string role, CancellationToken cancellationToken = default) =>
         AskAsync(ask => ask.At.Users.RoleAddAsync(new AuthRoleAddRequest { Name = role }, ask.Options), cancellationToken);
 
-    /// <summary>Removes a role, also from its users.</summary>
+    /// <summary>Removes a role, and revokes it from all users.</summary>
     public Task RemoveRoleAsync(string role, CancellationToken cancellationToken = default) =>
         AskAsync(ask => ask.At.Users.RoleDeleteAsync(new AuthRoleDeleteRequest { Role = role }, ask.Options), cancellationToken);
 
-    /// <summary>Lets a role use keys; replaces what it was allowed for the very same range.</summary>
+    /// <summary>Grants a role access to a range of keys. This replaces an existing permission for exactly the same range.</summary>
     public Task GrantKeysAsync(string role, KeyRange keys, KeyAccess access, CancellationToken cancellationToken = default)
     {
         Interval interval = Interval.Of(keys);
@@ -77,7 +77,7 @@ public sealed class UserAdministration
         return AskAsync(ask => ask.At.Users.RoleGrantPermissionAsync(request, ask.Options), cancellationToken);
     }
 
-    /// <summary>Takes from a role what it was allowed for a range, which must be the very same.</summary>
+    /// <summary>Revokes a role's permission for a range. The range must be exactly the one that was granted.</summary>
     public Task RevokeKeysAsync(string role, KeyRange keys, CancellationToken cancellationToken = default)
     {
         Interval interval = Interval.Of(keys);
@@ -85,11 +85,11 @@ public sealed class UserAdministration
         return AskAsync(ask => ask.At.Users.RoleRevokePermissionAsync(request, ask.Options), cancellationToken);
     }
 
-    /// <summary>From then on every request must come from a user who may make it.</summary>
+    /// <summary>Enables authentication. Every request then needs a user with the required permissions.</summary>
     public Task EnableAsync(CancellationToken cancellationToken = default) =>
         AskAsync(ask => ask.At.Users.AuthEnableAsync(new AuthEnableRequest(), ask.Options), cancellationToken);
 
-    /// <summary>From then on everybody may do everything.</summary>
+    /// <summary>Disables authentication. Any client then has full access.</summary>
     public Task DisableAsync(CancellationToken cancellationToken = default) =>
         AskAsync(ask => ask.At.Users.AuthDisableAsync(new AuthDisableRequest(), ask.Options), cancellationToken);
 

@@ -23,7 +23,7 @@ internal sealed class CallRunner(ConnectionSet connections, Login login, TimeSpa
     /// <summary>Sends a request until it is answered.</summary>
     /// <param name="kind">What may be sent twice.</param>
     /// <param name="send">Makes one attempt.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     /// <exception cref="RpcException">A revision is not there: <see cref="Failures.IsCompacted"/> or <see cref="Failures.IsFuture"/>.</exception>
     public ValueTask<T> RunAsync<T>(CallKind kind, Func<Attempt, Task<T>> send, CancellationToken cancellationToken) =>
         RunAsync(kind, send, only: null, cancellationToken);
@@ -32,7 +32,7 @@ internal sealed class CallRunner(ConnectionSet connections, Login login, TimeSpa
     /// <param name="kind">What may be sent twice.</param>
     /// <param name="send">Makes one attempt.</param>
     /// <param name="only">The only one to ask; null for all.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     public ValueTask<T> RunAsync<T>(CallKind kind, Func<Attempt, Task<T>> send, Connection? only, CancellationToken cancellationToken) =>
         RunAsync(kind, send, only, TimeProvider.System.GetTimestamp(), cancellationToken);
 
@@ -41,7 +41,7 @@ internal sealed class CallRunner(ConnectionSet connections, Login login, TimeSpa
     /// <param name="send">Makes one attempt.</param>
     /// <param name="only">The only one to ask; null for all.</param>
     /// <param name="since">When the caller began to wait.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     public async ValueTask<T> RunAsync<T>(
         CallKind kind, Func<Attempt, Task<T>> send, Connection? only, long since, CancellationToken cancellationToken)
     {
@@ -163,14 +163,15 @@ internal sealed class CallRunner(ConnectionSet connections, Login login, TimeSpa
     {
         WriteOutcome outcome = verdict.OutcomeFor(mayHaveHappened);
         string fate = outcome == WriteOutcome.Unknown ? " The write may have happened." : "";
-        string advice = failed.StatusCode == StatusCode.Cancelled ? " If the cluster is only busy, ask less at once or raise RequestTimeout." : "";
+        string advice = failed.StatusCode == StatusCode.Cancelled ? " If the cluster is overloaded, send fewer concurrent requests or raise "
+            + "RequestTimeout." : "";
         string reason = Reason(failed);
         string fullStop = fate.Length > 0 && !reason.EndsWith('.') ? "." : "";
         return new RaftKvException($"{at.Address}: {reason}{fullStop}{fate}{advice}", outcome, inner: failed) { Error = verdict.Error };
     }
 
     /// <summary>Why an attempt failed, in the server's words if it said any.</summary>
-    public static string Reason(RpcException failed) => failed.StatusCode == StatusCode.Cancelled ? "There was no answer in time."
+    public static string Reason(RpcException failed) => failed.StatusCode == StatusCode.Cancelled ? "There was no response in time."
         : failed.Status.DebugException is { } cause ? Innermost(cause).Message
         : failed.Status.Detail;
 

@@ -41,7 +41,7 @@ internal sealed class Login(string? user, string? password, bool showsCertificat
     /// <summary>Fetches another token, unless somebody has since.</summary>
     /// <param name="refused">What was refused.</param>
     /// <param name="at">Whom to ask.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
     public async Task RenewAsync(Headers refused, Connection at, CancellationToken cancellationToken)
     {
         await _turn.WaitAsync(cancellationToken).ConfigureAwait(false);

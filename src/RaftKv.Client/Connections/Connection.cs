@@ -143,7 +143,7 @@ internal sealed class Connection : IDisposable
         _http.Dispose();
     }
 
-    private static HttpRequestException NoAnswer() => new(HttpRequestError.ConnectionError, "There was no answer in time.");
+    private static HttpRequestException NoAnswer() => new(HttpRequestError.ConnectionError, "There was no response in time.");
 
     private void Doubt()
     {

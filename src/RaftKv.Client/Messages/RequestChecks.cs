@@ -8,9 +8,9 @@ internal static class RequestChecks
         if (options.Limit < 0)
             throw OutOfRange($"The limit is {options.Limit}; it must be 0 for no limit, or a number of keys.");
         if (options.SortBy > SortBy.Value)
-            throw new InvalidRequestException(RequestError.Contradiction, $"SortBy is {options.SortBy}, which is nothing to order by.");
+            throw new InvalidRequestException(RequestError.Contradiction, $"SortBy is {options.SortBy}, which is not a valid sort field.");
         if ((options.ModRevisionMin | options.ModRevisionMax | options.CreateRevisionMin | options.CreateRevisionMax) < 0)
-            throw OutOfRange("A bound on revisions is negative; it must be 0 for none, or a revision.");
+            throw OutOfRange("A revision filter is negative. Use a revision, or 0 for no filter.");
     }
 
     public static void CheckPages(RangeOptions options)
@@ -21,7 +21,7 @@ internal static class RequestChecks
         if (options.SortBy != SortBy.Key || options.Descending || options.CountOnly)
         {
             throw new InvalidRequestException(RequestError.Contradiction,
-                "Pages come in the order of their keys: SortBy, Descending and CountOnly need RangeAsync.");
+                "Paged reads are always in key order. Use RangeAsync for SortBy, Descending and CountOnly.");
         }
     }
 
@@ -44,7 +44,7 @@ internal static class RequestChecks
         if (timeToLive < TimeSpan.FromMilliseconds(1) || timeToLive > Leases.ILeases.TimeToLiveMax)
         {
             throw new InvalidRequestException(RequestError.TimeToLiveOutOfRange,
-                $"A lease may live from 1 ms to {Leases.ILeases.TimeToLiveMax.TotalSeconds:0} s without being kept alive, not {timeToLive}.");
+                $"The time to live is {timeToLive}, but must be between 1 ms and {Leases.ILeases.TimeToLiveMax.TotalSeconds:0} s.");
         }
         return (long)Math.Ceiling(timeToLive.TotalSeconds);
     }

@@ -26,7 +26,7 @@ internal static class OptionReader
     public static string? Set(RaftKvClientOptions options, string name, string value)
     {
         if (!Setters.TryGetValue(name, out Func<RaftKvClientOptions, string, string?>? set))
-            return $"is no option of a client. The options are {string.Join(", ", Setters.Keys)}.";
+            return $"is not a client option. The options are {string.Join(", ", Setters.Keys)}.";
         return set(options, value) is { } wanted ? $"is '{value}', but must be {wanted}." : null;
     }
 

@@ -93,7 +93,7 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long nex
 
     /// <summary>The next batch. Called by the consumer alone.</summary>
     /// <param name="resume">Asks a server to go on.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     public async ValueTask<WatchBatch> ReadAsync(Action<RemoteWatch> resume, CancellationToken cancellationToken)
     {
         while (true)

@@ -19,8 +19,8 @@ export function keysView(main, prefix, status, prefixId) {
     watch.setAttribute("aria-pressed", "false");
     const form = element(
         "form", { class: "fields", onsubmit: event => { event.preventDefault(); restart(); } },
-        element("label", {}, "Keys that begin with", field), element("label", {}, "and contain", find),
-        element("label", { class: "switch" }, folds, "Fold by /"),
+        element("label", {}, "Key prefix", field), element("label", {}, "and contain", find),
+        element("label", { class: "switch" }, folds, "Group by /"),
         element("button", { class: "main" }, "Show"), watch,
         status?.mayWrite ? button("New key…", () => { location.hash = "#/key/"; }) : null);
     main.append(element("h1", {}, "Keys"), form, live, element("section", { class: "keys" }, path, found, summary, more));

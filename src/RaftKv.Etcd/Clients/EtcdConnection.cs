@@ -5,17 +5,15 @@ using RaftKv.EtcdFiles.Members;
 
 namespace RaftKv.Etcd.Clients;
 
-/// <summary>A <see cref="RaftKvClient"/> for one member, of this server or of an etcd, with the few calls that tools need.</summary>
-/// <remarks>
-/// It may be used from many threads. Calls fail with <see cref="IOException"/>, whose message names the member and what it answered.
-/// </remarks>
+/// <summary>A connection to one RaftKv or etcd server, with the few calls that tools need. It wraps a <see cref="RaftKvClient"/>.</summary>
+/// <remarks>It is thread-safe. A failed call throws <see cref="IOException"/> with the member's address and its error.</remarks>
 public sealed class EtcdConnection : IDisposable
 {
     private readonly RaftKvClient _client;
 
-    /// <summary>Prepares a connection.</summary>
-    /// <param name="url">Where the member serves clients, such as <c>http://127.0.0.1:2379</c>.</param>
-    /// <param name="credentials">Null for a server that asks for none.</param>
+    /// <summary>Creates a connection. It connects on the first call.</summary>
+    /// <param name="url">The member's client URL, such as <c>http://127.0.0.1:2379</c>.</param>
+    /// <param name="credentials">The credentials, or null if the server requires none.</param>
     public EtcdConnection(string url, EtcdCredentials? credentials = null)
     {
         ArgumentNullException.ThrowIfNull(url);
@@ -43,10 +41,10 @@ public sealed class EtcdConnection : IDisposable
         }
     }
 
-    /// <summary>Where the member serves clients.</summary>
+    /// <summary>The member's client URL.</summary>
     public string Url { get; }
 
-    /// <summary>Asks the member about itself.</summary>
+    /// <summary>Gets the member's status.</summary>
     public Task<EtcdMemberReport> GetStatusAsync(CancellationToken cancellationToken = default) => CallAsync(async () =>
     {
         EndPointStatus status = (await _client.Administration.GetStatusAsync(waits: false, cancellationToken).ConfigureAwait(false))[0];
@@ -64,21 +62,21 @@ public sealed class EtcdConnection : IDisposable
     public Task PutAsync(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, CancellationToken cancellationToken = default) =>
         CallAsync(() => _client.PutAsync(key, value, null, cancellationToken).AsTask());
 
-    /// <summary>Reads a key; whether it is there.</summary>
+    /// <summary>Reads a key, and returns whether it exists.</summary>
     public Task<bool> ReadAsync(ReadOnlyMemory<byte> key, CancellationToken cancellationToken = default) =>
         CallAsync(async () => await _client.GetAsync(key, null, cancellationToken).ConfigureAwait(false) is not null);
 
-    /// <summary>Writes a snapshot of what the member has, digest included.</summary>
-    /// <param name="destination">Takes it.</param>
-    /// <param name="progress">Hears how many bytes of how many have come; null for none.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <summary>Writes a snapshot of the member's data, including its digest.</summary>
+    /// <param name="destination">The stream to write to.</param>
+    /// <param name="progress">Receives the number of bytes transferred and the total size. May be null.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
     public Task SaveSnapshotAsync(Stream destination, Action<long, long>? progress = null, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(destination);
         return CallAsync(() => _client.Administration.BackupWithProgressAsync(destination, progress, cancellationToken));
     }
 
-    /// <summary>Closes it.</summary>
+    /// <summary>Closes the connection.</summary>
     public void Dispose() => _client.DisposeAsync().AsTask().GetAwaiter().GetResult();
 
     private static EtcdMemberInfo Describe(ClusterMember member) =>
@@ -93,7 +91,7 @@ public sealed class EtcdConnection : IDisposable
         catch (Exception e) when (e is RaftKvException or InvalidRequestException or InvalidDataException)
         {
             RpcException? refusal = e.InnerException as RpcException;
-            throw new IOException($"{Url} answered: {refusal?.Status.Detail ?? e.Message}", refusal ?? e);
+            throw new IOException($"{Url} responded: {refusal?.Status.Detail ?? e.Message}", refusal ?? e);
         }
     }
 }

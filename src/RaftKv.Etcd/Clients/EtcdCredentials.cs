@@ -1,21 +1,21 @@
 namespace RaftKv.Etcd.Clients;
 
-/// <summary>What a client shows to a server, and whom it trusts.</summary>
+/// <summary>A client's credentials and trusted CAs.</summary>
 public sealed record EtcdCredentials
 {
-    /// <summary>A PEM file with the roots that may have signed the server's certificate.</summary>
-    /// <value>Default null: those of the machine.</value>
+    /// <summary>A PEM file with the CA certificates that the server's certificate is verified against.</summary>
+    /// <value>Default null, for the system's trust store.</value>
     public string? TrustedRootsFile { get; init; }
 
     /// <summary>A PEM file with the client's certificate.</summary>
-    /// <value>Default null: none is shown.</value>
+    /// <value>Default null, for no client certificate.</value>
     public string? CertificateFile { get; init; }
 
-    /// <summary>A PEM file with its private key.</summary>
+    /// <summary>A PEM file with the certificate's private key.</summary>
     public string? KeyFile { get; init; }
 
-    /// <summary>A user of the cluster.</summary>
-    /// <value>Default null: nobody logs in.</value>
+    /// <summary>The user name.</summary>
+    /// <value>Default null: the client does not log in.</value>
     public string? User { get; init; }
 
     /// <summary>The user's password.</summary>

@@ -18,7 +18,7 @@ internal sealed class ElectionKeys(KeyValueStore store)
     /// <param name="name">The common name.</param>
     /// <param name="lease">With what the key ends; 0 for a lease of a minute that nobody keeps alive.</param>
     /// <param name="value">The key's value.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
     public async Task<Contender> EnterAsync(
         ReadOnlyMemory<byte> name, long lease, ReadOnlyMemory<byte> value, CancellationToken cancellationToken)
     {

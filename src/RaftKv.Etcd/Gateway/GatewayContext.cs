@@ -62,7 +62,7 @@ internal sealed class GatewayContext(HttpContext http, string method, DateTime d
     protected override Task WriteResponseHeadersAsyncCore(Metadata responseHeaders) => Task.CompletedTask;
 
     protected override ContextPropagationToken CreatePropagationTokenCore(ContextPropagationOptions? options) =>
-        throw new NotSupportedException("A call that came as JSON is passed on to nobody.");
+        throw new NotSupportedException("A call from the JSON gateway cannot be propagated.");
 
     private static Metadata Read(IHeaderDictionary headers)
     {

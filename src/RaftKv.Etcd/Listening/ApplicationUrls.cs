@@ -84,7 +84,8 @@ internal sealed class ApplicationUrls : MatcherPolicy, IStartupFilter, IEndpoint
     {
         bool isSecure = url.Scheme.Equals(Uri.UriSchemeHttps, StringComparison.OrdinalIgnoreCase);
         if (url.PathBase.Length > 0 || !(isSecure || url.Scheme.Equals(Uri.UriSchemeHttp, StringComparison.OrdinalIgnoreCase)))
-            throw new InvalidOperationException($"The application cannot listen at {url}: an address begins with http or https, and has no path.");
+            throw new InvalidOperationException(
+                $"The application cannot listen at {url}: an address must begin with http or https, and must have no path.");
         void Mark(ListenOptions listen)
         {
             listen.Use(next => connection =>

@@ -139,6 +139,6 @@ internal sealed class LargeRange(RangeReader reader, ResponseHeader header, bool
         if (!flush.IsCompleted)
             _http.Abort();
         if ((await flush.ConfigureAwait(false)).IsCompleted || _http.RequestAborted.IsCancellationRequested)
-            throw new OperationCanceledException("The client has gone.");
+            throw new OperationCanceledException("The client has disconnected.");
     }
 }

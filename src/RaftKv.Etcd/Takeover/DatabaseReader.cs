@@ -72,8 +72,8 @@ internal sealed class DatabaseReader(BoltFile database, StoreLoad load)
         if (versions.Key.Length <= MvccStore.KeyBytesMax)
             return;
         throw new EtcdFileException(
-            database.Path, $"holds a key of {versions.Key.Length} bytes, put at revision {versions.Revision}; a key has at most "
-                + $"{MvccStore.KeyBytesMax} here. Start etcd again, delete it and compact the history.");
+            database.Path, $"holds a key of {versions.Key.Length} bytes, put at revision {versions.Revision}, but RaftKv allows at most "
+                + $"{MvccStore.KeyBytesMax}. Start etcd again, delete the key and compact the history.");
     }
 
     private void ReadLeases()

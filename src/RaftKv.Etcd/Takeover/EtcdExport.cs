@@ -6,16 +6,18 @@ using RaftKv.Images;
 
 namespace RaftKv.Etcd.Takeover;
 
-/// <summary>Writes what a store has as data directories on which etcd starts: the way back.</summary>
+/// <summary>Exports a store as etcd data directories, to migrate back to etcd.</summary>
 public static class EtcdExport
 {
-    /// <summary>Writes a directory for every member, with the numbers that the cluster and its members have.</summary>
+    /// <summary>Writes a data directory for each member. The cluster and its members keep their IDs.</summary>
     /// <param name="store">A member's store.</param>
-    /// <param name="folder">Where the directories are to be: one for each member, by its name; a sole member's is the folder itself.</param>
-    /// <param name="progress">Hears how many bytes of how many are written of a directory; null for none.</param>
-    /// <param name="cancellationToken">Gives up.</param>
-    /// <returns>The directories, with the revision that they hold.</returns>
-    /// <exception cref="EtcdFileException">Something is there already.</exception>
+    /// <param name="folder">
+    /// The output folder. It gets one subfolder per member, named after the member. A single member is written to the folder itself.
+    /// </param>
+    /// <param name="progress">Receives the number of bytes written to a directory and its total size. May be null.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    /// <returns>The directories, and the revision that they contain.</returns>
+    /// <exception cref="EtcdFileException">The output already exists.</exception>
     public static async Task<(IReadOnlyList<string> Directories, long Revision)> WriteAsync(
         KeyValueStore store, string folder, Action<long, long>? progress = null, CancellationToken cancellationToken = default)
     {
@@ -24,15 +26,15 @@ public static class EtcdExport
         long revision = image.Revision;
         using StoreContent content = new(image, FolderOf(folder), cancellationToken);
         if (content.Members.Count == 0)
-            throw new EtcdFileException(folder, "cannot be written: the store does not say who its members are; start it once with raftkv serve.");
+            throw new EtcdFileException(folder, "cannot be written: the store has no record of its members; start it once with raftkv serve.");
         return (EtcdFolders.Write(folder, content.ClusterId, content.Members, content, progress), revision);
     }
 
-    /// <summary>Writes what a member has as a snapshot of etcd, with its digest: keys with their history, leases, users and alarms.</summary>
+    /// <summary>Writes a member's data as an etcd snapshot with its digest: keys and their history, leases, users and alarms.</summary>
     /// <param name="store">A member's store.</param>
-    /// <param name="destination">Takes the snapshot.</param>
-    /// <param name="temporaryFolder">Where a temporary file may be while a large store is sorted.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="destination">The stream to write to.</param>
+    /// <param name="temporaryFolder">The folder for a temporary file, which is needed to sort a large store.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
     public static async Task WriteSnapshotAsync(
         KeyValueStore store, Stream destination, string temporaryFolder, CancellationToken cancellationToken = default)
     {

@@ -6,7 +6,7 @@ using RaftKv.Images;
 
 namespace RaftKv.Etcd.Takeover;
 
-/// <summary>How far a store has come in what etcd's clients can change: keys, users and members.</summary>
+/// <summary>A summary of the state that etcd clients can change: keys, users and members.</summary>
 public sealed class EtcdSummary
 {
     internal EtcdSummary(long revision, ReadOnlyMemory<byte> users, ReadOnlyMemory<byte> members)
@@ -26,19 +26,19 @@ public sealed class EtcdSummary
         ];
     }
 
-    /// <summary>The newest revision of the keys.</summary>
+    /// <summary>The latest revision of the keys.</summary>
     public long Revision { get; }
 
-    /// <summary>Whether users count.</summary>
+    /// <summary>Whether authentication is enabled.</summary>
     public bool IsAuthEnabled { get; }
 
-    /// <summary>The revision of users and roles, as <c>auth status</c> tells it.</summary>
+    /// <summary>The revision of the users and roles, as <c>auth status</c> reports it.</summary>
     public long AuthRevision { get; }
 
-    /// <summary>The members; none for a store that has never served the etcd API.</summary>
+    /// <summary>The members. The list is empty if the store has never served the etcd API.</summary>
     public IReadOnlyList<EtcdMemberInfo> Members { get; }
 
-    /// <summary>Sums up what a store held at one moment.</summary>
+    /// <summary>Summarizes an image of a store.</summary>
     public static EtcdSummary Of(StoreImage image)
     {
         ArgumentNullException.ThrowIfNull(image);

@@ -13,31 +13,31 @@ using Member = RaftKv.Etcd.Wire.Member;
 
 namespace RaftKv.Etcd.Takeover;
 
-/// <summary>Makes a member of what a stopped member of etcd has in its directory: keys with their history, leases, users, alarms, members and
-/// numbers.</summary>
+/// <summary>
+/// Converts the data directory of a stopped etcd member. It keeps the keys and their history, leases, users, alarms, members and IDs.
+/// </summary>
 public static class EtcdTakeover
 {
-    /// <summary>Makes the member's directory. The directory of etcd is only read.</summary>
-    /// <param name="source">The directory of etcd.</param>
+    /// <summary>Creates the RaftKv member's directory. The etcd directory is not modified.</summary>
+    /// <param name="source">The etcd data directory.</param>
     /// <param name="options">
-    /// How the member will be opened. Its number is <see cref="EtcdIds.Node"/> of <see cref="EtcdFiles.Log.EtcdLog.NodeId"/>, and its cluster has
-    /// the members of
-    /// <see cref="EtcdDirectory.Members"/>.
+    /// The options that the member will be opened with. Its ID must be <see cref="EtcdIds.Node"/> of <see cref="EtcdFiles.Log.EtcdLog.NodeId"/>, and
+    /// its members must be <see cref="EtcdDirectory.Members"/>.
     /// </param>
-    /// <param name="leaseTimeMin">The shortest time for which etcd granted a lease: <see cref="EtcdApiOptions.LeaseTimeMin"/>.</param>
-    /// <param name="progress">Hears now and then how many versions of keys were taken; null for none.</param>
+    /// <param name="leaseTimeMin">The minimum time to live of a lease in etcd; see <see cref="EtcdApiOptions.LeaseTimeMin"/>.</param>
+    /// <param name="progress">Periodically receives the number of key versions converted. May be null.</param>
     /// <remarks>
-    /// Every member of a cluster is made so from its own directory. What only some of them had is settled when they have started: what a majority had
-    /// stays, as it would have with etcd.
+    /// Convert each member of a cluster from its own directory. When the members start, Raft resolves the entries that only some of them had.
+    /// Committed entries are kept, as they would be in etcd.
     /// </remarks>
-    /// <exception cref="EtcdFileException">The directory of etcd is damaged, or holds what has no place here.</exception>
-    /// <exception cref="RaftKvException">The new directory could not be made: <see cref="StoreRecovery.Found"/>.</exception>
+    /// <exception cref="EtcdFileException">The etcd directory is damaged, or contains unsupported data.</exception>
+    /// <exception cref="RaftKvException">The new directory could not be created. See <see cref="StoreRecovery.Found"/>.</exception>
     public static void Run(EtcdDirectory source, KeyValueStoreOptions options, TimeSpan leaseTimeMin, Action<long>? progress = null) =>
         Load(source, options, leaseTimeMin, progress);
 
-    /// <summary>Makes the member's directory as <see cref="Run"/> does, and tells what it holds.</summary>
+    /// <summary>Creates the member's directory like <see cref="Run"/>, and returns a summary of its content.</summary>
     /// <inheritdoc cref="Run"/>
-    /// <returns>What the member has if all of its log counts.</returns>
+    /// <returns>The member's state, assuming that its whole log is committed.</returns>
     public static EtcdSummary Load(EtcdDirectory source, KeyValueStoreOptions options, TimeSpan leaseTimeMin, Action<long>? progress = null)
     {
         ArgumentNullException.ThrowIfNull(source);
@@ -61,15 +61,15 @@ public static class EtcdTakeover
     }
 
     /// <summary>
-    /// Makes the directory of one member of a new cluster from a snapshot of etcd or of the etcd API, as <see cref="StoreRecovery.Restore"/> does
-    /// from a store's backup.
+    /// Restores an etcd snapshot into the directory of one member of a new cluster. For a store's own backup, use
+    /// <see cref="StoreRecovery.Restore"/>.
     /// </summary>
     /// <param name="snapshot">The snapshot, opened without revisions to skip.</param>
-    /// <param name="options">How the member will be opened; the directory must be empty.</param>
-    /// <param name="revisionBump">How far the revision is raised, with all history compacted; the same for all members.</param>
-    /// <returns>The newest revision, with which the member begins.</returns>
-    /// <exception cref="EtcdFileException">The snapshot is damaged, of a later etcd, or holds what has no place here.</exception>
-    /// <exception cref="RaftKvException">The new directory could not be made: <see cref="StoreRecovery.Found"/>.</exception>
+    /// <param name="options">The options that the member will be opened with. Its directory must be empty.</param>
+    /// <param name="revisionBump">How far to raise the revision. Earlier revisions count as compacted. Use the same value for all members.</param>
+    /// <returns>The revision at which the member starts.</returns>
+    /// <exception cref="EtcdFileException">The snapshot is damaged, is from a newer etcd, or contains unsupported data.</exception>
+    /// <exception cref="RaftKvException">The new directory could not be created. See <see cref="StoreRecovery.Found"/>.</exception>
     public static long Restore(EtcdSnapshotFile snapshot, KeyValueStoreOptions options, long revisionBump = StoreRecovery.RevisionBump)
     {
         ArgumentNullException.ThrowIfNull(snapshot);

@@ -32,8 +32,8 @@ internal sealed class LogReplay(EtcdDirectory source, StoreLoad load, TimeSpan l
         if (kind == EtcdRequestKind.OldStore && entry.Index > source.Known)
         {
             throw new EtcdFileException(
-                source.Database.Path, $"lacks what entry {entry.Index} of the log does to keys of etcd's old v2 store, and nobody knows whether it "
-                    + "counts; start etcd once more, and stop it when that is done.");
+                source.Database.Path, $"lacks the changes of log entry {entry.Index} to etcd's old v2 store, and it is unknown whether that entry is "
+                    + "committed; start etcd again, wait until it has applied the entry, and stop it.");
         }
         if (kind == EtcdRequestKind.Membership && entry.Index > source.Known && source.Members.Apply(entry))
             load.SetRecord(at, MemberRegistry.RecordName, EtcdTakeover.Describe(source).ToByteArray());

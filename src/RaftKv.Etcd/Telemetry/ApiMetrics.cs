@@ -31,14 +31,14 @@ internal sealed class ApiMetrics
     /// <param name="measuresDurations">Whether the duration of each call is measured, which costs a histogram for each method.</param>
     public ApiMetrics(MetricFactory families, bool measuresDurations)
     {
-        _started = families.CreateCounter("grpc_server_started_total", "Calls that began.", Method);
-        _handled = families.CreateCounter("grpc_server_handled_total", "Calls that ended, by their code.", MethodAndCode);
-        _received = families.CreateCounter("grpc_server_msg_received_total", "Messages of clients.", Method);
-        _sent = families.CreateCounter("grpc_server_msg_sent_total", "Messages to clients.", Method);
+        _started = families.CreateCounter("grpc_server_started_total", "Calls started.", Method);
+        _handled = families.CreateCounter("grpc_server_handled_total", "Calls completed, by status code.", MethodAndCode);
+        _received = families.CreateCounter("grpc_server_msg_received_total", "Messages received from clients.", Method);
+        _sent = families.CreateCounter("grpc_server_msg_sent_total", "Messages sent to clients.", Method);
         _requests = families.CreateCounter(
-            "etcd_server_client_requests_total", "Calls by kind and by the version of the client.", "client_api_version", "type");
-        ReceivedBytes = Add(families.CreateCounter("etcd_network_client_grpc_received_bytes_total", "Bytes of clients' messages."));
-        SentBytes = Add(families.CreateCounter("etcd_network_client_grpc_sent_bytes_total", "Bytes of messages to clients."));
+            "etcd_server_client_requests_total", "Calls by type and client API version.", "client_api_version", "type");
+        ReceivedBytes = Add(families.CreateCounter("etcd_network_client_grpc_received_bytes_total", "Bytes received from clients."));
+        SentBytes = Add(families.CreateCounter("etcd_network_client_grpc_sent_bytes_total", "Bytes sent to clients."));
         Slow = Add(families.CreateCounter("etcd_server_slow_apply_total", "Requests for keys that took longer than expected."));
         _operations = new OperationMetrics(families, Add);
         HistogramConfiguration buckets = new() { Buckets = Seconds };

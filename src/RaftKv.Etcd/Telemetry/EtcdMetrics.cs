@@ -29,10 +29,10 @@ internal sealed class EtcdMetrics : IDisposable
             _registry.AddBeforeCollectCallback(tell);
         _registry.AddBeforeCollectCallback(_server.TellAsync);
         ProcessMetrics.Add(families, _registry);
-        _healthy = families.CreateCounter("etcd_server_health_success", "Answers of /health that were good.");
-        _unhealthy = families.CreateCounter("etcd_server_health_failures", "Answers of /health that were not.");
-        _check = families.CreateGauge("etcd_server_healthcheck", "Whether a check of /livez or /readyz passed the last time.", "name", "type");
-        _checks = families.CreateCounter("etcd_server_healthchecks_total", "Such checks by their result.", "name", "status", "type");
+        _healthy = families.CreateCounter("etcd_server_health_success", "Successful /health checks.");
+        _unhealthy = families.CreateCounter("etcd_server_health_failures", "Failed /health checks.");
+        _check = families.CreateGauge("etcd_server_healthcheck", "Whether a /livez or /readyz check passed when it last ran.", "name", "type");
+        _checks = families.CreateCounter("etcd_server_healthchecks_total", "Checks of /livez and /readyz, by result.", "name", "status", "type");
     }
 
     public ApiMetrics Calls { get; }

@@ -14,24 +14,26 @@ internal sealed class OperationMetrics(MetricFactory families, Func<ICounter, Ta
 {
     private readonly Tally _puts = tally(families.CreateCounter("etcd_mvcc_put_total", "Puts, also within transactions."));
     private readonly Tally _ranges = tally(families.CreateCounter("etcd_mvcc_range_total", "Ranges, also within transactions."));
-    private readonly Tally _rangesAgain = tally(families.CreateCounter("etcd_debugging_mvcc_range_total", "The same under its older name."));
+    private readonly Tally _rangesAgain = tally(families.CreateCounter("etcd_debugging_mvcc_range_total",
+        "Ranges, also within transactions (older metric name)."));
     private readonly Tally _deletes = tally(families.CreateCounter("etcd_mvcc_delete_total", "Deletions of a range, also within transactions."));
     private readonly Tally _transactions = tally(families.CreateCounter("etcd_mvcc_txn_total", "Transactions."));
     private readonly Tally _events = tally(families.CreateCounter("etcd_debugging_mvcc_events_total", "Changes that were sent to watches."));
     private readonly Tally _renewals = tally(families.CreateCounter("etcd_debugging_lease_renewed_total", "Renewals of leases."));
-    private readonly Gauge _putBytes = families.CreateGauge("etcd_debugging_mvcc_total_put_size_in_bytes", "Keys and values that were put.");
+    private readonly Gauge _putBytes = families.CreateGauge("etcd_debugging_mvcc_total_put_size_in_bytes", "Bytes of keys and values that were put.");
     private readonly Counter _promoted = families.CreateCounter("etcd_server_learner_promote_successes", "Learners that were promoted.");
     private readonly Counter _notPromoted = families.CreateCounter("etcd_server_learner_promote_failures", "Refused promotions.", "Reason");
 
     private readonly Counter _broken =
-        families.CreateCounter("etcd_network_server_stream_failures_total", "Streams that ended by a failure of the server.", "API", "Type");
+        families.CreateCounter("etcd_network_server_stream_failures_total", "Streams that ended because of a server failure.", "API", "Type");
 
     private readonly Histogram _requests =
         Seconds(families, "etcd_server_request_duration_seconds", "How long requests for keys and leases took.", 0.001, 14, "success", "type");
 
     private readonly Histogram _rangeTimes = Seconds(families, "etcd_server_range_duration_seconds", "How long ranges took.", 0.0001, 20, "success");
     private readonly Histogram _hashes = Seconds(families, "etcd_mvcc_hash_duration_seconds", "How long hashing the store took.", 0.01, 15);
-    private readonly Histogram _revisionHashes = Seconds(families, "etcd_mvcc_hash_rev_duration_seconds", "The same up to a revision.", 0.01, 15);
+    private readonly Histogram _revisionHashes = Seconds(families, "etcd_mvcc_hash_rev_duration_seconds",
+        "How long hashing the store up to a revision took.", 0.01, 15);
     private readonly Histogram _snapshots = Seconds(families, "etcd_disk_backend_snapshot_duration_seconds", "How long snapshots took.", 0.01, 17);
     private readonly Histogram _defragments = Seconds(families, "etcd_disk_backend_defrag_duration_seconds", "How long defrag took.", 0.1, 13);
 

@@ -13,13 +13,13 @@ internal sealed class PeerMetrics(MetricFactory families, MemberRegistry members
     private readonly Gauge _known = families.CreateGauge("etcd_network_known_peers", "1 for each member.", "Local", "Remote");
 
     private readonly Gauge _active =
-        families.CreateGauge("etcd_network_active_peers", "1 for a member that was heard since the last failure to reach it.", "Local", "Remote");
+        families.CreateGauge("etcd_network_active_peers", "1 for each peer that is reachable.", "Local", "Remote");
 
     private readonly Counter _disconnected =
-        families.CreateCounter("etcd_network_disconnected_peers_total", "Times that such a member was lost.", "Local", "Remote");
+        families.CreateCounter("etcd_network_disconnected_peers_total", "Disconnections from a peer.", "Local", "Remote");
 
     private readonly Histogram _roundTrips = families.CreateHistogram(
-        "etcd_network_peer_round_trip_time_seconds", "How long it takes to reach a member.", ["To"],
+        "etcd_network_peer_round_trip_time_seconds", "The round-trip time to a peer.", ["To"],
         new HistogramConfiguration { Buckets = Histogram.ExponentialBuckets(0.0001, 2, 16) });
 
     // By the numbers of the store. Those for clients are looked up when somebody asks: a new member learns them after its first messages.

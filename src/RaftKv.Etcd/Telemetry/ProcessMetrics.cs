@@ -19,7 +19,7 @@ internal static class ProcessMetrics
         Gauge files = families.CreateGauge("process_open_fds", "Number of open file descriptors.");
         Gauge filesMax = families.CreateGauge("process_max_fds", "Maximum number of open file descriptors.");
         Gauge used = families.CreateGauge("os_fd_used", "Open file descriptors.");
-        Gauge limit = families.CreateGauge("os_fd_limit", "How many there may be.");
+        Gauge limit = families.CreateGauge("os_fd_limit", "The maximum number of open file descriptors.");
         registry.AddBeforeCollectCallback(() =>
         {
             using Process self = Process.GetCurrentProcess();

@@ -33,8 +33,8 @@ internal sealed class ServerMetrics : IDisposable
         AddLeases();
         AddLog();
         AddPeers(peers);
-        _keys = families.CreateGauge("etcd_debugging_mvcc_keys_total", "Keys that are there.");
-        _alarms = families.CreateGauge("etcd_debugging_server_alarms", "1 for each alarm that is on.", "alarm_type", "server_id");
+        _keys = families.CreateGauge("etcd_debugging_mvcc_keys_total", "The number of keys.");
+        _alarms = families.CreateGauge("etcd_debugging_server_alarms", "1 for each active alarm.", "alarm_type", "server_id");
         Tell("etcd_debugging_auth_revision", "How often users and roles were changed.", status => status.Fault is null ? users.Current.Revision : 0);
         Label("etcd_server_version", "server_version", () => api.Version);
         Label("etcd_cluster_version", "cluster_version", () => api.Stated.ToString(2));
@@ -81,11 +81,11 @@ internal sealed class ServerMetrics : IDisposable
     private void AddState()
     {
         Tell("etcd_server_has_leader", "Whether the member knows a leader.", status => status.Leader is null ? 0 : 1);
-        Tell("etcd_server_is_leader", "Whether the member leads.", status => status.Role == Raft.Role.Leader ? 1 : 0);
-        Tell("etcd_server_is_learner", "Whether the member has no vote.", _ => _members.IsLearner ? 1 : 0);
+        Tell("etcd_server_is_leader", "Whether the member is the leader.", status => status.Role == Raft.Role.Leader ? 1 : 0);
+        Tell("etcd_server_is_learner", "Whether the member is a learner.", _ => _members.IsLearner ? 1 : 0);
         Tell("etcd_server_proposals_committed_total", "The last entry that is committed.", status => status.Committed.Value);
         Tell("etcd_server_proposals_applied_total", "The last entry that was applied.", status => status.Applied.Value);
-        Gauge pending = _families.CreateGauge("etcd_server_proposals_pending", "Writes that wait for their result.");
+        Gauge pending = _families.CreateGauge("etcd_server_proposals_pending", "Pending writes.");
         _followed["raftkv.proposals.pending"] = (value, _, _) => pending.Set(value);
         Counter failed = _families.CreateCounter("etcd_server_proposals_failed_total", "Writes that failed.");
         _followed["raftkv.proposals"] = (value, outcome, _) => failed.Inc(outcome == "applied" ? 0 : value);
@@ -93,21 +93,21 @@ internal sealed class ServerMetrics : IDisposable
         _followed["raftkv.reads"] = (value, outcome, _) => reads.Inc(outcome == "confirmed" ? 0 : value);
         Counter slow = _families.CreateCounter("etcd_server_slow_read_indexes_total", "Linearizable reads that waited half a second or more.");
         _followed["raftkv.read.duration"] = (value, _, _) => slow.Inc(value < SlowReadSeconds ? 0 : 1);
-        Counter leaders = _families.CreateCounter("etcd_server_leader_changes_seen_total", "Leaders that the member came to know.");
+        Counter leaders = _families.CreateCounter("etcd_server_leader_changes_seen_total", "Leader changes seen.");
         leaders.Inc(_store.Leader is null ? 0 : 1);
         _followed["raftkv.leader.changes"] = (value, _, _) => leaders.Inc(value);
     }
 
     private void AddStore(long quota)
     {
-        Tell("etcd_server_quota_backend_bytes", "How large the store may grow.", _ => quota);
+        Tell("etcd_server_quota_backend_bytes", "The store's quota.", _ => quota);
         Tell("etcd_mvcc_db_total_size_in_bytes", "The size of the store's file.", status => status.StoreBytes);
-        Tell("etcd_mvcc_db_total_size_in_use_in_bytes", "How much of it is in use.", status => status.StoreBytesUsed);
+        Tell("etcd_mvcc_db_total_size_in_use_in_bytes", "The part of the store's file that is in use.", status => status.StoreBytesUsed);
         Tell("etcd_debugging_mvcc_current_revision", "The newest revision.", status => status.Revision);
         Tell("etcd_debugging_mvcc_compact_revision", "The last revision that was compacted.",
             status => status.CompactedRevision == 0 ? -1 : status.CompactedRevision);
         (long Revision, long At) compacted = (_store.Status.CompactedRevision, 0);
-        Tell("etcd_debugging_mvcc_db_compaction_last", "When the metrics were first asked for after the last compaction, in seconds since 1970.",
+        Tell("etcd_debugging_mvcc_db_compaction_last", "The time of the first scrape after the last compaction, in seconds since 1970.",
             status => compacted.Revision == status.CompactedRevision
                 ? compacted.At
                 : (compacted = (status.CompactedRevision, TimeProvider.System.GetUtcNow().ToUnixTimeSeconds())).At);
@@ -117,7 +117,7 @@ internal sealed class ServerMetrics : IDisposable
             Tell("raftkv_backup_age_seconds", "How old the last good backup is.", _ => _store.BackupStatus!.Age.TotalSeconds);
             Tell("raftkv_backup_failing", "Whether saving backups fails.", _ => _store.BackupStatus!.Failure is null ? 0 : 1);
         }
-        Tell("etcd_disk_defrag_inflight", "Always 0: space is given back while the store runs.", _ => 0);
+        Tell("etcd_disk_defrag_inflight", "Always 0: space is reclaimed in the background.", _ => 0);
         Histogram commits = Durations("etcd_disk_backend_commit_duration_seconds", "How long a batch took in the store.");
         _followed["raftkv.apply.duration"] = (value, _, _) => commits.Observe(value);
     }
@@ -125,22 +125,24 @@ internal sealed class ServerMetrics : IDisposable
     private void AddLeases()
     {
         Counter granted = _families.CreateCounter("etcd_debugging_lease_granted_total", "Leases that were granted.");
-        Histogram times = OperationMetrics.Seconds(_families, "etcd_debugging_lease_ttl_total", "For how many seconds.", 1, 24);
+        Histogram times = OperationMetrics.Seconds(_families, "etcd_debugging_lease_ttl_total",
+            "The time to live of granted leases, in seconds.", 1, 24);
         _followed["raftkv.lease.granted"] = (value, _, _) =>
         {
             granted.Inc();
             times.Observe(value);
         };
-        Counter ended = _families.CreateCounter("etcd_debugging_lease_revoked_total", "Leases that ended, for whatever reason.");
+        Counter ended = _families.CreateCounter("etcd_debugging_lease_revoked_total", "Leases that were revoked or expired.");
         _followed["raftkv.lease.ended"] = (value, _, _) => ended.Inc(value);
-        Counter expired = _families.CreateCounter("etcd_debugging_server_lease_expired_total", "Leases that this member ended as the leader.");
+        Counter expired = _families.CreateCounter("etcd_debugging_server_lease_expired_total",
+            "Leases that expired while this member was the leader.");
         _followed["raftkv.lease.expired"] = (value, _, _) => expired.IncTo(value);
     }
 
     private void AddLog()
     {
         Histogram flushes = Durations("etcd_disk_wal_fsync_duration_seconds", "How long a write of the log with its flush took.");
-        Histogram writes = Durations("etcd_disk_wal_write_duration_seconds", "The same: both are one call here.");
+        Histogram writes = Durations("etcd_disk_wal_write_duration_seconds", "How long a write of the log took, including its flush.");
         _followed["raftkv.log.write.duration"] = (value, _, _) =>
         {
             flushes.Observe(value);
@@ -155,8 +157,8 @@ internal sealed class ServerMetrics : IDisposable
         _followed["raftkv.peer.sent"] = (value, _, peer) => peers.Sent(peer, (long)value);
         _followed["raftkv.peer.received"] = (value, _, peer) => peers.Received(peer, (long)value);
         _followed["raftkv.peer.drops"] = (_, _, peer) => peers.Failed(peer);
-        Counter taken = _families.CreateCounter("etcd_network_snapshot_receive_success", "States of another member that were taken.", "From");
-        Counter failed = _families.CreateCounter("etcd_network_snapshot_receive_failures", "Such states that could not be fetched.", "From");
+        Counter taken = _families.CreateCounter("etcd_network_snapshot_receive_success", "Snapshots received from another member.", "From");
+        Counter failed = _families.CreateCounter("etcd_network_snapshot_receive_failures", "Snapshots that could not be received.", "From");
         long[] counts = [0, 0];
         _followed["raftkv.state.fetched"] = (_, outcome, _) => Interlocked.Increment(ref counts[outcome == "installed" ? 0 : 1]);
         // As etcd's label for a sender that is not known.
@@ -173,7 +175,7 @@ internal sealed class ServerMetrics : IDisposable
     // A member that joins learns its number after its start.
     private void Label(string name, string label, Func<string> value)
     {
-        Gauge gauge = _families.CreateGauge(name, $"Always 1; the label {label} tells it.", label);
+        Gauge gauge = _families.CreateGauge(name, $"Always 1; the label {label} has the value.", label);
         _told.Add(_ =>
         {
             string now = value();

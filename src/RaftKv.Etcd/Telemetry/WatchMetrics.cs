@@ -6,8 +6,8 @@ namespace RaftKv.Etcd.Telemetry;
 /// <summary>The clients' streams of watches, under the names by which dashboards for etcd know them.</summary>
 internal sealed class WatchMetrics(MetricFactory families)
 {
-    private readonly Gauge _streams = families.CreateGauge("etcd_debugging_mvcc_watch_stream_total", "Streams of watches.");
-    private readonly Gauge _watches = families.CreateGauge("etcd_debugging_mvcc_watcher_total", "Watches on them.");
+    private readonly Gauge _streams = families.CreateGauge("etcd_debugging_mvcc_watch_stream_total", "Watch streams.");
+    private readonly Gauge _watches = families.CreateGauge("etcd_debugging_mvcc_watcher_total", "Active watches.");
     private readonly Gauge _slow = families.CreateGauge("etcd_debugging_mvcc_slow_watcher_total", "Watches on streams that are behind.");
     private readonly ConcurrentDictionary<Func<(int Watches, bool IsSlow)>, bool> _open = [];
 

@@ -23,7 +23,7 @@ internal sealed class AuthStore(KeyValueStore store)
 
     /// <summary>Changes the state, until nobody else has changed it in between.</summary>
     /// <param name="change">Changes a copy, or throws what speaks against it. It may run more than once.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     public Task ChangeAsync(Action<AuthData> change, CancellationToken cancellationToken) => _record.ChangeAsync(
         bytes =>
         {

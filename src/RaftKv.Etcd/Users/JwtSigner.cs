@@ -73,7 +73,7 @@ internal sealed class JwtSigner
         }
         catch (Exception e) when (e is ArgumentException or CryptographicException)
         {
-            throw new CryptographicException($"{file} holds no key or certificate for this sign-method; name one in PEM that is not encrypted", e);
+            throw new CryptographicException($"{file} holds no key or certificate for this sign-method; specify an unencrypted PEM file", e);
         }
     }
 
@@ -85,6 +85,6 @@ internal sealed class JwtSigner
     }
 
     private static CryptographicException Unknown(string method) => new(method == "EdDSA"
-        ? "the sign-method EdDSA is not offered, because .NET has no Ed25519; take ES256 with a new key, and clients sign in again"
+        ? "the sign-method EdDSA is not supported, because .NET has no Ed25519; use ES256 with a new key; clients must then log in again"
         : $"there is no sign-method {method}");
 }

@@ -24,7 +24,7 @@ internal sealed class RootGate(AuthStore auth, ITokens tokens, SignIn signIn)
         context.Response.StatusCode = StatusCodes.Status401Unauthorized;
         context.Response.Headers.WWWAuthenticate = "Basic realm=\"raftkv\", charset=\"UTF-8\"";
         context.Response.Headers.CacheControl = "no-store";
-        await context.Response.WriteAsync("Name a user who has the role root.\n").ConfigureAwait(false);
+        await context.Response.WriteAsync("Log in as a user with the role root.\n").ConfigureAwait(false);
     }
 
     private bool IsRoot(AuthData data, string? token)

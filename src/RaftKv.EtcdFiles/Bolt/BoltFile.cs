@@ -116,7 +116,7 @@ public sealed class BoltFile : IDisposable
         {
             int read = RandomAccess.Read(_handle, destination, offset);
             if (read == 0)
-                throw new EtcdFileException(Path, offset, "ends before its last page: it is not whole. Copy it again.");
+                throw new EtcdFileException(Path, offset, "ends before its last page, so it is incomplete. Copy it again.");
             destination = destination[read..];
             offset += read;
         }

@@ -80,7 +80,7 @@ public sealed class EtcdLog
             }
         }
         if (!log._hasMetadata)
-            throw EtcdFileException.Damaged(folder, 0, "the log does not say whose it is");
+            throw EtcdFileException.Damaged(folder, 0, "the log has no member ID");
         if (log.NewestSnapshot is { Index: > 0 } newest && (newest.Index > log.LastIndex || log.TermOf(newest.Index) != newest.Term))
             log.ResumeAfter(newest);
         return log;
@@ -113,11 +113,11 @@ public sealed class EtcdLog
                 files.Add(ulong.Parse(name.Groups[1].ValueSpan, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture), file);
         }
         if (files.Count == 0)
-            throw new EtcdFileException(folder, "holds no log of an etcd; if it was given a place of its own, name that with --wal-dir.");
+            throw new EtcdFileException(folder, "holds no log of an etcd; if the log is in a separate directory, specify it with --wal-dir.");
         for (int at = 1; at < files.Count; at++)
         {
             if (files.Keys[at] != files.Keys[at - 1] + 1)
-                throw new EtcdFileException(files.Values[at], "does not follow the file before it: one in between is missing. Put it back.");
+                throw new EtcdFileException(files.Values[at], "does not follow the file before it: a file in between is missing. Restore that file.");
         }
         return [.. files.Values];
     }
@@ -151,7 +151,7 @@ public sealed class EtcdLog
         Span<ulong> numbers = stackalloc ulong[4];
         Take(segment, fields, numbers);
         if (_hasMetadata && (numbers[1], numbers[2]) != (NodeId, ClusterId))
-            throw segment.Damaged("is of another member than those before it");
+            throw segment.Damaged("belongs to a different member than the files before it");
         (NodeId, ClusterId, _hasMetadata) = (numbers[1], numbers[2], true);
     }
 

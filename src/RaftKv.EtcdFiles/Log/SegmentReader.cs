@@ -51,14 +51,14 @@ internal sealed class SegmentReader : IDisposable
             {
                 // Files before the first one that is left are gone: it goes on from what it says.
                 if (Checksum is { } running && running != checksum)
-                    throw Damaged(start, "does not go on where the file before it ended");
+                    throw Damaged(start, "does not continue where the file before it ended");
                 Checksum = checksum;
                 Advance(length);
                 continue;
             }
             uint expected = Crc32C.Compute(Checksum ?? 0, Data.Span);
             if (checksum != expected)
-                return EndsHere(start, length, "does not have the checksum that it says");
+                return EndsHere(start, length, "fails its checksum");
             Checksum = expected;
             Advance(length);
             return true;

@@ -4,7 +4,7 @@ using RaftKv.EtcdFiles.Bolt;
 
 namespace RaftKv.EtcdFiles.Snapshots;
 
-/// <summary>A snapshot of etcd: a database and, behind it, its digest. A database that was copied from a data directory has none.</summary>
+/// <summary>An etcd snapshot, which is a database followed by its digest. A database that was copied from a data directory has no digest.</summary>
 public sealed class EtcdSnapshotFile : EtcdContent, IDisposable
 {
     private const int DigestBytes = 32;
@@ -36,18 +36,18 @@ public sealed class EtcdSnapshotFile : EtcdContent, IDisposable
 
     /// <summary>Opens a snapshot.</summary>
     /// <param name="path">The file.</param>
-    /// <param name="requiresDigest">Whether its digest must be there and right.</param>
+    /// <param name="requiresDigest">Whether the digest must be present and correct.</param>
     /// <param name="revisionsSkipped">
     /// How far the revision is raised, with all history compacted, so that clients never see a revision twice: <c>--bump-revision</c> with
     /// <c>--mark-compacted</c>. 0 for not at all.
     /// </param>
-    /// <param name="progress">Hears how many bytes of how many were examined; null for none.</param>
-    /// <exception cref="EtcdFileException">It is none, or it is damaged.</exception>
+    /// <param name="progress">Receives the number of bytes verified and the total size. May be null.</param>
+    /// <exception cref="EtcdFileException">The file is not a snapshot, or is damaged.</exception>
     public static EtcdSnapshotFile Open(string path, bool requiresDigest, long revisionsSkipped = 0, Action<long, long>? progress = null)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(revisionsSkipped);
         if (!File.Exists(path))
-            throw new EtcdFileException(path, $"is {(Directory.Exists(path) ? "a directory" : "not there")}; name a snapshot's file.");
+            throw new EtcdFileException(path, $"is {(Directory.Exists(path) ? "a directory" : "not there")}; specify a snapshot file.");
         if (requiresDigest)
             CheckDigest(path, progress);
         BoltFile database = BoltFile.Open(path);
@@ -62,7 +62,7 @@ public sealed class EtcdSnapshotFile : EtcdContent, IDisposable
         }
     }
 
-    /// <summary>Goes through all of it.</summary>
+    /// <summary>Reads and summarizes the whole snapshot.</summary>
     public EtcdSnapshotStatus Examine()
     {
         uint hash = 0;
@@ -116,7 +116,7 @@ public sealed class EtcdSnapshotFile : EtcdContent, IDisposable
         if (length < 0 || file.Length % SectorBytes != DigestBytes)
         {
             throw new EtcdFileException(
-                path, "has no digest at its end: it is not whole, or a database that was copied. Save it again, or say --skip-hash-check.");
+                path, "has no digest at its end: it is incomplete, or is a copied database. Save it again, or add --skip-hash-check.");
         }
         using IncrementalHash hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         byte[] piece = new byte[PieceBytes];
@@ -131,6 +131,6 @@ public sealed class EtcdSnapshotFile : EtcdContent, IDisposable
         byte[] stated = new byte[DigestBytes];
         file.ReadExactly(stated);
         if (!hash.GetHashAndReset().AsSpan().SequenceEqual(stated))
-            throw new EtcdFileException(path, length, "has another digest than what is before it: the file is damaged. Take another snapshot.");
+            throw new EtcdFileException(path, length, "does not match its digest: the file is damaged. Take another snapshot.");
     }
 }

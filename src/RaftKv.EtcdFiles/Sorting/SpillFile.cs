@@ -38,7 +38,7 @@ internal sealed class SpillFile(string folder) : IDisposable
         {
             int count = RandomAccess.Read(Handle, destination, from);
             if (count == 0)
-                throw new EndOfStreamException("A temporary file ended before its time.");
+                throw new EndOfStreamException("A temporary file ended unexpectedly.");
             destination = destination[count..];
             from += count;
         }

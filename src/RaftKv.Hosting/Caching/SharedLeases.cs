@@ -17,7 +17,7 @@ internal sealed class SharedLeases(ILeases leases, TimeProvider time)
     /// <summary>A lease that lives at least as long as is said; 0 when that is for ever, near enough.</summary>
     /// <param name="life">How long.</param>
     /// <param name="isNew">Whether the last one given for that time was found to have ended.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     public async ValueTask<long> TakeAsync(TimeSpan life, bool isNew, CancellationToken cancellationToken)
     {
         int @class = Math.Max(0, (int)Math.Ceiling(Math.Log2(Math.Max(1, life.TotalSeconds))));

@@ -15,7 +15,7 @@ internal sealed class QuorumCheck(KeyValueStore store) : IHealthCheck
         try
         {
             await store.GetAsync(AnyKey, cancellationToken: cancellationToken).ConfigureAwait(false);
-            return store.Status.Health is { } health ? Describe(health, context) : HealthCheckResult.Healthy("A majority of the members answers.");
+            return store.Status.Health is { } health ? Describe(health, context) : HealthCheckResult.Healthy("A quorum is reachable.");
         }
         catch (RaftKvException failure)
         {
@@ -25,7 +25,7 @@ internal sealed class QuorumCheck(KeyValueStore store) : IHealthCheck
 
     private static HealthCheckResult Describe(ClusterHealth health, HealthCheckContext context) => new(
         health.IsDegraded ? context.Registration.FailureStatus : HealthStatus.Healthy,
-        $"A majority of the members answers. {health}",
+        $"A quorum is reachable. {health}",
         data: new Dictionary<string, object>
         {
             ["failuresTolerated"] = health.FailuresTolerated, ["voters"] = health.Voters, ["absent"] = health.Absent.Count,

@@ -16,7 +16,8 @@ internal sealed class HttpPortService(KeyValueStore store, RaftKvOptions options
         if (options.Connections is not HttpConnections connections)
             return Task.CompletedTask;
         IServer server = services.GetService<IServer>()
-            ?? throw new InvalidOperationException("UseHttpPort needs a web application, and this one has no server: leave it out, and use TCP.");
+            ?? throw new InvalidOperationException("UseHttpPort requires a web application, but this application has no server. "
+                + "Remove the call to use a separate TCP port.");
         _closesFirst = server is not DeferredStopServer;
         PeerEndpoint endpoint = services.GetRequiredService<PeerEndpoint>();
         endpoint.Add(connections, store);

@@ -42,7 +42,7 @@ internal sealed class PeerEndpoint(IServiceProvider services) : IStartupFilter
     {
         await _listening.Task.WaitAsync(StartPatience, token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (!_listening.Task.IsCompleted)
-            throw new IOException("this application does not listen yet, and with UseHttpPort its start must not wait for the other members");
+            throw new IOException("this application is not listening yet; with UseHttpPort, startup must not wait for the other members");
         return _bound;
     }
 

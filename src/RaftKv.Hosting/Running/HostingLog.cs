@@ -9,24 +9,26 @@ internal static partial class HostingLog
     [LoggerMessage(80, LogLevel.Information, "The store is open: member {Node}, revision {Revision}")]
     public static partial void Opened(ILogger logger, NodeId node, long revision);
 
-    [LoggerMessage(81, LogLevel.Critical, "The store cannot be opened, so the application ends unless it is told to go on: {Reason}")]
+    [LoggerMessage(81, LogLevel.Critical, "The store cannot be opened, so the application stops unless it is configured to continue: {Reason}")]
     public static partial void NotOpened(ILogger logger, string reason);
 
-    [LoggerMessage(82, LogLevel.Error, "The store cannot be opened, which is tried again every second; requests fail meanwhile: {Reason}")]
+    [LoggerMessage(82, LogLevel.Error, "The store cannot be opened. Opening is retried every second, and requests fail until it succeeds: {Reason}")]
     public static partial void TriesAgain(ILogger logger, string reason);
 
-    [LoggerMessage(83, LogLevel.Warning, "The settings in the store cannot be read, which is tried again; the last ones count meanwhile: {Reason}")]
+    [LoggerMessage(83, LogLevel.Warning,
+        "The live settings cannot be read from the store. The last known values stay in effect until a retry succeeds: {Reason}")]
     public static partial void SettingsUnread(ILogger logger, string reason);
 
-    [LoggerMessage(84, LogLevel.Error, "The setting {Key} of revision {Revision} cannot be used, so its last good value holds: {Reason}")]
+    [LoggerMessage(84, LogLevel.Error, "The setting {Key} of revision {Revision} cannot be used, so its last good value stays in effect: {Reason}")]
     public static partial void SettingRefused(ILogger logger, string key, long revision, string reason);
 
-    [LoggerMessage(85, LogLevel.Error, "Something that listens to the configuration fails, whatever the settings in the store are")]
+    [LoggerMessage(85, LogLevel.Error, "A configuration change listener throws an exception, regardless of the settings in the store")]
     public static partial void ListenerFailed(ILogger logger, Exception failure);
 
-    [LoggerMessage(86, LogLevel.Warning, "The turn of {Service} has ended, and it waits for the next one: {Reason}")]
+    [LoggerMessage(86, LogLevel.Warning, "{Service} lost its leadership and is campaigning again: {Reason}")]
     public static partial void TurnEnded(ILogger logger, string service, string reason);
 
-    [LoggerMessage(87, LogLevel.Warning, "{Section}:InMemory is set, which is for tests: the store is alone, and all data goes with the application")]
+    [LoggerMessage(87, LogLevel.Warning,
+        "{Section}:InMemory is set, which is for tests: the store has one member, and all data is lost when the application stops")]
     public static partial void InMemory(ILogger logger, string section);
 }

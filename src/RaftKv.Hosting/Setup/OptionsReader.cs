@@ -74,7 +74,7 @@ internal static class OptionsReader
             .ToDictionary(static option => option.Name, StringComparer.OrdinalIgnoreCase);
 
     private static string Unknown(IConfigurationSection setting, IEnumerable<string> names) =>
-        $"{setting.Path} is no option of RaftKv; {Nearest(setting.Key, names)} is the one of the nearest name.";
+        $"{setting.Path} is not a RaftKv option. Did you mean {Nearest(setting.Key, names)}?";
 
     private static void Set(RaftKvOptions options, object owner, PropertyInfo option, IConfigurationSection setting)
     {

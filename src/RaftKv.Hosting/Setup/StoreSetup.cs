@@ -137,7 +137,7 @@ internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, stri
         if (members.Count == 0)
         {
             if (IsJoining)
-                _mistakes.Add($"{Key(nameof(options.NodeId))} is missing: write a number that no member of the cluster has or had.");
+                _mistakes.Add($"{Key(nameof(options.NodeId))} is missing. Set it to an ID that no member of the cluster has ever had.");
             return new NodeId(1);
         }
         NodeId[] called =
@@ -146,8 +146,8 @@ internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, stri
         ];
         if (called is [var self])
             return self;
-        _mistakes.Add($"{Key(nameof(options.NodeId))} is missing, and not exactly one of the members is on a host called {hostName}: write this "
-            + $"instance's number, one of {string.Join(", ", members.Keys.Order())}.");
+        _mistakes.Add($"{Key(nameof(options.NodeId))} is missing, and the host name {hostName} does not match exactly one member. "
+            + $"Set it to this replica's ID, one of {string.Join(", ", members.Keys.Order())}.");
         return new NodeId(1);
     }
 

@@ -245,7 +245,7 @@ public sealed class Configuration : IEquatable<Configuration>
         foreach (NodeId[] set in Sets)
         {
             if (set.Length > 0 && set[0].Value < 1)
-                return "A member's number is at least 1.";
+                return "A member's ID must be at least 1.";
             for (int i = 1; i < set.Length; i++)
             {
                 if (set[i] == set[i - 1])
@@ -262,7 +262,7 @@ public sealed class Configuration : IEquatable<Configuration>
             if (!IsMember(_addresses[i].Node) || (i > 0 && _addresses[i].Node == _addresses[i - 1].Node))
                 return $"The address of {_addresses[i].Node} belongs to no member or is given twice.";
             if (!MemberAddress.IsValid(_addresses[i].Address))
-                return $"The address of {_addresses[i].Node} is none.";
+                return $"The address of {_addresses[i].Node} is not valid.";
         }
         return null;
     }
@@ -270,7 +270,7 @@ public sealed class Configuration : IEquatable<Configuration>
     private string? ContradictionBetweenSets()
     {
         if (!Format.IsValid)
-            return $"{Format} is no format.";
+            return $"{Format} is not a valid format.";
         if (_voters.Length == 0 && (IsJoint || _learners.Length > 0 || AutoLeave))
             return "A group without voters cannot decide anything.";
         foreach (NodeId learner in _learners)
@@ -295,7 +295,7 @@ public sealed class Configuration : IEquatable<Configuration>
         }
         if (_voters.Length > 0 && _voters.All(voter => Contains(_witnesses, voter)))
             return "A group of witnesses alone keeps no data.";
-        return AutoLeave && !IsJoint ? "Only a joint configuration can be left by itself." : null;
+        return AutoLeave && !IsJoint ? "Only a joint configuration can be left automatically." : null;
     }
 
     private static NodeId[] Sorted(ReadOnlySpan<NodeId> nodes)

@@ -133,5 +133,5 @@ internal static class ConfigurationText
     private static long ParseNumber(ReadOnlySpan<char> word, NumberStyles styles = NumberStyles.None) =>
         long.TryParse(word, styles, CultureInfo.InvariantCulture, out long number)
             ? number
-            : throw new FormatException($"'{word}' is no number.");
+            : throw new FormatException($"'{word}' is not a number.");
 }

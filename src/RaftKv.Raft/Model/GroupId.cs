@@ -2,8 +2,8 @@ using System.Globalization;
 
 namespace RaftKv.Raft;
 
-/// <summary>One replicated log among the many that a process may carry.</summary>
-/// <param name="Value">Any number of 0 or more; a process that carries one group uses 0.</param>
+/// <summary>The ID of a Raft group. One process can run many groups.</summary>
+/// <param name="Value">0 or more. A process with a single group uses 0.</param>
 public readonly record struct GroupId(long Value) : IComparable<GroupId>
 {
     /// <summary>Orders by number.</summary>

@@ -2,17 +2,17 @@ using System.Globalization;
 
 namespace RaftKv.Raft;
 
-/// <summary>A place in the replicated log (Raft 5.3). The first entry of a group has index 1.</summary>
+/// <summary>The index of an entry in the replicated log (Raft 5.3). The first entry has index 1.</summary>
 /// <param name="Value">Counts from 1; 0 is the empty log; negative values never pass the codec.</param>
 public readonly record struct LogIndex(long Value) : IComparable<LogIndex>
 {
-    /// <summary>The place before the first entry.</summary>
+    /// <summary>The index before the first entry.</summary>
     public static LogIndex Zero => default;
 
-    /// <summary>The place after this one.</summary>
+    /// <summary>The next index.</summary>
     public LogIndex Next => new(Value + 1);
 
-    /// <summary>The place before this one.</summary>
+    /// <summary>The previous index.</summary>
     public LogIndex Previous => new(Value - 1);
 
     /// <summary>The smaller of two.</summary>

@@ -2,7 +2,7 @@ namespace RaftKv.Raft;
 
 /// <summary>A log entry's identity: equal positions hold equal entries on every member (Raft 5.3, Log Matching).</summary>
 /// <param name="Term">The term in which a leader created the entry.</param>
-/// <param name="Index">Its place in the log.</param>
+/// <param name="Index">The entry's index.</param>
 /// <remarks>Ordered as elections compare logs (Raft 5.4.1): by term, then by index.</remarks>
 public readonly record struct LogPosition(Term Term, LogIndex Index) : IComparable<LogPosition>
 {

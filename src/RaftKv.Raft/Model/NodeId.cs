@@ -2,11 +2,11 @@ using System.Globalization;
 
 namespace RaftKv.Raft;
 
-/// <summary>A member of a group, for life: a number is never given to another member.</summary>
-/// <param name="Value">At least 1; 0 is nobody.</param>
+/// <summary>The ID of a member. An ID is never reused for another member.</summary>
+/// <param name="Value">1 or more. 0 means no member.</param>
 public readonly record struct NodeId(long Value) : IComparable<NodeId>
 {
-    /// <summary>Nobody: no vote given, no leader known.</summary>
+    /// <summary>No member, as in "no vote cast" or "no leader known".</summary>
     public static NodeId None => default;
 
     /// <summary>Orders by number.</summary>

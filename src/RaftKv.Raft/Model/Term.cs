@@ -2,14 +2,14 @@ using System.Globalization;
 
 namespace RaftKv.Raft;
 
-/// <summary>A leader's reign (Raft 5.1). At most one leader is elected in a term.</summary>
+/// <summary>A Raft election term (Raft 5.1). At most one leader is elected in each term.</summary>
 /// <param name="Value">Counts from 0; negative values never pass the codec.</param>
 public readonly record struct Term(long Value) : IComparable<Term>
 {
     /// <summary>The term before the first election.</summary>
     public static Term Zero => default;
 
-    /// <summary>The term that a campaign enters.</summary>
+    /// <summary>The next term, which a campaign starts.</summary>
     public Term Next => new(Value + 1);
 
     /// <summary>Orders by number.</summary>

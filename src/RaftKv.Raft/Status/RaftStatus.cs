@@ -8,16 +8,16 @@ public sealed class RaftStatus
     /// <summary>This member.</summary>
     public required NodeId Self { get; init; }
 
-    /// <summary>What it is doing.</summary>
+    /// <summary>The member's role.</summary>
     public required Role Role { get; init; }
 
     /// <summary>Its term.</summary>
     public required Term Term { get; init; }
 
-    /// <summary>Whom it voted for in this term, or nobody.</summary>
+    /// <summary>The member that it voted for in this term, or <see cref="NodeId.None"/>.</summary>
     public required NodeId VotedFor { get; init; }
 
-    /// <summary>The leader it knows, or nobody.</summary>
+    /// <summary>The current leader, or <see cref="NodeId.None"/>.</summary>
     public required NodeId Leader { get; init; }
 
     /// <summary>The last entry known to be committed.</summary>
@@ -41,7 +41,7 @@ public sealed class RaftStatus
     /// <summary>The entry that carries it: it is committed once <see cref="Commit"/> reaches this.</summary>
     public required LogIndex ConfigurationIndex { get; init; }
 
-    /// <summary>The formats that this member's build speaks.</summary>
+    /// <summary>The formats that this member's build supports.</summary>
     public required LogFormatRange Formats { get; init; }
 
     /// <summary>A leader's view of each other member, ascending by member; empty elsewhere.</summary>
@@ -53,7 +53,7 @@ public sealed class RaftStatus
     /// <summary>Messages refused since the start.</summary>
     public required long RefusedMessages { get; init; }
 
-    /// <summary>Whether it rests with its idle group: no heartbeats and no elections until something happens.</summary>
+    /// <summary>Whether the group is idle and quiesced, so that it sends no heartbeats and holds no elections.</summary>
     public required bool IsQuiesced { get; init; }
 
     /// <summary>The broken invariant, or null while the core works.</summary>

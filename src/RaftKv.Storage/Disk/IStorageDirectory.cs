@@ -1,19 +1,18 @@
 namespace RaftKv.Storage.Disk;
 
 /// <summary>
-/// One directory of files. Creating, renaming and deleting become durable with <see cref="Flush"/>; a crash before may keep or
-/// lose each of them.
+/// A directory of files. Creating, renaming and deleting are durable only after <see cref="Flush"/>. A crash before that can undo any of them.
 /// </summary>
 public interface IStorageDirectory : IDisposable
 {
-    /// <summary>Where the directory is, for messages.</summary>
+    /// <summary>The directory's path, for messages.</summary>
     string Path { get; }
 
     /// <summary>Names of the files, in ordinal order; subdirectories are not listed.</summary>
     IReadOnlyList<string> List();
 
-    /// <summary>Whether a file of this name exists. False is proven: whoever is told so may make one.</summary>
-    /// <exception cref="StorageIoException">It cannot be told.</exception>
+    /// <summary>Whether a file exists. If that cannot be determined, the method must throw instead of returning false.</summary>
+    /// <exception cref="StorageIoException">It cannot be determined whether the file exists.</exception>
     bool Exists(string name);
 
     /// <summary>Creates an empty file and opens it.</summary>
@@ -25,11 +24,11 @@ public interface IStorageDirectory : IDisposable
     IStorageFile Open(string name);
 
     /// <summary>
-    /// Renames a file that is not open, replacing any file of the new name in one step. Who has that one open goes on reading what it held.
+    /// Renames a file that is not open, and atomically replaces any file with the new name. Open handles of the replaced file keep its old content.
     /// </summary>
     void Rename(string from, string to);
 
-    /// <summary>Renames a file that is not open to a name that no file has.</summary>
+    /// <summary>Renames a file that is not open, without replacing another file.</summary>
     /// <exception cref="StorageIoException">A file has the new name, or the device failed; nothing was changed.</exception>
     void RenameNew(string from, string to)
     {
@@ -41,14 +40,14 @@ public interface IStorageDirectory : IDisposable
     /// <summary>Deletes a file that is not open.</summary>
     void Delete(string name);
 
-    /// <summary>Opens a subdirectory, creating it when absent.</summary>
+    /// <summary>Opens a subdirectory, and creates it if necessary.</summary>
     IStorageDirectory OpenDirectory(string name);
 
-    /// <summary>On return every earlier create, rename and delete in this directory survives power loss.</summary>
-    /// <exception cref="StorageFailedException">The flush failed; the directory accepts nothing further.</exception>
+    /// <summary>Makes all earlier creates, renames and deletes in this directory durable.</summary>
+    /// <exception cref="StorageFailedException">The flush failed, and the directory can no longer be used.</exception>
     void Flush();
 
-    /// <summary>Takes the directory for this process until the result is disposed or the process ends, however it ends.</summary>
+    /// <summary>Locks the directory for this process, until the result is disposed or the process exits or crashes.</summary>
     /// <exception cref="StorageLockedException">Another live process holds it.</exception>
     /// <exception cref="StorageIoException">It cannot be locked, as on a file system that has no locks.</exception>
     IDisposable Lock();

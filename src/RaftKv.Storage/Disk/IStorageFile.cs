@@ -1,18 +1,17 @@
 namespace RaftKv.Storage.Disk;
 
 /// <summary>
-/// One open file: bytes at offsets, with the weakest promises a disk gives. Written but unflushed bytes may be lost, kept,
-/// or torn at sector boundaries in any combination by a crash; only <see cref="Flush"/> promises anything.
+/// An open file with random access. A crash can lose unflushed writes or tear them at sector boundaries, in any combination. Only <see cref="Flush"/>
+/// makes them durable.
 /// </summary>
 /// <remarks>
-/// Reads may run beside each other and beside writes of other ranges, on any thread. Writes and <see cref="SetLength"/> come from one
-/// thread at a time, and so do flushes; a <see cref="Flush"/> may run beside a write on another thread. A failed <see cref="Flush"/>
-/// poisons the file: every later call throws <see cref="StorageFailedException"/>, because what the device kept is no longer known and
-/// nothing retries a flush.
+/// Reads can run on any thread, concurrently with other reads and with writes to other ranges. Writes and <see cref="SetLength"/> are called by one
+/// thread at a time, and so is <see cref="Flush"/>. A flush can run concurrently with a write. After a flush fails, the content on disk is unknown,
+/// so every later call throws <see cref="StorageFailedException"/>.
 /// </remarks>
 public interface IStorageFile : IDisposable
 {
-    /// <summary>Name inside its directory, for messages.</summary>
+    /// <summary>The file's name in its directory, for messages.</summary>
     string Name { get; }
 
     /// <summary>Length in bytes, as set by the last <see cref="SetLength"/> or extended by <see cref="Write"/>.</summary>
@@ -24,13 +23,15 @@ public interface IStorageFile : IDisposable
     void ReadExactly(long offset, Span<byte> destination);
 
     /// <summary>
-    /// Where the bytes end that were ever written, as far as the platform tells without reading; all behind them, up to
-    /// <see cref="Length"/>, are zeros. By default the length.
+    /// The end of the data that was ever written, if the platform reports it. All bytes from there to <see cref="Length"/> are zero. By default, it
+    /// is the length.
     /// </summary>
     long WrittenEnd => Length;
 
-    /// <summary>Writes bytes; not durable before <see cref="Flush"/> returns. Extends the file when they end past its length.</summary>
-    /// <exception cref="StorageFullException">No room; other content is untouched, the range written is undefined.</exception>
+    /// <summary>Writes bytes, and extends the file if necessary. They are not durable until <see cref="Flush"/> returns.</summary>
+    /// <exception cref="StorageFullException">
+    /// The disk is full. The content of the range is undefined, and the rest of the file is unchanged.
+    /// </exception>
     /// <exception cref="StorageIoException">The device failed to write; the range written is undefined.</exception>
     void Write(long offset, ReadOnlySpan<byte> source);
 
@@ -39,16 +40,15 @@ public interface IStorageFile : IDisposable
     void SetLength(long length);
 
     /// <summary>
-    /// Has what was written to a range begin its way to the device, once what the call before was for has arrived there: so that a
-    /// <see cref="Flush"/> later finds little left, and one of another file waits behind little. Promises nothing; by default does nothing.
-    /// On the thread that writes.
+    /// Starts writing a range back to the device, after the range of the previous call has been written. This shortens later flushes of this file and
+    /// of others, but guarantees nothing. Call it on the writing thread. By default, it does nothing.
     /// </summary>
-    /// <exception cref="StorageFailedException">The device failed to write, now or before; the file accepts nothing further.</exception>
+    /// <exception cref="StorageFailedException">This or an earlier write failed, and the file can no longer be used.</exception>
     void BeginWriteBack(long offset, long length)
     {
     }
 
-    /// <summary>On return every write and length that had returned before the call survives power loss; others may.</summary>
-    /// <exception cref="StorageFailedException">The flush failed, now or before; the file accepts nothing further.</exception>
+    /// <summary>Makes all writes and length changes that completed before the call durable.</summary>
+    /// <exception cref="StorageFailedException">This or an earlier flush failed, and the file can no longer be used.</exception>
     void Flush();
 }

@@ -5,10 +5,10 @@ using Microsoft.Win32.SafeHandles;
 
 namespace RaftKv.Storage.Disk;
 
-/// <summary>A directory of the operating system.</summary>
+/// <summary>A directory in the file system.</summary>
 /// <remarks>
-/// Subdirectories are durable when <see cref="OpenDirectory"/> returns. On Windows <see cref="Flush"/> does nothing: NTFS journals
-/// names itself and offers no call for it. On Unix the files and directories that are made can be read by their owner alone.
+/// A subdirectory is durable when <see cref="OpenDirectory"/> returns. On Windows, <see cref="Flush"/> does nothing, because NTFS journals names and
+/// has no such call. On Unix, new files and directories are readable only by their owner.
 /// </remarks>
 public sealed class OsDirectory : IStorageDirectory
 {
@@ -24,13 +24,13 @@ public sealed class OsDirectory : IStorageDirectory
     /// <inheritdoc/>
     public string Path { get; }
 
-    /// <summary>Opens a directory, creating it and its parents when absent.</summary>
+    /// <summary>Opens a directory, and creates it and its parents if necessary.</summary>
     /// <param name="path">Absolute, or relative to the current directory of the process.</param>
     /// <exception cref="StorageIoException">The path names a file, or the system refused; nothing was changed.</exception>
     /// <exception cref="StoragePlatformException">The processor is not supported; nothing was changed.</exception>
     public static IStorageDirectory Open(string path) => Open(path, creates: true)!;
 
-    /// <summary>Opens a directory that exists; null when there is none.</summary>
+    /// <summary>Opens an existing directory. Returns null if it does not exist.</summary>
     /// <inheritdoc cref="Open(string)"/>
     public static IStorageDirectory? OpenExisting(string path) => Open(path, creates: false);
 
@@ -80,7 +80,7 @@ public sealed class OsDirectory : IStorageDirectory
         }
         catch (Exception error) when (OsErrors.IsFromTheSystem(error))
         {
-            throw OsErrors.Translate($"Whether {path} exists cannot be told", error);
+            throw OsErrors.Translate($"Checking whether {path} exists failed", error);
         }
     }
 
@@ -145,7 +145,7 @@ public sealed class OsDirectory : IStorageDirectory
         if (error == 0)
             return;
         _failed = true;
-        throw new StorageFailedException($"Flushing the directory {Path} failed, which names it holds is unknown: {LibC.Describe(error)}.");
+        throw new StorageFailedException($"Flushing the directory {Path} failed, so its content on disk is unknown: {LibC.Describe(error)}.");
     }
 
     /// <inheritdoc/>
@@ -227,6 +227,6 @@ public sealed class OsDirectory : IStorageDirectory
     private void ThrowIfFailed()
     {
         if (_failed)
-            throw new StorageFailedException($"An earlier flush of the directory {Path} failed; it accepts nothing further.");
+            throw new StorageFailedException($"An earlier flush of the directory {Path} failed, so it can no longer be used.");
     }
 }

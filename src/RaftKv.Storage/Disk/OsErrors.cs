@@ -21,7 +21,7 @@ internal static class OsErrors
     public static StorageException Translate(string what, Exception error)
     {
         if (IsTooLong(error))
-            return new StorageFullException($"{what}: the system lets no file grow so long.", error);
+            return new StorageFullException($"{what}: the file would exceed the system's maximum file size.", error);
         return IsNoRoom(error)
             ? new StorageFullException($"{what}: no space is left on the device: {error.Message}", error)
             : new StorageIoException($"{what}: {error.Message}", error);

@@ -129,7 +129,7 @@ internal sealed class OsFile : IStorageFile
         _failed = true;
         if (OperatingSystem.IsLinux())
             LibC.ForgetClean(_handle);
-        string what = $"Flushing {_path} failed, what it holds is unknown";
+        string what = $"Flushing {_path} failed, so its content on disk is unknown";
         throw new StorageFailedException($"{what}: {error.Message}", OsErrors.IsNoRoom(error) ? OsErrors.Translate(what, error) : error);
     }
 

@@ -112,7 +112,7 @@ internal sealed class StorePages : IDisposable
     {
         ObjectDisposedException.ThrowIf(_closed, this);
         if (Failure is not null)
-            throw new StorageFailedException($"{File.Name}: an earlier failure left the file unknown, reopen it: {Failure}");
+            throw new StorageFailedException($"{File.Name}: the state of the file is unknown after an earlier failure; reopen it: {Failure}");
     }
 
     /// <summary>Ends all writing. Cache and file stay for the readers that are left.</summary>

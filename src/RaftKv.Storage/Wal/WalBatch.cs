@@ -3,8 +3,8 @@ using RaftKv.Storage.Disk;
 
 namespace RaftKv.Storage.Wal;
 
-/// <summary>Entries and states of any groups that become durable together: after a crash all of them are there, or none.</summary>
-/// <remarks>Used by one thread at a time; owned by the log during <see cref="WriteAheadLog.Append"/>. Reuse saves its memory.</remarks>
+/// <summary>Entries and states of any groups that are appended atomically. After a crash, either all of them exist or none.</summary>
+/// <remarks>It is not thread-safe, and must not be changed during <see cref="WriteAheadLog.Append"/>. Reuse a batch to avoid allocations.</remarks>
 public sealed class WalBatch
 {
     private const int KeptBytesMax = 4 << 20;
@@ -25,13 +25,15 @@ public sealed class WalBatch
 
     /// <summary>Sets a group's state blob; the last one set is what <see cref="WriteAheadLog.State"/> returns.</summary>
     /// <param name="group">The group, not negative.</param>
-    /// <param name="state">The blob, copied; kept in memory and copied into each new segment, so best under some kilobytes.</param>
+    /// <param name="state">
+    /// The blob, which is copied. Keep it to a few kilobytes, because it stays in memory and is written to each new segment.
+    /// </param>
     public void SetState(long group, ReadOnlySpan<byte> state) => Add(RecordType.State, group, 0, 0, 0, state);
 
     /// <summary>Adds an entry. At an index that exists it replaces that entry and all after it.</summary>
     /// <param name="group">The group, not negative.</param>
     /// <param name="index">Position in the group's log, from 1; at most one past the last, unless the group's log is empty.</param>
-    /// <param name="tag">64 bits that <see cref="WriteAheadLog.Tag"/> answers from memory.</param>
+    /// <param name="tag">A 64-bit value of your choice, which <see cref="WriteAheadLog.Tag"/> returns without reading the disk.</param>
     /// <param name="kind">A byte that is stored with the entry.</param>
     /// <param name="payload">The bytes, copied; at most 1 GiB.</param>
     public void AddEntry(long group, long index, long tag, byte kind, ReadOnlySpan<byte> payload)
@@ -40,7 +42,7 @@ public sealed class WalBatch
         Add(RecordType.Entry, group, index, tag, kind, payload);
     }
 
-    /// <summary>Puts back an entry that damage took. It replaces the entry at its index and leaves the ones after it alone.</summary>
+    /// <summary>Restores an entry that was lost to damage. It replaces only the entry at its index, and keeps the later entries.</summary>
     /// <param name="group">The group, not negative.</param>
     /// <param name="index">The position of an entry the group has, damaged or not.</param>
     /// <param name="tag">The tag it was added with.</param>

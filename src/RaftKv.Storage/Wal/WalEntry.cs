@@ -2,7 +2,7 @@ namespace RaftKv.Storage.Wal;
 
 /// <summary>One entry read back from the log.</summary>
 /// <param name="index">Position in its group's log.</param>
-/// <param name="tag">The caller's 64 bits, kept in memory for every entry.</param>
+/// <param name="tag">A 64-bit value of your choice, which <see cref="WriteAheadLog.Tag"/> returns without reading the disk.</param>
 /// <param name="kind">The caller's byte.</param>
 /// <param name="payload">The bytes, never changed afterwards; entries read together may share one array.</param>
 public sealed class WalEntry(long index, long tag, byte kind, ReadOnlyMemory<byte> payload)

@@ -2,13 +2,13 @@ using RaftKv.Storage.Disk;
 
 namespace RaftKv.Storage.Wal;
 
-/// <summary>Looks at the files of a log that nobody has open, and changes nothing.</summary>
+/// <summary>Inspects the files of a log that is not open, without changing them.</summary>
 public static class WalInspector
 {
-    /// <summary>Reads every byte of a log and says what it holds and what is wrong with it.</summary>
-    /// <param name="directory">The log's directory; best locked by the caller meanwhile.</param>
+    /// <summary>Reads the whole log, and reports its content and any damage.</summary>
+    /// <param name="directory">The log's directory. Lock it during the call.</param>
     /// <param name="progress">Called before each segment; null for none.</param>
-    /// <exception cref="StorageCorruptException">The damage is such that where the log ends cannot be told.</exception>
+    /// <exception cref="StorageCorruptException">The damage makes it impossible to find the end of the log.</exception>
     /// <exception cref="WalFormatException">A file belongs to another log or a later version.</exception>
     public static WalVerification Verify(IStorageDirectory directory, Action<WalProgress>? progress = null)
     {
@@ -31,10 +31,10 @@ public static class WalInspector
         return new WalVerification(segments, groups, examiner.TornTail, examiner.Damage);
     }
 
-    /// <summary>The sound records of one segment, in order.</summary>
+    /// <summary>Lists the intact records of one segment, in order.</summary>
     /// <param name="directory">The log's directory.</param>
     /// <param name="file">The segment's file name.</param>
-    /// <exception cref="StorageCorruptException">The file is not a sound segment.</exception>
+    /// <exception cref="StorageCorruptException">The file is not a valid segment.</exception>
     public static IReadOnlyList<WalRecordInfo> Records(IStorageDirectory directory, string file)
     {
         ArgumentNullException.ThrowIfNull(directory);

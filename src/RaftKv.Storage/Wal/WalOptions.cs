@@ -6,20 +6,19 @@ public sealed class WalOptions
     /// <summary>Bytes reserved for each segment file.</summary>
     /// <value>Bytes; default 64 MiB; at least 64 KiB. A batch that needs more gets a segment of its own size.</value>
     /// <remarks>
-    /// Too small: a switch, with three flushes, every few batches. Too large: space is given back late, because only whole
-    /// segments are, and opening looks through more of the last one. May change between openings.
+    /// Each switch to a new segment costs three flushes, so small segments slow down appends. Large segments delay reclaiming space, and make opening
+    /// slower. You can change the value for an existing log.
     /// </remarks>
     public long SegmentBytes { get; init; } = 64L << 20;
 
-    /// <summary>Released segment files kept for the next segments instead of being deleted.</summary>
+    /// <summary>The number of released segment files to keep for reuse.</summary>
     /// <value>Files; default 2; 0 deletes all. Reusing a file saves reserving space for a new one.</value>
     public int SpareSegmentsMax { get; init; } = 2;
 
-    /// <summary>Whether the next segment is prepared by a thread of its own once half of the present one is used.</summary>
+    /// <summary>Whether a background thread prepares the next segment when the current one is half full.</summary>
     /// <value>
-    /// True by default: appends then wait for no more than one flush where the log moves on. False: the append that fills a segment prepares
-    /// the next one, and no thread is ever started, nor when several segments are read on opening; for runs that must be repeatable to the
-    /// last operation.
+    /// Default true: switching segments delays an append by at most one flush. If false, the append that fills a segment prepares the next one, and
+    /// the log starts no threads. Use false for deterministic simulations.
     /// </value>
     public bool PreparesAhead { get; init; } = true;
 
@@ -28,16 +27,16 @@ public sealed class WalOptions
 
     internal bool StartsThreads => PreparesAhead && !PreparesInline;
 
-    /// <summary>Bytes of waiting batches that one write takes; the rest waits for the next.</summary>
+    /// <summary>The maximum size of the waiting batches that are combined into one write.</summary>
     /// <value>Bytes; default 8 MiB; a single batch may be larger.</value>
-    /// <remarks>Too small: more flushes under load. Too large: one caller waits long for the others' bytes.</remarks>
+    /// <remarks>A smaller value causes more flushes under load. A larger value makes a caller wait longer for other callers' data.</remarks>
     public int WriteBytesMax { get; init; } = 8 << 20;
 
     /// <summary>Entries of at least this many bytes are compressed by <see cref="Codec"/> when that makes them an eighth shorter.</summary>
     /// <value>Bytes; default 4096; <see cref="int.MaxValue"/> compresses nothing.</value>
     /// <remarks>
-    /// The caller's thread compresses, before it queues; payloads whose bytes look random are not tried. Too small: time spent
-    /// on payloads that hardly shrink. Too large: more bytes to disk. Entries compressed before stay readable whatever the setting.
+    /// Compression runs on the caller's thread, and skips payloads that look random. A smaller value spends CPU time for little gain, and a larger
+    /// value writes more bytes. Existing entries stay readable if you change it.
     /// </remarks>
     public int CompressionThresholdBytes { get; init; } = 4096;
 
@@ -45,19 +44,19 @@ public sealed class WalOptions
     /// <value>Default <see cref="Lz4BlockCodec"/>; another one must read and write the LZ4 block format too.</value>
     public IBlockCodec Codec { get; init; } = Lz4BlockCodec.Instance;
 
-    /// <summary>Whether a damaged log is opened with what is sound in it.</summary>
+    /// <summary>Whether to open a damaged log with its intact records.</summary>
     /// <value>
-    /// False, the default: opening throws. True: <see cref="WalRecoveryReport.Damage"/> tells what is lost, reading a lost entry
-    /// throws, and its tag is <see cref="WriteAheadLog.UnknownTag"/> where that is lost too.
+    /// Default false: opening throws. If true, <see cref="WalRecoveryReport.Damage"/> reports what was lost, and reading a lost entry throws. If the
+    /// entry's tag was lost too, it is <see cref="WriteAheadLog.UnknownTag"/>.
     /// </value>
     /// <remarks>
-    /// For owners that can fetch lost entries elsewhere and put them back (<see cref="WalBatch.AddRepair"/>). A lost state means
-    /// that the group may have promised more than it knows.
+    /// Use it if you can fetch lost entries elsewhere and restore them with <see cref="WalBatch.AddRepair"/>. A group that lost its state may have
+    /// forgotten a promise, such as a vote.
     /// </remarks>
     public bool KeepWhatFollowsDamage { get; init; }
 
     /// <summary>Identity given to a log that is created; ignored when it exists.</summary>
-    /// <value>0, the default, draws one at random; a simulation sets its own to be repeatable.</value>
+    /// <value>Default 0, which generates a random identity. A simulation sets it to be repeatable.</value>
     public long Identity { get; init; }
 
     internal void Validate()

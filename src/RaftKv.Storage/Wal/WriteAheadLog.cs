@@ -3,13 +3,13 @@ using RaftKv.Storage.Disk;
 namespace RaftKv.Storage.Wal;
 
 /// <summary>
-/// A durable log for several groups of entries, in one set of files or in an <see cref="ILogStore"/>. What <see cref="Append"/> returned for is
-/// there after any crash; what was not yet returned for is there whole or not at all, batch by batch.
+/// A durable log for several groups of entries, stored in one set of files or in an <see cref="ILogStore"/>. A batch survives any crash after
+/// <see cref="Append"/> returns. A batch that a crash interrupts is either complete or absent.
 /// </summary>
 /// <remarks>
-/// All members may be called from any thread. Appending blocks until the data is durable; callers that come meanwhile share the
-/// next write and the next flush. The log locks no directory: whoever owns the directory does (<see cref="IStorageDirectory.Lock"/>).
-/// A group that was never written is empty, with first index 1 and last index 0.
+/// The class is thread-safe. An append blocks until the data is durable, and concurrent appends share one write and one flush (group commit). The log
+/// does not lock its directory, so call <see cref="IStorageDirectory.Lock"/> yourself. A group that was never written is empty, with first index 1
+/// and last index 0.
 /// </remarks>
 public sealed class WriteAheadLog : IDisposable
 {
@@ -20,29 +20,29 @@ public sealed class WriteAheadLog : IDisposable
 
     private WriteAheadLog(ILogBackend backend) => _backend = backend;
 
-    /// <summary>What opening found besides a clean end.</summary>
+    /// <summary>The torn writes and the damage that were found when the log was opened.</summary>
     public WalRecoveryReport Recovery => _backend.Recovery;
 
-    /// <summary>Drawn when the log was created, the same in all its segments: a log that was lost and made anew has another.</summary>
+    /// <summary>A number that is generated when the log is created. A log that is deleted and created again has a different identity.</summary>
     public long Identity => _backend.Identity;
 
-    /// <summary>The groups that have a state or entries, or had, in ascending order.</summary>
+    /// <summary>The groups that have ever had a state or entries, in ascending order.</summary>
     public IReadOnlyList<long> Groups => _backend.Groups;
 
     /// <summary>
-    /// Whether there is room for the segment that comes next. When not, the present one still has room, half of it when this turns false: the time to
-    /// take less, and to release what is not needed.
+    /// Whether the disk has space for the next segment. When it becomes false, half of the current segment is still free. Append less from then on,
+    /// and release the entries that you do not need.
     /// </summary>
     public bool HasRoom => _backend.HasRoom;
 
-    /// <summary>Whether entries that damage took can be put back (<see cref="WalBatch.AddRepair"/>); not in an <see cref="ILogStore"/>.</summary>
+    /// <summary>Whether lost entries can be restored with <see cref="WalBatch.AddRepair"/>. It is false for an <see cref="ILogStore"/>.</summary>
     public bool CanRepair => _backend is SegmentLog;
 
-    /// <summary>Opens the log in a directory, or creates it there; removes what a crash left unfinished.</summary>
-    /// <param name="directory">Holds the segment files; must outlive the log. Files of other names are left alone.</param>
-    /// <param name="options">Settings; they may differ from those of earlier openings.</param>
+    /// <summary>Opens the log in a directory, or creates it. An incomplete write from a crash is truncated.</summary>
+    /// <param name="directory">The directory for the segment files. It must outlive the log. Other files in it are ignored.</param>
+    /// <param name="options">The settings, which can differ each time the log is opened.</param>
     /// <exception cref="StorageCorruptException">
-    /// Something that was durable is damaged or missing; nothing was changed. <see cref="WalInspector.Verify"/> tells what is lost.
+    /// Durable data is damaged or missing. Nothing was changed. <see cref="WalInspector.Verify"/> reports what was lost.
     /// </exception>
     /// <exception cref="WalFormatException">A file belongs to another log or a later version; nothing was changed.</exception>
     public static WriteAheadLog Open(IStorageDirectory directory, WalOptions options)
@@ -52,8 +52,8 @@ public sealed class WriteAheadLog : IDisposable
         return new WriteAheadLog(SegmentLog.Open(directory, options));
     }
 
-    /// <summary>Opens the log in a store with whatever is sound in it; <see cref="Recovery"/> tells what is not. Every entry is read.</summary>
-    /// <param name="store">Must outlive the log, and is used by nothing else meanwhile.</param>
+    /// <summary>Opens the log in a custom store, and reads every entry. <see cref="Recovery"/> reports any damage.</summary>
+    /// <param name="store">The store. It must outlive the log, and must not be used by anything else.</param>
     /// <returns>Null when the store holds no log.</returns>
     /// <exception cref="StorageException">The store threw, or not even the list of groups can be read; nothing was changed.</exception>
     public static WriteAheadLog? OpenExisting(ILogStore store)
@@ -63,7 +63,7 @@ public sealed class WriteAheadLog : IDisposable
     }
 
     /// <summary>Opens the log in a store, and also detects whether the store has lost its last flushes.</summary>
-    /// <param name="store">Must outlive the log, and is used by nothing else meanwhile.</param>
+    /// <param name="store">The store. It must outlive the log, and must not be used by anything else.</param>
     /// <param name="markDirectory">Where the file <c>log.mark</c> counts the store's flushes. It must outlive the log.</param>
     /// <inheritdoc cref="OpenExisting(ILogStore)"/>
     public static WriteAheadLog? OpenExisting(ILogStore store, IStorageDirectory markDirectory)
@@ -73,8 +73,8 @@ public sealed class WriteAheadLog : IDisposable
         return StoredLog.OpenExisting(store, markDirectory) is { } log ? new WriteAheadLog(log) : null;
     }
 
-    /// <summary>Begins an empty log in a store, durably.</summary>
-    /// <param name="store">Holds no entries.</param>
+    /// <summary>Durably creates an empty log in a custom store.</summary>
+    /// <param name="store">The store, which must have no entries.</param>
     /// <param name="identity">Becomes its <see cref="Identity"/>.</param>
     /// <exception cref="StorageException">The store threw.</exception>
     public static void Create(ILogStore store, long identity)
@@ -83,8 +83,10 @@ public sealed class WriteAheadLog : IDisposable
         StoredLog.Create(store, identity, source: null);
     }
 
-    /// <summary>Puts all of this log, with its identity, into a store by one flush. Nothing may be appended or released meanwhile.</summary>
-    /// <param name="store">Holds no entries.</param>
+    /// <summary>
+    /// Copies the whole log and its identity into a custom store, with one flush. Do not append or release entries during the call.
+    /// </summary>
+    /// <param name="store">The store, which must have no entries.</param>
     /// <exception cref="StorageException">An entry is damaged, or the store threw. The store was not flushed, and must be closed.</exception>
     public void CopyTo(ILogStore store)
     {
@@ -92,15 +94,15 @@ public sealed class WriteAheadLog : IDisposable
         StoredLog.Create(store, Identity, _backend);
     }
 
-    /// <summary>Makes a batch durable. Returns when it is; an empty batch returns at once.</summary>
+    /// <summary>Appends a batch, and returns when it is durable. An empty batch returns immediately.</summary>
     /// <param name="batch">The entries and states; the caller may clear and reuse it after the call.</param>
-    /// <exception cref="ArgumentException">An entry leaves a gap after its group's last one, or is released; nothing changed.</exception>
-    /// <exception cref="StorageFullException">No room; the log is as before and the call may be made again.</exception>
+    /// <exception cref="ArgumentException">An entry would leave a gap in its group's log, or its index was released. Nothing was changed.</exception>
+    /// <exception cref="StorageFullException">The disk is full. The log is unchanged, and you can retry.</exception>
     /// <exception cref="StorageIoException">
-    /// The device refused; the log is as before, but should the process die before the next append, the batch may be there.
+    /// The device rejected the write. The log is unchanged, but the batch may reappear if the process crashes before the next append.
     /// </exception>
     /// <exception cref="StorageFailedException">
-    /// A flush failed, now or before: whether the batch is there shows when the log is reopened.
+    /// This or an earlier flush failed. Reopen the log to find out whether the batch was written.
     /// </exception>
     public void Append(WalBatch batch)
     {
@@ -124,12 +126,12 @@ public sealed class WriteAheadLog : IDisposable
     /// <summary>The state blob last set for a group; empty when none was.</summary>
     public ReadOnlyMemory<byte> State(long group) => _backend.State(group);
 
-    /// <summary>Reads entries by index, wherever they lie, as long as they fit; at least one.</summary>
+    /// <summary>Reads consecutive entries, up to a size limit. It reads at least one entry.</summary>
     /// <param name="group">The group.</param>
     /// <param name="first">The first index wanted.</param>
     /// <param name="last">The last index wanted.</param>
     /// <param name="maxBytes">Payload bytes after which to stop; the first entry is read whatever its size.</param>
-    /// <param name="into">Receives the entries, after what it holds.</param>
+    /// <param name="into">The list to add the entries to.</param>
     /// <returns>How many entries were read.</returns>
     /// <exception cref="ArgumentOutOfRangeException">The group does not have the whole range.</exception>
     /// <exception cref="StorageCorruptException">An entry is damaged; the ones before it were added.</exception>
@@ -140,14 +142,13 @@ public sealed class WriteAheadLog : IDisposable
     }
 
     /// <summary>
-    /// Says that a group's entries up to an index are no longer needed. Past the last index it empties the group, whose next
-    /// entry then has any later index.
+    /// Releases a group's entries up to an index. An index past the last entry empties the group, and its next entry can then have any greater index.
     /// </summary>
     /// <param name="group">The group.</param>
-    /// <param name="throughIndex">The last index to release, with one after it; one released before changes nothing.</param>
+    /// <param name="throughIndex">The last index to release. Releasing an index again does nothing.</param>
     /// <remarks>
-    /// Writes nothing itself: the next <see cref="Append"/> carries it, and only then are segments that no group needs given
-    /// back. A crash before may bring the entries back. In an <see cref="ILogStore"/> it is written at once.
+    /// The release is written with the next <see cref="Append"/>, which then frees the segments that no group needs. A crash before that can bring
+    /// the entries back. In an <see cref="ILogStore"/>, it is written immediately.
     /// </remarks>
     public void Release(long group, long throughIndex)
     {
@@ -157,23 +158,22 @@ public sealed class WriteAheadLog : IDisposable
     }
 
     /// <summary>
-    /// Looks for room when there was none (<see cref="HasRoom"/>): makes what was released durable, which may free segments, and prepares the next
-    /// one. Whether there is room shows a while later.
+    /// Tries to find space when <see cref="HasRoom"/> is false. It makes pending releases durable, which may free segments, and prepares the next
+    /// segment. <see cref="HasRoom"/> shows the result shortly afterward.
     /// </summary>
     /// <exception cref="StorageException">The log cannot be written; see <see cref="Append"/>.</exception>
     public void LookForRoom() => _backend.LookForRoom();
 
     /// <summary>
-    /// Copies the segments in which opening found damage, beside them and with <c>.damaged</c> after their names, so that what they hold
-    /// outlives the log's use of it. What was copied before is not copied again. Used by one thread at a time.
+    /// Saves a copy of each damaged segment for later analysis, with the suffix <c>.damaged</c>. Existing copies are kept. It is not thread-safe.
     /// </summary>
     /// <returns>The copies' names.</returns>
     /// <exception cref="StorageException">A segment could not be copied; the log is as before.</exception>
     public IReadOnlyList<string> CopyDamaged() => _backend.CopyDamaged();
 
     /// <summary>
-    /// Waits for appends under way, marks the end of the log, so that damage to its last records can be told from a crash, and
-    /// closes the files.
+    /// Waits for the appends in flight, marks the end of the log, and closes the files. The mark distinguishes later damage to the last records from
+    /// a torn write.
     /// </summary>
     public void Dispose() => _backend.Dispose();
 }

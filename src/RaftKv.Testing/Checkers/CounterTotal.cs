@@ -4,10 +4,10 @@ using RaftKv.Testing.Histories;
 namespace RaftKv.Testing.Checkers;
 
 /// <summary>
-/// A counter that is raised by one at a time counts every acknowledged raise once, and at most once each of unknown fate (exactly-once,
-/// Raft thesis 6.3).
+/// Checks that a counter includes every acknowledged increment exactly once, and each increment with an unknown outcome at most once (Raft thesis
+/// 6.3).
 /// </summary>
-/// <param name="prefix">What the keys of counters begin with.</param>
+/// <param name="prefix">The key prefix of the counters.</param>
 public sealed class CounterTotal(string prefix) : IHistoryChecker
 {
     /// <inheritdoc/>

@@ -4,8 +4,8 @@ using RaftKv.Testing.Histories;
 namespace RaftKv.Testing.Checkers;
 
 /// <summary>
-/// A write happens once when it was acknowledged, never when it failed, and at most once when its fate is unknown (Raft 8 and
-/// thesis 6.3). Judged for values that only one call puts; a counter that is raised by such puts counts what was acknowledged.
+/// Checks that an acknowledged write is applied exactly once, a failed write never, and a write with an unknown outcome at most once (Raft 8 and
+/// thesis 6.3). It checks the values that only one call puts.
 /// </summary>
 public sealed class ExactlyOnce : IHistoryChecker
 {

@@ -2,7 +2,7 @@ using RaftKv.Testing.Histories;
 
 namespace RaftKv.Testing.Checkers;
 
-/// <summary>All properties of the store's histories together.</summary>
+/// <summary>Runs all checkers of a store's history.</summary>
 public static class HistoryCheckers
 {
     /// <summary>One checker for each property.</summary>
@@ -12,10 +12,10 @@ public static class HistoryCheckers
         new LinearizableCalls(),
     ];
 
-    /// <summary>Every breach of every property, as "property: what breaks it".</summary>
+    /// <summary>Returns every violation of any property, as "property: violation".</summary>
     public static IReadOnlyList<string> Check(History history) => Check(history, All);
 
-    /// <summary>Every breach of the given properties, as "property: what breaks it".</summary>
+    /// <summary>Returns every violation of the given properties, as "property: violation".</summary>
     public static IReadOnlyList<string> Check(History history, IEnumerable<IHistoryChecker> checkers)
     {
         ArgumentNullException.ThrowIfNull(checkers);

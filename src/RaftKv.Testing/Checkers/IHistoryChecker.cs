@@ -8,6 +8,6 @@ public interface IHistoryChecker
     /// <summary>The property, as a clause: "no acknowledged write is lost".</summary>
     string Property { get; }
 
-    /// <summary>What breaks the property, one sentence each; empty when nothing does.</summary>
+    /// <summary>Returns one message for each violation of the property.</summary>
     IReadOnlyList<string> Check(History history);
 }

@@ -2,10 +2,10 @@ using RaftKv.Testing.Histories;
 
 namespace RaftKv.Testing.Checkers;
 
-/// <summary>
-/// What clients saw of values can be explained by one order that keeps real time (Herlihy and Wing 1990; Raft thesis 6.3 and 6.4).
-/// </summary>
-/// <param name="stepsMax">Bound on the search; a history that is undecided then breaks nothing and is counted. Default 2 million.</param>
+/// <summary>Checks that the values that clients saw are linearizable (Herlihy and Wing 1990; Raft thesis 6.3 and 6.4).</summary>
+/// <param name="stepsMax">
+/// The step limit of the search; default 2 million. An undecided history is not a violation, but is counted in <see cref="Undecided"/>.
+/// </param>
 public sealed class LinearizableCalls(long stepsMax = 2_000_000) : IHistoryChecker
 {
     /// <inheritdoc/>
@@ -24,7 +24,7 @@ public sealed class LinearizableCalls(long stepsMax = 2_000_000) : IHistoryCheck
         return verdict.Outcome == LinearizabilityOutcome.NotLinearizable ? [$"nothing explains\n{verdict}"] : [];
     }
 
-    /// <summary>The verdict with the part that nothing explains.</summary>
+    /// <summary>Checks a history, and returns the verdict with any counterexample.</summary>
     public static LinearizabilityVerdict<StoreCall, StoreAnswer> Judge(History history, long stepsMax = 20_000_000)
     {
         ArgumentNullException.ThrowIfNull(history);

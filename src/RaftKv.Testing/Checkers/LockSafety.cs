@@ -3,16 +3,15 @@ using RaftKv.Testing.Histories;
 namespace RaftKv.Testing.Checkers;
 
 /// <summary>
-/// A lock has one holder at a time, and what it fences is written by its holder alone, whoever else still takes himself for it (Raft thesis
-/// 6.4: what one client completed, every later one sees).
+/// Checks that a lock has one holder at a time, and that only the holder writes the keys that it fences, even if a former holder is still running
+/// (Raft thesis 6.4).
 /// </summary>
 /// <remarks>
-/// A lock is a key: it is taken by a transaction that puts the holder's token where no key is, and given back, or broken by another client, by
-/// one that deletes the key while it has that token. What it fences has the lock's name behind another prefix, and values that begin with the
-/// token of the writer and a dot. Tokens are used once.
+/// A lock is a key. A transaction acquires it by putting a unique token if the key does not exist. A transaction releases or breaks it by deleting
+/// the key if it still has that token. A fenced key has the lock's name under another prefix, and its values begin with the writer's token and a dot.
 /// </remarks>
-/// <param name="locks">What the keys of locks begin with.</param>
-/// <param name="fenced">What the keys that they fence begin with.</param>
+/// <param name="locks">The key prefix of the locks.</param>
+/// <param name="fenced">The key prefix of the fenced keys.</param>
 public sealed class LockSafety(string locks, string fenced) : IHistoryChecker
 {
     /// <inheritdoc/>

@@ -2,9 +2,7 @@ using RaftKv.Testing.Histories;
 
 namespace RaftKv.Testing.Checkers;
 
-/// <summary>
-/// A write that was acknowledged at a revision is what that revision changed, for ever (Raft 5.4, Leader Completeness).
-/// </summary>
+/// <summary>Checks that an acknowledged write permanently remains the change at its revision (Raft 5.4, Leader Completeness).</summary>
 public sealed class NoAcknowledgedWriteLost : IHistoryChecker
 {
     /// <inheritdoc/>

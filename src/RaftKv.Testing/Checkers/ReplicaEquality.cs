@@ -2,7 +2,7 @@ using RaftKv.Testing.Histories;
 
 namespace RaftKv.Testing.Checkers;
 
-/// <summary>Members at the same revision hold the same (Raft 5.4.3, State Machine Safety): the same pairs and the same hash.</summary>
+/// <summary>Checks that members at the same revision have the same keys, values and hash (Raft 5.4.3, State Machine Safety).</summary>
 public sealed class ReplicaEquality : IHistoryChecker
 {
     /// <inheritdoc/>

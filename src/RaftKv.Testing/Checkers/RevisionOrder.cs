@@ -3,9 +3,8 @@ using RaftKv.Testing.Histories;
 namespace RaftKv.Testing.Checkers;
 
 /// <summary>
-/// The store's own revisions are an order that explains everything: they never go back in real time, and every answer is what the
-/// watched changes up to its revision make it (Raft thesis 6.4). Takes time linear in the history, reads at a revision and
-/// serializable reads included.
+/// Checks that revisions never decrease in real time, and that every response matches the watched changes up to its revision (Raft thesis 6.4). It
+/// covers serializable and historical reads too, and takes linear time.
 /// </summary>
 public sealed class RevisionOrder : IHistoryChecker
 {

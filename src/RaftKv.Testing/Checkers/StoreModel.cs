@@ -3,8 +3,8 @@ using RaftKv.Testing.Histories;
 namespace RaftKv.Testing.Checkers;
 
 /// <summary>
-/// The key-value store without revisions: put, delete, get, range and transactions with conditions on values. What clients see of
-/// values alone must be explainable; revisions are judged by <see cref="RevisionOrder"/>.
+/// A model of the key-value store without revisions: put, delete, get, range, and transactions with conditions on values. <see cref="RevisionOrder"/>
+/// checks the revisions.
 /// </summary>
 public sealed class StoreModel : SequentialModel<StoreModelState, StoreCall, StoreAnswer>
 {

@@ -4,10 +4,9 @@ using RaftKv.Testing.Histories;
 namespace RaftKv.Testing.Checkers;
 
 /// <summary>
-/// Transfers between accounts never change their sum: no read of all accounts, no revision and no member shows another one, since
-/// transactions are atomic and isolated (Raft thesis 6.3).
+/// Checks that transfers between accounts never change their total, in any read, at any revision or on any member (Raft thesis 6.3).
 /// </summary>
-/// <param name="prefix">What the keys of the accounts begin with; their values are whole numbers, an absent one counts zero.</param>
+/// <param name="prefix">The key prefix of the accounts. Their values are integers, and a missing account counts as zero.</param>
 /// <param name="total">The sum.</param>
 public sealed class TransferSum(string prefix, long total) : IHistoryChecker
 {

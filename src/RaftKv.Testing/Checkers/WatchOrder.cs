@@ -3,8 +3,8 @@ using RaftKv.Testing.Histories;
 namespace RaftKv.Testing.Checkers;
 
 /// <summary>
-/// A watch delivers every revision once, whole and in order, from where it began, over every interruption; and all watches tell the
-/// same story (the order is that of the log: Raft 5.3, State Machine Safety).
+/// Checks that a watch delivers every revision exactly once, complete and in order, across interruptions. It also checks that all watches deliver the
+/// same changes (Raft 5.3, State Machine Safety).
 /// </summary>
 public sealed class WatchOrder : IHistoryChecker
 {

@@ -3,15 +3,15 @@ using RaftKv.Raft;
 namespace RaftKv.Testing.Disk;
 
 /// <summary>
-/// Visits every state that a crash may leave of a <see cref="SimulatedDisk"/>, at every moment of a run: unflushed sectors and names
-/// lost or kept each on its own, which covers torn and reordered writes.
+/// Enumerates the states that a crash can leave on a <see cref="SimulatedDisk"/>, at every point of a run. Each unflushed sector and name is
+/// independently lost or kept, which covers torn and reordered writes.
 /// </summary>
 /// <remarks>
-/// While there are at most <paramref name="statesMax"/> combinations at a moment all of them are visited. When there are more, these
-/// are: nothing kept, everything kept, every single thing lost or kept alone, and random combinations up to the bound.
+/// If a point has at most <paramref name="statesMax"/> combinations, all are visited. Otherwise it visits: nothing kept, everything kept, each single
+/// item lost or kept alone, and random combinations up to the limit.
 /// </remarks>
 /// <param name="disk">The disk the run uses.</param>
-/// <param name="random">Draws the combinations where there are too many.</param>
+/// <param name="random">Chooses the combinations if there are too many.</param>
 /// <param name="statesMax">The most states visited at one moment.</param>
 public sealed class CrashExplorer(SimulatedDisk disk, SplittableRandom random, int statesMax = 256)
 {
@@ -26,9 +26,9 @@ public sealed class CrashExplorer(SimulatedDisk disk, SplittableRandom random, i
 
     /// <summary>Explores before every operation that changes or flushes something, from now on.</summary>
     /// <param name="check">
-    /// Opens what the given disk holds and throws when a promise is broken; called in the middle of the run, on its thread.
+    /// Opens the data on the given disk, and throws if a guarantee is violated. It is called during the run, on the run's thread.
     /// </param>
-    /// <remarks>Takes the place of <see cref="SimulatedDisk.Faults"/>. Call <see cref="Explore"/> once more when the run is over.</remarks>
+    /// <remarks>It replaces <see cref="SimulatedDisk.Faults"/>. Call <see cref="Explore"/> once more when the run has ended.</remarks>
     public void Watch(Action<SimulatedDisk> check)
     {
         disk.Faults = operation =>
@@ -40,7 +40,7 @@ public sealed class CrashExplorer(SimulatedDisk disk, SplittableRandom random, i
     }
 
     /// <summary>Visits the states that a crash now may leave.</summary>
-    /// <param name="check">Opens what the given disk holds and throws when a promise is broken.</param>
+    /// <param name="check">Opens the data on the given disk, and throws if a guarantee is violated.</param>
     public void Explore(Action<SimulatedDisk> check)
     {
         ArgumentNullException.ThrowIfNull(check);

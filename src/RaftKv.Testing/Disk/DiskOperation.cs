@@ -1,6 +1,6 @@
 namespace RaftKv.Testing.Disk;
 
-/// <summary>What a component asks of a simulated disk.</summary>
+/// <summary>The kinds of operation on a simulated disk.</summary>
 public enum DiskOperationKind
 {
     /// <summary>Bytes read from a file.</summary>
@@ -44,15 +44,14 @@ public enum DiskFault
     Lose,
 
     /// <summary>
-    /// A write is acknowledged and lost like <see cref="Lose"/>, but only where that can be noticed: should the file be closed before
-    /// another write to it was flushed, so that nothing behind it tells that it is missing, then it was there all the time.
+    /// Like <see cref="Lose"/>, but only if the loss is detectable. If the file is closed before a later write to it is flushed, the write is kept.
     /// </summary>
     LoseNoticeably,
 
-    /// <summary>A write goes to another place of its file, and is lost at its own; ignored by operations other than writes.</summary>
+    /// <summary>A misdirected write: the data goes to another offset of its file. Operations other than writes ignore it.</summary>
     Stray,
 
-    /// <summary>A write goes to an earlier place of its file, and is lost like <see cref="LoseNoticeably"/> at its own.</summary>
+    /// <summary>A misdirected write to an earlier offset of its file. The intended range behaves as with <see cref="LoseNoticeably"/>.</summary>
     StrayNoticeably,
 
     /// <summary>A write reaches the cache and yet throws <c>StorageIoException</c>; like <see cref="Fail"/> for the others.</summary>
@@ -63,7 +62,7 @@ public enum DiskFault
 }
 
 /// <summary>One operation, as <see cref="SimulatedDisk.Faults"/> sees it before it happens.</summary>
-/// <param name="Kind">What is asked.</param>
+/// <param name="Kind">The kind of operation.</param>
 /// <param name="Path">The file or directory, with slashes, relative to the root.</param>
 /// <param name="Offset">The first byte, or the new length; 0 where there is none.</param>
 /// <param name="Length">The bytes read or written; 0 where there are none.</param>

@@ -5,32 +5,31 @@ using RaftKv.Storage.Disk;
 namespace RaftKv.Testing.Disk;
 
 /// <summary>
-/// A disk in memory with the failures of real ones: what is not flushed is lost, kept or torn at sectors of 512 bytes when the
-/// machine crashes, flushes fail, space runs out, bits rot. Equal seeds and equal calls give equal disks.
+/// An in-memory disk with realistic failures. A crash loses, keeps or tears unflushed data in sectors of 512 bytes. Flushes can fail, the disk can
+/// fill up, and bits can rot. The same seed and calls always give the same result.
 /// </summary>
 /// <remarks>
-/// All members may be called from any thread; a run is repeatable when its calls come in the same order. Subdirectories are
-/// durable when they are opened; files and names only when flushed. Storage opened before <see cref="Crash"/> is dead after it:
-/// every call throws <see cref="StorageFailedException"/>, as a program of the crashed machine cannot run on.
+/// It is thread-safe, and a run is repeatable if its calls come in the same order. A subdirectory is durable when it is opened; files and names are
+/// durable only after a flush. After <see cref="Crash"/>, every call on previously opened storage throws <see cref="StorageFailedException"/>.
 /// </remarks>
-/// <param name="random">Draws what crashes keep and failing flushes write; owned by this disk.</param>
+/// <param name="random">Decides what crashes keep and what failed flushes write. Do not share it.</param>
 public sealed class SimulatedDisk(SplittableRandom random)
 {
     private SimulatedNames _root = new("");
     private int _boot;
     private bool _off;
 
-    /// <summary>The root directory, as the machine that runs now sees it; after a crash ask again.</summary>
+    /// <summary>The root directory. Get it again after a crash.</summary>
     public IStorageDirectory Root => new SimulatedDirectory(this, _root);
 
-    /// <summary>Asked before every operation, under the disk's lock; null lets everything succeed.</summary>
+    /// <summary>Chooses the fault for each operation. It is called under the disk's lock. Null means no faults.</summary>
     public Func<DiskOperation, DiskFault>? Faults { get; set; }
 
-    /// <summary>Bytes all files together may have; writes, lengths and creations past it find a full disk.</summary>
+    /// <summary>The disk's capacity. Operations that would exceed it fail with a full disk.</summary>
     /// <value>Bytes; unlimited by default. May change at any time, also below what is used.</value>
     public long CapacityBytes { get; set; } = long.MaxValue;
 
-    /// <summary>Bytes all files together have, by their lengths.</summary>
+    /// <summary>The total length of all files.</summary>
     public long UsedBytes
     {
         get
@@ -70,8 +69,8 @@ public sealed class SimulatedDisk(SplittableRandom random)
     internal int Boot => _boot;
 
     /// <summary>
-    /// Cuts the power and brings it back: of what was not flushed, each sector and each name is lost or kept by the seed's draw.
-    /// Locks are gone; <see cref="Faults"/> stays.
+    /// Simulates a power failure and a restart. Each unflushed sector and name is randomly lost or kept. Locks are released, and <see cref="Faults"/>
+    /// stays set.
     /// </summary>
     public void Crash()
     {
@@ -85,13 +84,10 @@ public sealed class SimulatedDisk(SplittableRandom random)
     }
 
     /// <summary>
-    /// Kills the process that uses the disk while the machine runs on: files and names stay as they were seen, flushed or not. Locks
-    /// are gone, and what was opened before is dead.
+    /// Simulates killing the process without a power failure, so unflushed data is kept. Locks are released, and previously opened storage becomes
+    /// unusable.
     /// </summary>
-    /// <remarks>
-    /// What a flush failed to write is seen no more, as after the cache was told to forget it when the file is opened again: a file
-    /// never shows what no later flush would write.
-    /// </remarks>
+    /// <remarks>Data that a failed flush did not write is lost, as if the page cache had dropped it.</remarks>
     public void Kill()
     {
         lock (Gate)

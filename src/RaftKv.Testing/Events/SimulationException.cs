@@ -1,6 +1,6 @@
 namespace RaftKv.Testing.World;
 
-/// <summary>A property that must always hold was broken in a simulated run, or the run made no progress.</summary>
-/// <param name="message">Which property, where and when.</param>
+/// <summary>A simulated run violated an invariant, or made no progress.</summary>
+/// <param name="message">The invariant, and where and when it was violated.</param>
 /// <param name="inner">What was thrown inside, or null.</param>
 public sealed class SimulationException(string message, Exception? inner = null) : Exception(message, inner);

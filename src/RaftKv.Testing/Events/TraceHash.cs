@@ -3,7 +3,7 @@ using System.Runtime.InteropServices;
 
 namespace RaftKv.Testing.World;
 
-/// <summary>One number for everything that happened in a run: equal seeds must give equal numbers.</summary>
+/// <summary>A hash of everything that happened in a run. The same seed must give the same hash.</summary>
 public sealed class TraceHash
 {
     private const ulong Prime = 0x100000001B3;

@@ -2,7 +2,7 @@ using RaftKv.Testing.Checkers;
 
 namespace RaftKv.Testing.Histories;
 
-/// <summary>Everything that clients, watches and members showed in a run, in order. Calls are paired with their ends.</summary>
+/// <summary>The ordered events that clients, watches and members observed in a run. Each call is paired with its result.</summary>
 public sealed class History
 {
     private readonly List<HistoryEvent> _events = [];
@@ -20,7 +20,9 @@ public sealed class History
     internal RevisionLog Revisions => _revisions ??= new RevisionLog(this);
 
     /// <summary>Adds the next event.</summary>
-    /// <exception cref="FormatException">A client calls while a call of it is open, or is answered while none is.</exception>
+    /// <exception cref="FormatException">
+    /// A client starts a call while another of its calls is open, or gets a response without an open call.
+    /// </exception>
     public void Add(HistoryEvent happened)
     {
         ArgumentNullException.ThrowIfNull(happened);

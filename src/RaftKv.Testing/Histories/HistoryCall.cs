@@ -1,37 +1,37 @@
 namespace RaftKv.Testing.Histories;
 
-/// <summary>What became of a call.</summary>
+/// <summary>The outcome of a call.</summary>
 public enum CallFate
 {
-    /// <summary>It was answered.</summary>
+    /// <summary>The call succeeded.</summary>
     Answered,
 
-    /// <summary>It certainly did not happen.</summary>
+    /// <summary>The call certainly had no effect.</summary>
     Failed,
 
-    /// <summary>It may have happened, or may still: refused with that, or never answered.</summary>
+    /// <summary>The call may have taken effect, or may still. It failed with an unknown outcome, or got no response.</summary>
     Unknown,
 }
 
-/// <summary>A call with its end, as places in the history's order.</summary>
+/// <summary>A call and its result, with their positions in the history.</summary>
 /// <param name="client">Who called.</param>
-/// <param name="call">What was asked.</param>
-/// <param name="started">The place of the event that began it.</param>
+/// <param name="call">The request.</param>
+/// <param name="started">The position of the event that started the call.</param>
 public sealed class HistoryCall(string client, StoreCall call, int started)
 {
     /// <summary>Who called.</summary>
     public string Client => client;
 
-    /// <summary>What was asked.</summary>
+    /// <summary>The request.</summary>
     public StoreCall Call => call;
 
-    /// <summary>The place of the event that began it.</summary>
+    /// <summary>The position of the event that started the call.</summary>
     public int Started => started;
 
-    /// <summary>The place of the event that ended it; <see cref="int.MaxValue"/> when it may still happen.</summary>
+    /// <summary>The position of the event that ended the call, or <see cref="int.MaxValue"/> if it may still take effect.</summary>
     public int Ended { get; internal set; } = int.MaxValue;
 
-    /// <summary>What became of it.</summary>
+    /// <summary>The outcome of the call.</summary>
     public CallFate Fate { get; internal set; } = CallFate.Unknown;
 
     /// <summary>The answer; null unless there was one.</summary>

@@ -20,17 +20,17 @@ public abstract class HistoryEvent(long at, string actor)
     public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{at} {actor} {Text}");
 }
 
-/// <summary>A client asked: <c>call put x 1</c>.</summary>
+/// <summary>A client sent a request: <c>call put x 1</c>.</summary>
 public sealed class CallStarted(long at, string actor, StoreCall call) : HistoryEvent(at, actor)
 {
-    /// <summary>What was asked.</summary>
+    /// <summary>The request.</summary>
     public StoreCall Call => call;
 
     /// <inheritdoc/>
     protected override string Text => $"call {call}";
 }
 
-/// <summary>A client was answered: <c>ok 7 + .</c>.</summary>
+/// <summary>A client got a response: <c>ok 7 + .</c>.</summary>
 public sealed class CallAnswered(long at, string actor, StoreAnswer answer) : HistoryEvent(at, actor)
 {
     /// <summary>The answer.</summary>
@@ -40,7 +40,7 @@ public sealed class CallAnswered(long at, string actor, StoreAnswer answer) : Hi
     protected override string Text => $"ok {answer}";
 }
 
-/// <summary>A client was refused: <c>failed</c> when it certainly did not happen, <c>unknown</c> when it may have.</summary>
+/// <summary>A call failed: <c>failed</c> if it certainly had no effect, or <c>unknown</c> if it may have had one.</summary>
 public sealed class CallFailed(long at, string actor, bool mayHaveHappened) : HistoryEvent(at, actor)
 {
     /// <summary>Whether it may have happened, or may still.</summary>
@@ -51,8 +51,8 @@ public sealed class CallFailed(long at, string actor, bool mayHaveHappened) : Hi
 }
 
 /// <summary>
-/// A client was answered by a member whose state is wrong: <c>misled</c>. What it asked for may have happened, or may still; and once more, for a
-/// member that does not know the client's session has it ask again.
+/// A client got a response from a member with a corrupt state: <c>misled</c>. The call may take effect. It may even do so twice, because a member
+/// that lost the client's session makes it retry.
 /// </summary>
 public sealed class CallMisled(long at, string actor) : HistoryEvent(at, actor)
 {
@@ -83,7 +83,7 @@ public sealed class WatchDelivered(long at, string actor, long through, IReadOnl
     protected override string Text => string.Concat($"batch {through}", string.Concat(changes.Select(change => $" {change}")));
 }
 
-/// <summary>A watch was told that the history before a revision is gone: <c>compacted 9</c>.</summary>
+/// <summary>A watch failed because the history before a revision was compacted: <c>compacted 9</c>.</summary>
 public sealed class WatchRefused(long at, string actor, long compactedRevision) : HistoryEvent(at, actor)
 {
     /// <summary>The oldest revision that is left.</summary>

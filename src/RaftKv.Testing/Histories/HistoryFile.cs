@@ -2,7 +2,9 @@ using System.Globalization;
 
 namespace RaftKv.Testing.Histories;
 
-/// <summary>Histories as text: a first line <c>raftkv-history 1</c>, then one line for each event; <c>#</c> begins a remark.</summary>
+/// <summary>
+/// Reads and writes histories as text. The first line is <c>raftkv-history 1</c>, followed by one line per event. <c>#</c> begins a comment.
+/// </summary>
 /// <remarks>
 /// Each line has the time in microseconds, the actor, and what happened in the words that the classes of
 /// <see cref="HistoryEvent"/> name: <c>call</c>, <c>ok</c>, <c>failed</c>, <c>unknown</c>, <c>misled</c>, <c>watch</c>, <c>batch</c>,
@@ -24,7 +26,7 @@ public static class HistoryFile
     }
 
     /// <summary>Reads a history.</summary>
-    /// <exception cref="FormatException">The text is no history; the message names the line.</exception>
+    /// <exception cref="FormatException">The text is not a valid history. The message includes the line.</exception>
     public static History Read(string text)
     {
         ArgumentNullException.ThrowIfNull(text);

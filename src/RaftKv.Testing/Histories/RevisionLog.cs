@@ -3,8 +3,8 @@ using RaftKv.Testing.Histories;
 namespace RaftKv.Testing.Checkers;
 
 /// <summary>
-/// What each revision changed, as all watches of a history tell it together, and which one told it first. Between
-/// <see cref="First"/> and <see cref="Last"/> every revision was delivered to some watch.
+/// The changes of each revision, combined from all watches in a history. Every revision from <see cref="First"/> to <see cref="Last"/> was delivered
+/// to at least one watch.
 /// </summary>
 public sealed class RevisionLog
 {
@@ -30,7 +30,7 @@ public sealed class RevisionLog
             First--;
     }
 
-    /// <summary>The first revision of the stretch without holes up to <see cref="Last"/>.</summary>
+    /// <summary>The first revision of the gapless range that ends at <see cref="Last"/>.</summary>
     public long First { get; }
 
     /// <summary>The last revision that was delivered; 1, the empty store's, when none was.</summary>
@@ -39,7 +39,7 @@ public sealed class RevisionLog
     /// <summary>Whether every change since the store was empty is known.</summary>
     public bool IsComplete => First <= 2;
 
-    /// <summary>The changes of a revision and the watch that told of them first; null when no watch did.</summary>
+    /// <summary>The changes of a revision, and the watch that delivered them first. Null if no watch delivered them.</summary>
     public (string Watch, IReadOnlyList<HistoryChange> Changes)? this[long revision]
     {
         get

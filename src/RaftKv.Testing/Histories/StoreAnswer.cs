@@ -57,7 +57,7 @@ public sealed class StoreAnswer(long revision, bool succeeded, IReadOnlyList<str
     public override string ToString() => $"{revision} {(succeeded ? '+' : '-')} {string.Join(' ', results)}".TrimEnd();
 
     /// <summary>Reads what <see cref="ToString"/> wrote.</summary>
-    /// <exception cref="FormatException">The text is no answer.</exception>
+    /// <exception cref="FormatException">The text is not a valid response.</exception>
     public static StoreAnswer Parse(string text)
     {
         ArgumentNullException.ThrowIfNull(text);

@@ -52,7 +52,7 @@ public sealed class StoreCall
     }
 
     /// <summary>Reads what <see cref="ToString"/> wrote.</summary>
-    /// <exception cref="FormatException">The text is no call; the message says what is wrong.</exception>
+    /// <exception cref="FormatException">The text is not a valid call. The message gives the reason.</exception>
     public static StoreCall Parse(string text)
     {
         ArgumentNullException.ThrowIfNull(text);

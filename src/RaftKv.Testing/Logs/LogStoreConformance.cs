@@ -48,7 +48,7 @@ public static class LogStoreConformance
         using (harness)
         {
             if (!Cases.TryGetValue(name, out Func<StoreTrial, LogStoreHarness, bool>? run))
-                throw new ArgumentException($"There is no case {name}; take one of {nameof(Names)}.", nameof(name));
+                throw new ArgumentException($"There is no case {name}; use one of {nameof(Names)}.", nameof(name));
             try
             {
                 using StoreTrial trial = new(harness);

@@ -1,4 +1,4 @@
 namespace RaftKv.Testing.Logs;
 
-/// <summary>A log store did not do what <see cref="LogStoreConformance"/> asks of it.</summary>
+/// <summary>A log store failed a case of <see cref="LogStoreConformance"/>.</summary>
 public sealed class LogStoreFaultException(string message, Exception? inner) : Exception(message, inner);

@@ -4,20 +4,20 @@ using RaftKv.Storage.Wal;
 namespace RaftKv.Testing.Logs;
 
 /// <summary>
-/// Opens the store that <see cref="LogStoreConformance"/> is to check, and cuts its power. One harness serves one case, and begins empty. Derive
-/// from it for a store that keeps its data elsewhere than in local files.
+/// Opens the store that <see cref="LogStoreConformance"/> tests, and simulates power failures. Each case needs a new, empty harness. Derive from this
+/// class if your store does not keep its data in local files.
 /// </summary>
 public abstract class LogStoreHarness : IDisposable
 {
-    /// <summary>Whether <see cref="Crash"/> loses what the operating system had not written yet, and not just the memory of the process.</summary>
+    /// <summary>Whether <see cref="Crash"/> also loses the data in the operating system's cache, and not only the memory of the process.</summary>
     public virtual bool CutsPower => true;
 
-    /// <summary>For a store that keeps files in the directory that it is given, by whatever library.</summary>
+    /// <summary>Creates a harness for a store that keeps its files in a given directory, using any library.</summary>
     /// <param name="open">Opens the store in a directory.</param>
-    /// <param name="parent">Where that directory is made; null for the temporary folder.</param>
+    /// <param name="parent">The parent of that directory, or null for the temporary folder.</param>
     /// <remarks>
-    /// A crash copies the files of the open store. Linux tells from 6.5 on which pages are not on the disk yet, and the copy has those as they
-    /// were before. Elsewhere, and on tmpfs and overlayfs, <see cref="CutsPower"/> is false. Names of files count as durable at once.
+    /// A crash copies the files of the open store. On Linux 6.5 and later, the copy omits the changes that have not reached the disk. On other
+    /// systems, and on tmpfs and overlayfs, <see cref="CutsPower"/> is false. File names are treated as immediately durable.
     /// </remarks>
     public static LogStoreHarness OnFiles(Func<string, ILogStore> open, string? parent = null)
     {
@@ -25,7 +25,10 @@ public abstract class LogStoreHarness : IDisposable
         return new FileHarness(open, parent ?? Path.GetTempPath());
     }
 
-    /// <summary>For a store that writes through <see cref="IStorageDirectory"/>. Its power is cut within flushes too, on every platform.</summary>
+    /// <summary>
+    /// Creates a harness for a store that writes through <see cref="IStorageDirectory"/>. It also simulates power failures during a flush, on every
+    /// platform.
+    /// </summary>
     /// <param name="open">Opens the store in a directory.</param>
     public static LogStoreHarness OnSimulatedDisk(Func<IStorageDirectory, ILogStore> open)
     {
@@ -33,15 +36,15 @@ public abstract class LogStoreHarness : IDisposable
         return new SimulatedHarness(open);
     }
 
-    /// <summary>Opens the store on what the one before left. That one was disposed of.</summary>
+    /// <summary>Opens the store on the data that the previous instance left. That instance has been disposed.</summary>
     public abstract ILogStore Open();
 
     /// <summary>
-    /// Cuts the power of the open store. The store is disposed of afterwards, but nothing that it does then may reach the next one.
+    /// Simulates a power failure for the open store. The store is disposed afterward, but anything that it writes then must be discarded.
     /// </summary>
     public abstract void Crash();
 
-    /// <summary>Flushes the open store. A harness may look at what that made durable, or stop the machine within it.</summary>
+    /// <summary>Flushes the open store. A harness can record what became durable, or simulate a crash during the flush.</summary>
     /// <param name="store">The open store.</param>
     /// <param name="stopAt">If not null, the step of the flush at which to stop, from 0. <see cref="Crash"/> follows.</param>
     /// <returns>Whether it was stopped; false when the flush has fewer steps, or the harness cannot do that.</returns>

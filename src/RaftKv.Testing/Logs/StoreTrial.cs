@@ -71,7 +71,7 @@ internal sealed class StoreTrial(LogStoreHarness harness) : IDisposable
         Cut();
         Require(_changed == _flushed
             ? "Flush returned before its changes were durable"
-            : "After a power cut the store does not hold exactly what was flushed; changes count only together, at Flush");
+            : "After a power cut the store does not hold exactly what was flushed; changes must become durable atomically, at Flush");
     }
 
     /// <summary>Closes and opens the store, and compares.</summary>
@@ -142,7 +142,7 @@ internal sealed class StoreTrial(LogStoreHarness harness) : IDisposable
             Group group = expected.GetValueOrDefault(number, Group.Empty);
             byte[]? state = Store.ReadHardState(number);
             if (state is null != group.State is null || !state.AsSpan().SequenceEqual(group.State))
-                return $"the hard state of group {number} is {(state is null ? "missing" : "another")}";
+                return $"the hard state of group {number} is {(state is null ? "missing" : "different")}";
             state.AsSpan().Clear();
             if (!group.Entries.IsEmpty && Difference(number, group, group.First, group.Last, int.MaxValue) is { } difference)
                 return difference;
@@ -158,7 +158,7 @@ internal sealed class StoreTrial(LogStoreHarness harness) : IDisposable
         for (int i = 0; i < wanted; i++)
         {
             if (i == read.Length || !read[i].AsSpan().SequenceEqual(group.Entries[(int)(first - group.First) + i]))
-                return $"entry {first + i} of group {number} is {(i == read.Length ? "missing" : "another")}";
+                return $"entry {first + i} of group {number} is {(i == read.Length ? "missing" : "different")}";
             read[i].AsSpan().Clear();
         }
         return read.Length > wanted ? $"reading the entries {first} to {last} of group {number} returns more than these" : null;

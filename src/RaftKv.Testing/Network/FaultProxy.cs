@@ -5,8 +5,8 @@ using RaftKv.Raft;
 namespace RaftKv.Testing.Network;
 
 /// <summary>
-/// Stands before a TCP port and passes bytes on both ways, as badly as it is told: late, damaged, with gaps, one way only, or not at
-/// all. Real sockets and real time; what happens when is not repeatable, only how bytes are damaged.
+/// A TCP proxy that injects faults: delays, corruption, gaps and one-way or full stalls. It uses real sockets and real time, so only the corruption
+/// is repeatable, not the timing.
 /// </summary>
 public sealed class FaultProxy : IAsyncDisposable
 {
@@ -26,8 +26,8 @@ public sealed class FaultProxy : IAsyncDisposable
     private long _passed;
 
     /// <summary>Begins to listen on a port of 127.0.0.1 that the system chooses.</summary>
-    /// <param name="target">Where bytes are passed on to.</param>
-    /// <param name="seed">Draws which pieces are damaged, and how.</param>
+    /// <param name="target">The address to forward to.</param>
+    /// <param name="seed">Decides which chunks are corrupted, and how.</param>
     /// <param name="time">Where time comes from; default <see cref="TimeProvider.System"/>.</param>
     public FaultProxy(EndPoint target, ulong seed, TimeProvider? time = null)
     {
@@ -43,7 +43,7 @@ public sealed class FaultProxy : IAsyncDisposable
     /// <summary>Where to connect instead of the target.</summary>
     public IPEndPoint EndPoint { get; }
 
-    /// <summary>What is done to bytes from now on, those under way included.</summary>
+    /// <summary>The faults to inject from now on, also into data in flight.</summary>
     public ProxyFaults Faults
     {
         get

@@ -14,11 +14,11 @@ public sealed class ProxyFaults
     /// <value>0 to 1; default 0.</value>
     public double DamageChance { get; init; }
 
-    /// <summary>The probability that a piece is left out, which no network does, but a broken machine in between.</summary>
+    /// <summary>The probability that a chunk is dropped from the stream, as by a faulty middlebox.</summary>
     /// <value>0 to 1; default 0.</value>
     public double DropChance { get; init; }
 
-    /// <summary>Whether nothing passes to the target; it waits, as packets that are lost and sent again.</summary>
+    /// <summary>Whether traffic to the target is stalled. It is delayed, not lost.</summary>
     /// <value>Default false.</value>
     public bool StallsThere { get; init; }
 

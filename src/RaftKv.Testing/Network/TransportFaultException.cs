@@ -1,4 +1,4 @@
 namespace RaftKv.Testing.Network;
 
-/// <summary>A transport did what it must not do; the message says what.</summary>
+/// <summary>A transport failed a case of <see cref="TransportConformance"/>.</summary>
 public sealed class TransportFaultException(string message, Exception? inner = null) : Exception(message, inner);

@@ -181,7 +181,7 @@ internal sealed class LivenessPhase(
         : node.Driver?.StopReason?.Message ?? node.StartFailure?.Message ?? "down";
 
     private static string Doing(NodeDriver driver) =>
-        driver.IsRepairing ? "mends its log" : driver.IsRebuilding ? "is being rebuilt" : driver.Role.ToString();
+        driver.IsRepairing ? "repairs its log" : driver.IsRebuilding ? "is being rebuilt" : driver.Role.ToString();
 
     // One that never knew of a committed entry takes the group for one that was founded without it, and waits to be added.
     // So does one whose new disk got its first state after the removal: nothing there says that it ever was a member.

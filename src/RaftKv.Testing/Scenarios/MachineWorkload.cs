@@ -5,12 +5,12 @@ using RaftKv.Testing.World;
 
 namespace RaftKv.Testing.Scenarios;
 
-/// <summary>A workload around a user's own state machine: what to open, what a client does, what must hold.</summary>
+/// <summary>A simulation workload for your own state machine. You define how to open it, what clients do, and its invariants.</summary>
 /// <typeparam name="TMachine">The machine.</typeparam>
 public abstract class MachineWorkload<TMachine> : Workload
     where TMachine : class, IStateMachine
 {
-    /// <summary>How many clients act at once at most.</summary>
+    /// <summary>The maximum number of concurrent clients.</summary>
     /// <value>Default 4.</value>
     protected virtual int Clients => 4;
 
@@ -18,20 +18,20 @@ public abstract class MachineWorkload<TMachine> : Workload
     /// <value>At least <see cref="Workload.FormatMin"/>, which is the default; for <see cref="KeyValueStateMachine"/> its newest.</value>
     protected override int FormatMax => typeof(TMachine) == typeof(KeyValueStateMachine) ? Builds.KeyValueFormatMax : base.FormatMax;
 
-    /// <summary>Opens a member's machine; one in memory starts empty at every start and is rebuilt from the log.</summary>
-    /// <param name="directory">A place of the member's own that survives its crashes, as far as it was flushed.</param>
+    /// <summary>Opens a member's state machine. An in-memory one starts empty each time, and is rebuilt from the log.</summary>
+    /// <param name="directory">The member's directory. Flushed data survives its crashes.</param>
     protected abstract TMachine Open(IStorageDirectory directory);
 
-    /// <summary>What a client does: usually one command or one read, drawn with <see cref="SimulatedClient{TMachine}.Random"/>.</summary>
+    /// <summary>Runs one client action, usually a command or a read that you choose with <see cref="SimulatedClient{TMachine}.Random"/>.</summary>
     protected abstract Task ActAsync(SimulatedClient<TMachine> client);
 
     /// <summary>
-    /// Throws when a machine shows what must never be. Called after every batch that a member applies, unless the simulator has distorted a
-    /// command on its way to that machine: then it is not asked until the member was rebuilt from another's state.
+    /// Throws if the state machine violates an invariant. It is called after each applied batch, except on a member whose state the simulator has
+    /// deliberately corrupted.
     /// </summary>
     protected abstract void Check(TMachine machine);
 
-    /// <summary>A machine's whole state in a few words; equal on all members in the end.</summary>
+    /// <summary>Returns a short summary of the whole state. It must be identical on all members at the end of a run.</summary>
     protected abstract string Fingerprint(TMachine machine);
 
     /// <inheritdoc/>
@@ -52,7 +52,8 @@ public abstract class MachineWorkload<TMachine> : Workload
         ActAsync(new SimulatedClient<TMachine>(client, node, random) { Trust = Trust });
 
     /// <summary>
-    /// Does what a client does. Where that is mostly reading, write something here: members compare states only while something is written.
+    /// Runs a client action. If your actions are mostly reads, override it to write, because members compare their states only while there are
+    /// writes.
     /// </summary>
     /// <inheritdoc/>
     public override Task WriteAsync(SimulatedNode node) =>

@@ -4,28 +4,28 @@ using RaftKv.Testing.World;
 
 namespace RaftKv.Testing.Scenarios;
 
-/// <summary>A story that a simulated cluster is put through. With the seed, which decides all small chances, it is exact.</summary>
+/// <summary>A sequence of faults and client actions for a simulated cluster. Together with its seed, it determines the whole run.</summary>
 /// <remarks>
-/// As text: <c>raftkv-scenario 1</c>, then <c>seed</c>, <c>members</c> and <c>run</c> (microseconds until everything is mended) with
-/// their numbers, maybe <c>build</c>, <c>attests</c>, <c>holds</c> and <c>window</c> with theirs, then one line <c>at micros words</c> for each
-/// step; <c>#</c> begins a remark.
+/// The text form begins with <c>raftkv-scenario 1</c>, followed by <c>seed</c>, <c>members</c> and <c>run</c> (the microseconds until all faults are
+/// healed). <c>build</c>, <c>attests</c>, <c>holds</c> and <c>window</c> are optional. Then there is one line <c>at micros words</c> per step.
+/// <c>#</c> begins a comment.
 /// </remarks>
 public sealed class Scenario
 {
     /// <summary>The first line.</summary>
     public const string Header = "raftkv-scenario 1";
 
-    /// <summary>Decides every chance that no step decides.</summary>
+    /// <summary>The seed for all random choices that the steps leave open.</summary>
     public required ulong Seed { get; init; }
 
     /// <summary>How many members there are.</summary>
     public required int Members { get; init; }
 
-    /// <summary>How long steps are taken, before everything is mended.</summary>
+    /// <summary>How long the steps run before all faults are healed.</summary>
     /// <value>Microseconds.</value>
     public required long RunMicros { get; init; }
 
-    /// <summary>Which build the members are of at first: each speaks what the one before does, and a newer log format.</summary>
+    /// <summary>The build that the members start with. Each build supports the log formats of the previous one, and one newer format.</summary>
     /// <value>1 to 3; default 1. Members of the first build do not compare their states.</value>
     public int Build { get; init; } = Builds.First;
 
@@ -34,14 +34,13 @@ public sealed class Scenario
     public int AttestationTicks { get; init; }
 
     /// <summary>
-    /// Whether a newer log format that all members speak waits until a step, or the mending at the end, activates it; until then every
-    /// member may go back to the build before.
+    /// Whether a newer log format waits until a step, or the final healing, activates it. Until then, any member can be downgraded.
     /// </summary>
     /// <value>Default false: the leader activates it.</value>
     public bool HoldsFormat { get; init; }
 
     /// <summary>Entry bytes that a member keeps in memory (<see cref="SimulatedClusterOptions.EntryWindowBytes"/>).</summary>
-    /// <value>Bytes; default 1 MiB. Where it is small, what lags behind is read back from the log.</value>
+    /// <value>Bytes; default 1 MiB. With a small window, entries for lagging members are read from the log.</value>
     public long EntryWindowBytes { get; init; } = SimulatedClusterOptions.UsualEntryWindowBytes;
 
     /// <summary>What is turned on beside the usual. As text it is <c>layers</c> with the sum of the flags.</summary>
@@ -50,10 +49,10 @@ public sealed class Scenario
     /// <summary>The steps, ascending by time.</summary>
     public required IReadOnlyList<ScenarioStep> Steps { get; init; }
 
-    /// <summary>The same with other steps.</summary>
+    /// <summary>Returns a copy with different steps.</summary>
     public Scenario With(IReadOnlyList<ScenarioStep> steps) => With(RunMicros, steps);
 
-    /// <summary>The same with another end and other steps.</summary>
+    /// <summary>Returns a copy with a different duration and different steps.</summary>
     public Scenario With(long runMicros, IReadOnlyList<ScenarioStep> steps) => new()
     {
         Seed = Seed,
@@ -88,7 +87,7 @@ public sealed class Scenario
     }
 
     /// <summary>Reads what <see cref="ToString"/> wrote.</summary>
-    /// <exception cref="FormatException">The text is no scenario; the message names the line.</exception>
+    /// <exception cref="FormatException">The text is not a valid scenario. The message includes the line.</exception>
     public static Scenario Parse(string text)
     {
         ArgumentNullException.ThrowIfNull(text);

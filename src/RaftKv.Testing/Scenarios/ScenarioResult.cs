@@ -6,13 +6,13 @@ public sealed class ScenarioResult
     /// <summary>The scenario.</summary>
     public required Scenario Scenario { get; init; }
 
-    /// <summary>What it broke, in one paragraph; null when it broke nothing.</summary>
+    /// <summary>A description of the failure, or null if the run passed.</summary>
     public required string? Failure { get; init; }
 
-    /// <summary>Whether the checks gave up before they knew that nothing was broken (<see cref="Workload.IsUndecided"/>).</summary>
+    /// <summary>Whether the checks reached their limit without a verdict (<see cref="Workload.IsUndecided"/>).</summary>
     public required bool IsUndecided { get; init; }
 
-    /// <summary>Everything that happened as one number: equal for equal scenarios and code.</summary>
+    /// <summary>A hash of the whole run. It is identical for the same scenario and code.</summary>
     public required ulong TraceHash { get; init; }
 
     /// <summary>Virtual time that passed.</summary>

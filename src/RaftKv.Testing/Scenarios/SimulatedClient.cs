@@ -4,11 +4,11 @@ using RaftKv.Testing.World;
 
 namespace RaftKv.Testing.Scenarios;
 
-/// <summary>A client of a simulated cluster, for the time of one action at one member.</summary>
+/// <summary>A client of a simulated cluster, valid for one action on one member.</summary>
 /// <typeparam name="TMachine">The replicated machine.</typeparam>
 /// <param name="name">The client's name.</param>
-/// <param name="node">The member it asks.</param>
-/// <param name="random">A source of chance that belongs to the action.</param>
+/// <param name="node">The member that the client calls.</param>
+/// <param name="random">The random number generator for this action.</param>
 public sealed class SimulatedClient<TMachine>(string name, SimulatedNode node, SplittableRandom random)
     where TMachine : class, IStateMachine
 {
@@ -18,14 +18,14 @@ public sealed class SimulatedClient<TMachine>(string name, SimulatedNode node, S
     /// <value>Default null: it is what it should be.</value>
     internal Func<SimulatedNode, StateTrust>? Trust { get; init; }
 
-    /// <summary>The client's name: equal for all its actions.</summary>
+    /// <summary>The client's name, which is the same in all of its actions.</summary>
     public string Name => name;
 
-    /// <summary>A source of chance that belongs to the action.</summary>
+    /// <summary>The random number generator for this action.</summary>
     public SplittableRandom Random => random;
 
     /// <summary>Replicates a command.</summary>
-    /// <returns>The machine's answer; null when the command was not applied, or nobody knows.</returns>
+    /// <returns>The state machine's result. Null if the command was not applied, or if its outcome is unknown.</returns>
     public async Task<ReadOnlyMemory<byte>?> ProposeAsync(ReadOnlyMemory<byte> command)
     {
         try
@@ -38,8 +38,8 @@ public sealed class SimulatedClient<TMachine>(string name, SimulatedNode node, S
         }
     }
 
-    /// <summary>Reads the member's machine once it holds everything acknowledged before.</summary>
-    /// <returns>Whether it was read. A state that the simulator has distorted shows nothing of the machine and is not.</returns>
+    /// <summary>Reads the member's state machine with a linearizable read.</summary>
+    /// <returns>Whether the read ran. It is skipped on a member whose state the simulator has deliberately corrupted.</returns>
     public async Task<bool> ReadAsync(Action<TMachine> read)
     {
         ArgumentNullException.ThrowIfNull(read);

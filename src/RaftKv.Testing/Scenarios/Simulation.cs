@@ -4,22 +4,22 @@ using RaftKv.Testing.World;
 namespace RaftKv.Testing.Scenarios;
 
 /// <summary>
-/// Runs a replicated state machine in a simulated world: whole members on one thread in virtual time, on disks and a network that
-/// fail as each seed decides. A seed that fails once fails always, and its story can be made short.
+/// Tests a replicated state machine by deterministic simulation. Complete members run on one thread in virtual time, and each seed injects different
+/// disk and network faults. A failing seed always fails the same way, and its scenario can be shrunk.
 /// </summary>
-/// <param name="workload">Makes the workload of one run: what is replicated, what clients do, what must hold.</param>
+/// <param name="workload">Creates the workload for one run: the state machine, the clients' actions and the invariants.</param>
 /// <example><c>new Simulation(() => new LedgerWorkload()).Check(1, 200);</c> runs seeds 1 to 200 and throws at the first breach.</example>
 public sealed class Simulation(Func<Workload> workload)
 {
     private const int ShrinkRunsMax = 600;
 
-    /// <summary>Of so many runs one at most may end with checks that gave up.</summary>
+    /// <summary>At most one in this many runs may end undecided.</summary>
     public const int RunsPerUndecided = 100;
 
     /// <summary>The scenario of a seed.</summary>
     public Scenario Scenario(ulong seed) => ScenarioGenerator.Draw(seed, workload());
 
-    /// <summary>A scenario of a seed with given options in place of drawn ones.</summary>
+    /// <summary>Generates the scenario of a seed with the given options instead of random ones.</summary>
     public Scenario Scenario(ulong seed, SwarmOptions swarm)
     {
         ArgumentNullException.ThrowIfNull(swarm);
@@ -27,13 +27,13 @@ public sealed class Simulation(Func<Workload> workload)
     }
 
     /// <summary>Runs a seed.</summary>
-    /// <param name="seed">Decides everything.</param>
-    /// <param name="traceLine">Takes a line for every change of a member's state and every step; default null.</param>
+    /// <param name="seed">The seed for all random choices.</param>
+    /// <param name="traceLine">Receives a line for every step and every change of a member's state. Default null.</param>
     public ScenarioResult Run(ulong seed, Action<string>? traceLine = null) => Run(Scenario(seed), traceLine);
 
     /// <summary>Runs a scenario.</summary>
     /// <param name="scenario">The steps; the seed decides what they leave open.</param>
-    /// <param name="traceLine">Takes a line for every change of a member's state and every step; default null.</param>
+    /// <param name="traceLine">Receives a line for every step and every change of a member's state. Default null.</param>
     public ScenarioResult Run(Scenario scenario, Action<string>? traceLine = null)
     {
         ArgumentNullException.ThrowIfNull(scenario);
@@ -45,7 +45,7 @@ public sealed class Simulation(Func<Workload> workload)
     /// <param name="first">The first seed.</param>
     /// <param name="last">The last seed.</param>
     /// <exception cref="SimulationException">
-    /// A seed failed; the message has it, what broke, and the shortest story found. Or the checks of too many gave up.
+    /// A seed failed, or too many runs were undecided. The message includes the seed, the failure and the shortest failing scenario.
     /// </exception>
     public void Check(ulong first, ulong last)
     {
@@ -58,14 +58,14 @@ public sealed class Simulation(Func<Workload> workload)
                 continue;
             Scenario story = Shrink(Scenario(seed));
             throw new SimulationException(string.Create(
-                CultureInfo.InvariantCulture, $"Seed {seed} failed: {failure}\nThe shortest story found:\n{story}"));
+                CultureInfo.InvariantCulture, $"Seed {seed} failed: {failure}\nThe shortest failing scenario:\n{story}"));
         }
         if (undecided > 1 + ((last - first) / RunsPerUndecided))
-            throw new SimulationException($"The checks of {undecided} runs gave up before they knew: no proof that nothing broke.");
+            throw new SimulationException($"The checks of {undecided} runs reached their limit without a verdict, so these runs prove nothing.");
     }
 
-    /// <summary>Leaves out steps of a failing scenario for as long as it still fails.</summary>
-    /// <param name="scenario">A scenario that fails; one that does not comes back as it is.</param>
+    /// <summary>Removes steps from a failing scenario for as long as it still fails.</summary>
+    /// <param name="scenario">A failing scenario. One that passes is returned unchanged.</param>
     /// <param name="runsMax">How many scenarios are tried; default 600.</param>
     public Scenario Shrink(Scenario scenario, int runsMax = ShrinkRunsMax)
     {

@@ -4,8 +4,8 @@ using RaftKv.Testing.World;
 namespace RaftKv.Testing.Scenarios;
 
 /// <summary>
-/// How a seed's run is to be disturbed. Each seed switches whole classes of faults off and makes others wild, for bugs hide where
-/// some faults are frequent and others absent (Groce et al., Swarm Testing, ISSTA 2012).
+/// The fault mix of one run. Each seed disables some kinds of fault and makes others frequent, which finds more bugs than a uniform mix (Groce et
+/// al., Swarm Testing, ISSTA 2012).
 /// </summary>
 public sealed class SwarmOptions
 {
@@ -19,7 +19,7 @@ public sealed class SwarmOptions
     /// <summary>Client actions per second of virtual time.</summary>
     public required double ActionsPerSecond { get; init; }
 
-    /// <summary>Which build the members are of at first (<see cref="Scenario.Build"/>).</summary>
+    /// <summary>The build that the members start with. Each build supports the log formats of the previous one, and one newer format.</summary>
     /// <value>1 to 3; default 1.</value>
     public int Build { get; init; } = Builds.First;
 
@@ -38,7 +38,7 @@ public sealed class SwarmOptions
     /// <summary>Faults per second of virtual time, by the first word of their steps; absent ones do not happen.</summary>
     public required IReadOnlyDictionary<string, double> FaultsPerSecond { get; init; }
 
-    /// <summary>Draws a run's options.</summary>
+    /// <summary>Generates random options for a run.</summary>
     public static SwarmOptions Generate(SplittableRandom random)
     {
         ArgumentNullException.ThrowIfNull(random);

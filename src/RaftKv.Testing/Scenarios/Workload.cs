@@ -5,12 +5,10 @@ using RaftKv.Testing.World;
 
 namespace RaftKv.Testing.Scenarios;
 
-/// <summary>
-/// What is replicated in a simulation, what clients do with it, and what must hold. One object serves one run.
-/// </summary>
+/// <summary>Defines a simulation's state machine, client actions and invariants. Each run needs a new instance.</summary>
 /// <remarks>
-/// Everything runs on one thread. Awaiting anything but what the run hands out (requests of a member, <see cref="DelayAsync"/>) would
-/// leave that thread, and with it determinism.
+/// Everything runs on one thread. Await only a member's requests and <see cref="DelayAsync"/>, because any other task leaves that thread and breaks
+/// determinism.
 /// </remarks>
 public abstract class Workload
 {
@@ -37,7 +35,7 @@ public abstract class Workload
     /// <summary>Opens a member's machine in its directory; called at every start of the member.</summary>
     public abstract IStateMachine Open(NodeId member, IStorageDirectory directory);
 
-    /// <summary>A member's run is over, or was never one: closes what <see cref="Open"/> opened. Its disk is dead.</summary>
+    /// <summary>Closes what <see cref="Open"/> opened, after the member has stopped or failed to start. Its disk is no longer usable.</summary>
     public virtual void Close(NodeId member, IStateMachine machine)
     {
     }
@@ -45,45 +43,45 @@ public abstract class Workload
     /// <summary>What clients do before anything else, each as <c>client member action</c>.</summary>
     public virtual IEnumerable<string> Prologue(int members) => [];
 
-    /// <summary>Draws a client's action, as <c>client member action</c>. A client that is still busy with another skips it.</summary>
-    /// <param name="random">The only source of chance.</param>
+    /// <summary>Generates a client action, as <c>client member action</c>. A client that is still busy skips it.</summary>
+    /// <param name="random">The random number generator. Do not use any other.</param>
     /// <param name="members">How many members there are.</param>
-    /// <param name="number">Counts the actions of the scenario from 1: unique values may be made of it.</param>
+    /// <param name="number">The action's number in the scenario, from 1. Use it to create unique values.</param>
     public abstract string Draw(SplittableRandom random, int members, long number);
 
-    /// <summary>Carries an action out; ends when the client has its answer.</summary>
+    /// <summary>Runs an action, and completes when the client has its response.</summary>
     /// <param name="client">The client's name.</param>
-    /// <param name="node">The member it is to ask, which is up and working.</param>
+    /// <param name="node">The member that the client calls.</param>
     /// <param name="words">The action.</param>
-    /// <param name="random">A source of chance that belongs to the action.</param>
+    /// <param name="random">The random number generator for this action.</param>
     public abstract Task ActAsync(string client, SimulatedNode node, string words, SplittableRandom random);
 
-    /// <summary>A member that works has applied something: throws when its machine shows what must never be.</summary>
+    /// <summary>Throws if a member's state machine violates an invariant. It is called after the member has applied entries.</summary>
     public virtual void Check(SimulatedNode node)
     {
     }
 
-    /// <summary>Writes and reads through a member of a healthy quorum: must succeed, again and again if need be.</summary>
-    /// <returns>Whether it did; false to be asked again.</returns>
+    /// <summary>Writes and reads through a member that has a quorum, to check liveness. It must eventually succeed.</summary>
+    /// <returns>Whether it succeeded. If not, it is called again.</returns>
     public abstract Task<bool> ProbeAsync(SimulatedNode node);
 
-    /// <summary>Writes something through a member, which need not succeed, so that there is something new.</summary>
+    /// <summary>Attempts any write through a member, to add an entry to the log. It need not succeed.</summary>
     public virtual Task WriteAsync(SimulatedNode node) => Task.CompletedTask;
 
-    /// <summary>Whether everything that must happen after all faults has happened, such as watches that catch up.</summary>
+    /// <summary>Whether the workload has fully recovered from the faults, for example whether its watches have caught up.</summary>
     public virtual bool IsSettled() => true;
 
-    /// <summary>A member's whole state in a few words; equal on all members in the end.</summary>
+    /// <summary>Returns a short summary of the whole state. It must be identical on all members at the end of a run.</summary>
     public abstract string Fingerprint(SimulatedNode node);
 
-    /// <summary>What the run as a whole has broken, one sentence each.</summary>
+    /// <summary>Checks the whole run, and returns one message for each violation.</summary>
     public virtual IReadOnlyList<string> Judge() => [];
 
-    /// <summary>Whether <see cref="Judge"/> gave up before it knew: such runs prove nothing, and too many of them fail.</summary>
+    /// <summary>Whether <see cref="Judge"/> reached its limit without a verdict. Too many undecided runs fail the simulation.</summary>
     /// <value>Default false.</value>
     public virtual bool IsUndecided { get; protected set; }
 
-    /// <summary>Whether a member's stored state was damaged, so that it may refuse to show it; never may it show it wrongly.</summary>
+    /// <summary>Whether a member's stored state was damaged. The member may then reject reads, but must never return wrong data.</summary>
     protected bool IsDamaged(SimulatedNode node) => Run.IsDamaged(node);
 
     /// <summary>What to think of answers that a member gives from now on.</summary>

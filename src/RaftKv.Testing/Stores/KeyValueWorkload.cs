@@ -14,9 +14,8 @@ using RaftKv.Testing.World;
 namespace RaftKv.Testing.Stores;
 
 /// <summary>
-/// The key-value store in a simulation, through its public façade: puts, deletions, swaps, transactions, transfers between accounts,
-/// counters, locks with fences, reads that are linearizable, serializable or of the past, compactions, and watches that resume. Every call and every
-/// answer goes into a history, which is judged at the end.
+/// A workload for the key-value store's public API: puts, deletes, transactions, counters, fenced locks, all kinds of reads, compactions and watches.
+/// Every call and response is recorded in a history, which is checked at the end.
 /// </summary>
 public sealed class KeyValueWorkload : Workload
 {

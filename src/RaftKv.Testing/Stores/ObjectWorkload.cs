@@ -10,8 +10,8 @@ using RaftKv.Testing.World;
 namespace RaftKv.Testing.Stores;
 
 /// <summary>
-/// A workload around a user's replicated object, which runs as in production, on the store of each simulated member. Snapshots and compactions are
-/// mixed in. A run fails when a check throws, when replicas differ in the end, and when one has a fault or a warning.
+/// A simulation workload for your replicated object. The object runs as in production, with snapshots and compactions. A run fails if a check throws,
+/// if the replicas differ at the end, or if a replica has a fault or a warning.
 /// </summary>
 /// <typeparam name="TState">The object's state.</typeparam>
 public abstract class ObjectWorkload<TState> : Workload
@@ -32,15 +32,17 @@ public abstract class ObjectWorkload<TState> : Workload
     /// <summary>Opens the object on a member's store, at each of its starts.</summary>
     protected abstract ReplicatedObject<TState> Open(KeyValueStore store);
 
-    /// <summary>What a client does: usually one command or one query. A <see cref="RaftKvException"/> ends it, and is no failure.</summary>
-    /// <param name="replica">The replica that it asks.</param>
-    /// <param name="random">The only source of chance.</param>
+    /// <summary>
+    /// Runs one client action, usually a command or a query. A <see cref="RaftKvException"/> ends the action, but does not fail the run.
+    /// </summary>
+    /// <param name="replica">The replica that the client calls.</param>
+    /// <param name="random">The random number generator. Do not use any other.</param>
     protected abstract Task ActAsync(ReplicatedObject<TState> replica, SplittableRandom random);
 
-    /// <summary>Throws when a state shows what must never be. Called whenever a member has applied something.</summary>
+    /// <summary>Throws if a state violates an invariant. It is called whenever a member has applied entries.</summary>
     protected abstract void Check(TState state);
 
-    /// <summary>A whole state in a few words; equal on all replicas in the end.</summary>
+    /// <summary>Returns a short summary of the whole state. It must be identical on all members at the end of a run.</summary>
     protected abstract string Fingerprint(TState state);
 
     /// <inheritdoc/>

@@ -5,10 +5,10 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Testing.Stores;
 
-/// <summary>Carries out the calls of a history on a store, and words its answers as a history does.</summary>
+/// <summary>Runs the calls of a history on a store, and converts the responses to the history's format.</summary>
 public static class StoreCalls
 {
-    /// <summary>Carries a call out through the public methods that a user would take for it.</summary>
+    /// <summary>Runs a call through the store's public API.</summary>
     /// <exception cref="RaftKvException">As the store throws it.</exception>
     public static async Task<StoreAnswer> AskAsync(KeyValueStore store, StoreCall call)
     {

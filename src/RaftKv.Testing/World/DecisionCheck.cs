@@ -20,7 +20,7 @@ internal static class DecisionCheck
         if (after.Voters.Length < Math.Min(before.Voters.Length, cluster.Options.Voters))
             throw new SimulationException($"Leader {status.Self} goes from {before} to {after}, with too few voters: {decision}");
         if (Borne(after) < Borne(before))
-            throw new SimulationException($"Leader {status.Self} goes from {before} to {after}, which bears fewer failures: {decision}");
+            throw new SimulationException($"Leader {status.Self} goes from {before} to {after}, which tolerates fewer failures: {decision}");
 
         int Borne(Configuration members) => members.Voters.ToArray().Count(Counts) - (members.Voters.Length / 2 + 1);
 

@@ -2,7 +2,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Testing.World;
 
-/// <summary>What a simulated member's machine is like at the moment; may change at any time.</summary>
+/// <summary>The current speed and limits of a simulated member's machine. You can change them at any time.</summary>
 public sealed class NodeConditions
 {
     /// <summary>How long a tick takes on this member's clock.</summary>
@@ -14,13 +14,13 @@ public sealed class NodeConditions
     public long DiskMicrosMax { get; set; }
 
     /// <summary>
-    /// How many bytes of entries the member's host leaves to it, each for those in memory, those with the machine, and those on their way to the
-    /// disk (<see cref="EntryLimits"/>).
+    /// The memory limit for entries, separately for those in the log's window, those being applied and those being written
+    /// (<see cref="EntryLimits"/>).
     /// </summary>
-    /// <value>Bytes; default null: as many as a core takes by itself. 0 refuses new entries.</value>
+    /// <value>Bytes; default null, for the core's own limits. 0 rejects new entries.</value>
     public long? EntryBytesMax { get; set; }
 
-    /// <summary>Whether writes of the log do not return. They go on when this ends.</summary>
+    /// <summary>Whether log writes hang. They resume when it becomes false.</summary>
     /// <value>Default false.</value>
     public bool DiskHangs { get; set; }
 }

@@ -41,6 +41,6 @@ internal sealed class OneCluster
     {
         _checkedThrough = core.Term;
         if (core.Status.Last.Index.Value == 1)
-            throw new SimulationException($"Member {member} founds a second cluster in term {core.Term}: it was elected with an empty log.");
+            throw new SimulationException($"Member {member} bootstraps a second cluster in term {core.Term}: it was elected with an empty log.");
     }
 }

@@ -9,8 +9,8 @@ using RaftKv.Testing.Network;
 namespace RaftKv.Testing.World;
 
 /// <summary>
-/// Whole members on one thread in virtual time: production driver, log and machines, with disks and a network that fail as told.
-/// Equal seeds and equal calls give equal runs, down to <see cref="Trace"/>; what must always hold is checked after every step.
+/// Runs complete members on one thread in virtual time, with the production driver, log and state machines, on simulated disks and a simulated
+/// network. The same seed and calls give the same <see cref="Trace"/>. Invariants are checked after every step.
 /// </summary>
 public sealed class SimulatedCluster
 {
@@ -45,7 +45,7 @@ public sealed class SimulatedCluster
     /// <summary>The members, ascending by number.</summary>
     public IReadOnlyList<SimulatedNode> Nodes => _nodes;
 
-    /// <summary>Everything that happened, as one number.</summary>
+    /// <summary>A hash of everything that has happened.</summary>
     public TraceHash Trace { get; } = new();
 
     /// <summary>Takes a line for every change of a member's state, when set.</summary>
@@ -79,7 +79,7 @@ public sealed class SimulatedCluster
 
     internal ClusterChecks Checks { get; } = new();
 
-    /// <summary>An address to add a member with; the simulated network goes by numbers.</summary>
+    /// <summary>A placeholder address for adding a member. The simulated network routes by member ID.</summary>
     public static EndPoint AddressOf(NodeId id) => new DnsEndPoint("node" + id, 7000);
 
     /// <summary>Starts one more node, with an empty disk, that waits to be added.</summary>
@@ -97,8 +97,8 @@ public sealed class SimulatedCluster
     /// <summary>A member by its number.</summary>
     public SimulatedNode Node(NodeId id) => _nodes[(int)id.Value - 1];
 
-    /// <summary>Lets the next thing happen and checks what must hold.</summary>
-    /// <exception cref="SimulationException">Something that must always hold does not; the message names the seed.</exception>
+    /// <summary>Runs the next event, and checks the invariants.</summary>
+    /// <exception cref="SimulationException">An invariant was violated. The message includes the seed.</exception>
     public void Step()
     {
         try
@@ -123,10 +123,10 @@ public sealed class SimulatedCluster
             Step();
     }
 
-    /// <summary>Lets things happen until a condition holds.</summary>
+    /// <summary>Runs events until a condition is true.</summary>
     /// <param name="condition">Asked after every step.</param>
     /// <param name="microsMax">Virtual time after which the run has made no progress; default one minute.</param>
-    /// <exception cref="SimulationException">The condition did not come to hold, or something that must always hold does not.</exception>
+    /// <exception cref="SimulationException">The condition did not become true in time, or an invariant was violated.</exception>
     public void RunUntil(Func<bool> condition, long microsMax = 60_000_000)
     {
         ArgumentNullException.ThrowIfNull(condition);
@@ -139,7 +139,7 @@ public sealed class SimulatedCluster
         }
     }
 
-    /// <summary>Mends the network and starts members that are down.</summary>
+    /// <summary>Restores the network, and starts the members that are down.</summary>
     public void Heal()
     {
         Network.Heal();

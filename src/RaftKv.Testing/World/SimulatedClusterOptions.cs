@@ -8,7 +8,7 @@ namespace RaftKv.Testing.World;
 /// <summary>How a simulated cluster is set up.</summary>
 public sealed class SimulatedClusterOptions
 {
-    /// <summary>Decides everything that chance decides.</summary>
+    /// <summary>The seed for all random choices.</summary>
     public required ulong Seed { get; init; }
 
     /// <summary>Opens a member's machine in its directory <c>store</c>; called at every start of a member.</summary>
@@ -29,7 +29,7 @@ public sealed class SimulatedClusterOptions
     /// <value>Default null: none has one.</value>
     public Func<NodeId, string?>? ZoneOf { get; init; }
 
-    /// <summary>Ticks before a proposal or a read is given up.</summary>
+    /// <summary>The request timeout for proposals and reads, in ticks.</summary>
     /// <value>Ticks; default 50.</value>
     public int RequestTicks { get; init; } = 50;
 
@@ -41,11 +41,11 @@ public sealed class SimulatedClusterOptions
     /// <value>Bytes; default and least 64 KiB, so that short runs switch segments.</value>
     public long SegmentBytes { get; init; } = 64 * 1024;
 
-    /// <summary>Log entries that are given up at a time at least.</summary>
-    /// <value>Entries; default 32, so that short runs give up some.</value>
+    /// <summary>The minimum number of log entries that are released at a time.</summary>
+    /// <value>Entries; default 32, so that short runs release some.</value>
     public long ReleaseEntriesMin { get; init; } = 32;
 
-    /// <summary>How much log is kept for members that lag, when machines give state (<see cref="ISnapshotMachine"/>).</summary>
+    /// <summary>How much of the log is kept for lagging members, if the state machine is an <see cref="ISnapshotMachine"/>.</summary>
     /// <value>Bytes of entries; default 256 MiB.</value>
     public long LogBytesKeptMax { get; init; } = 256L * 1024 * 1024;
 

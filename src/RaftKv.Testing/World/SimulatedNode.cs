@@ -11,8 +11,8 @@ using RaftKv.Testing.Network;
 namespace RaftKv.Testing.World;
 
 /// <summary>
-/// One whole member on the simulation's thread: the production driver, log and machine, with its own disk, which outlives the member's
-/// processes. Its log writes and its applying take virtual time, so that a crash finds them half done.
+/// A complete member on the simulation's thread: the production driver, log and state machine, with a disk that survives crashes. Writing and
+/// applying take virtual time, so a crash can interrupt them.
 /// </summary>
 public sealed class SimulatedNode : INetworkMember
 {
@@ -61,13 +61,13 @@ public sealed class SimulatedNode : INetworkMember
     /// <value>Default <see cref="SimulatedClusterOptions.Formats"/>.</value>
     public LogFormatRange Formats { get; set; }
 
-    /// <summary>The member as the layers above see a node, for this run of it; null while the member is down.</summary>
+    /// <summary>The member as an <see cref="IRaftNode"/>, valid until it stops. Null while the member is down.</summary>
     public IRaftNode? Requests => _process?.Requests;
 
     /// <summary>Whether the member runs and neither faulted nor stopped.</summary>
     public bool IsWorking => Driver is { StopReason: null };
 
-    /// <summary>Why the last start failed, when what the disk holds was the reason; null after one that succeeded, or lost its power.</summary>
+    /// <summary>The storage error that made the last start fail. Null if the start succeeded, or was interrupted by a power failure.</summary>
     public StorageException? StartFailure { get; private set; }
 
     internal RaftCore? Core => _process?.Core;
@@ -139,7 +139,7 @@ public sealed class SimulatedNode : INetworkMember
         Disk.Crash();
     }
 
-    /// <summary>Kills the member's process while its machine runs on: it stops at once, and its disk forgets nothing.</summary>
+    /// <summary>Kills the member's process without a power failure, so unflushed data is kept.</summary>
     public void Kill()
     {
         GoDown("kill");
@@ -147,8 +147,8 @@ public sealed class SimulatedNode : INetworkMember
     }
 
     /// <summary>
-    /// Stops the member, which must be up, in good order. Once <see cref="NodeDriver.StopReason"/> says that it has, <see cref="Crash"/>
-    /// takes it down, and it can be started again.
+    /// Begins a graceful stop of a running member. When <see cref="NodeDriver.StopReason"/> is set, call <see cref="Crash"/> to take it down before
+    /// you restart it.
     /// </summary>
     public void Stop()
     {
@@ -156,7 +156,7 @@ public sealed class SimulatedNode : INetworkMember
         _process?.Input(StopInput.Instance);
     }
 
-    /// <summary>Ends the process of a member that has stopped, as in good order: its log is closed first.</summary>
+    /// <summary>Ends the process of a stopped member gracefully, after closing its log.</summary>
     public void Exit()
     {
         if (_process is { } process && !IsWorking)
@@ -164,10 +164,10 @@ public sealed class SimulatedNode : INetworkMember
         Kill();
     }
 
-    /// <summary>Stops the member's process in its tracks: what arrives waits for <see cref="Resume"/>, and no tick is counted.</summary>
+    /// <summary>Pauses the member's process. It handles no messages or ticks until <see cref="Resume"/>.</summary>
     public void Pause() => _process?.Pause();
 
-    /// <summary>Lets a paused member go on: what waited reaches it at once.</summary>
+    /// <summary>Resumes a paused member, and delivers the waiting messages.</summary>
     public void Resume() => _process?.Resume();
 
     /// <summary>Sets the member's clock forward: ticks that lie between come at once.</summary>
@@ -180,17 +180,17 @@ public sealed class SimulatedNode : INetworkMember
             process.Input(TickInput.Instance);
     }
 
-    /// <summary>Lets the writes of a disk that hung go on.</summary>
+    /// <summary>Resumes the writes of a hung disk.</summary>
     public void EndHang()
     {
         Conditions.DiskHangs = false;
         _process?.Log.GoOn();
     }
 
-    /// <summary>Takes the member down and gives it an empty disk: whatever it had promised is forgotten.</summary>
+    /// <summary>Takes the member down and erases its disk, including its votes.</summary>
     /// <param name="waits">
-    /// Whether the next start is that of a node which waits to be told who its cluster is, as it must once others than the founders belong
-    /// to it; default false, a start like the first one.
+    /// Whether the member waits to learn its cluster at the next start. This is required if the membership has changed since bootstrap. Default
+    /// false, which starts it as it was first started.
     /// </param>
     public void Wipe(bool waits = false)
     {
@@ -218,7 +218,7 @@ public sealed class SimulatedNode : INetworkMember
         return read;
     }
 
-    /// <summary>Asks this member, which must be up, to hand leadership over.</summary>
+    /// <summary>Requests a leadership transfer on this member, which must be running.</summary>
     /// <param name="target">The member that is to lead; null for the one that holds most of the log.</param>
     public SimulatedTransfer TransferLeadership(NodeId? target = null)
     {
@@ -227,7 +227,7 @@ public sealed class SimulatedNode : INetworkMember
         return transfer;
     }
 
-    /// <summary>Asks this member, which must be up, for a change of the membership.</summary>
+    /// <summary>Requests a membership change on this member, which must be running.</summary>
     public SimulatedMembership Change(MembershipChange change)
     {
         SimulatedMembership wish = new(change);

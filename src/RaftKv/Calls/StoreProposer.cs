@@ -63,7 +63,8 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
     {
         ArgumentNullException.ThrowIfNull(operation);
         if (id is not { Session: not 0, Slot: >= 0 and < SessionStamp.SlotsMax - 1, Sequence: > 0 })
-            throw new ArgumentOutOfRangeException(nameof(id), id, "It needs a session, a slot from 0 to 131,070 and a sequence from 1.");
+            throw new ArgumentOutOfRangeException(nameof(id), id,
+                "A write ID needs a session, a slot from 0 to 131,070 and a sequence of at least 1.");
         // The first slot has opened the session.
         SessionStamp stamp = new(id.Session, id.Slot + 1, id.Sequence, IsNew: false);
         return AskAsync(
@@ -181,8 +182,8 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
             if (_hasWaited || node.Time.GetElapsedTime(start) > _formatTime)
             {
                 _hasWaited = true;
-                string message = $"This needs format {format} of the store, and format {node.Status.ActiveFormat.Machine} is active: not all members"
-                    + " of the cluster are known to speak the newer one yet.";
+                string message = $"This operation needs format {format} of the store, but format {node.Status.ActiveFormat.Machine} is active. "
+                    + "Upgrade all members, and activate the new format.";
                 throw new RaftKvException(message, WriteOutcome.NotApplied, node.Leader) { Error = RaftKvError.FormatNotActive };
             }
             await PauseAsync(_formatPause, cancellationToken).InPlace();
@@ -198,22 +199,22 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
         StoreStatus.Applied => result,
         StoreStatus.Compacted => throw new CompactedException(result.RequestedRevision, result.CompactedRevision),
         StoreStatus.FutureRevision => throw new FutureRevisionException(result.RequestedRevision, result.Revision),
-        StoreStatus.AnswerTooLarge => throw TooLarge($"The answer would be larger than {AnswerSize.BytesMax} bytes; nothing was changed."),
+        StoreStatus.AnswerTooLarge => throw TooLarge($"The response would be larger than {AnswerSize.BytesMax} bytes; nothing was changed."),
         StoreStatus.AppliedUnanswered when result.Effect == WriteEffect.Unchanged => throw TooLarge(
             "The write has changed nothing, and its response was too large to keep.",
             inner: Refusal(RaftKvError.Busy, "Send it again as a new write.")),
         StoreStatus.AppliedUnanswered => throw TooLarge("The write has happened, but its response was too large to keep.", WriteOutcome.Applied),
-        StoreStatus.GivenUp => throw new RaftKvException("A later write has had this one's place in its session.", WriteOutcome.Unknown),
+        StoreStatus.GivenUp => throw new RaftKvException("A later write has reused this write's slot in its session.", WriteOutcome.Unknown),
         StoreStatus.LeaseNotFound => throw LeaseNotFound(result.RequestedRevision),
-        StoreStatus.LeaseTaken => throw Refusal(RaftKvError.LeaseTaken, $"There is a lease {result.RequestedRevision} already."),
+        StoreStatus.LeaseTaken => throw Refusal(RaftKvError.LeaseTaken, $"A lease with the ID {result.RequestedRevision} already exists."),
         StoreStatus.Alarmed => throw StoreGuard.Refusal((AlarmKind)result.RequestedRevision),
         StoreStatus.KeyNotFound => throw Refusal(
-            RaftKvError.KeyNotFound, "A put was to keep the value or the lease of a key that does not exist."),
+            RaftKvError.KeyNotFound, "The put has KeepsValue or KeepsLease set, but the key does not exist."),
         _ => throw Refusal(RaftKvError.Unspecified, "This version of the store does not know the command."),
     };
 
     public static RaftKvException LeaseNotFound(long id) =>
-        Refusal(RaftKvError.LeaseNotFound, $"There is no lease {id}: it has ended, or was never granted.");
+        Refusal(RaftKvError.LeaseNotFound, $"There is no lease {id}: it has expired, was revoked or was never granted.");
 
     // A request of the very largest size has no room for its place in a session, and goes without.
     private ReadOnlyMemory<byte> Encode(StoreCommand command, WireWriter writer, bool isGiven, ref SessionStamp stamp, ref int counted)
@@ -231,7 +232,7 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
         // It cannot wait for room: the caller may use its memory again once the call has returned.
         counted = writer.Length < LargeBytesMin ? 0 : (int)writer.Length;
         if (counted > 0 && Interlocked.Add(ref _largeBytes, counted) > requestBytesMax)
-            throw Refusal(RaftKvError.Busy, "Large writes under way take all the memory that MemoryBudgetBytes leaves for them; try again.");
+            throw Refusal(RaftKvError.Busy, "Large writes in flight are using all the memory that MemoryBudgetBytes allows for them. Try again.");
         return CommandCodec.Write(command, writer, stamp);
     }
 
@@ -292,7 +293,7 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
         new(message, WriteOutcome.Unknown, node.Leader, inner) { Error = inner?.Error ?? RaftKvError.Timeout };
 
     private static RaftKvException TooLarge(string whatHappened, WriteOutcome outcome = WriteOutcome.NotApplied, Exception? inner = null) =>
-        new($"{whatHappened} Ask for less at once, or for no previous pairs.", outcome, inner: inner)
+        new($"{whatHappened} Request less data at once, or do not request the previous values.", outcome, inner: inner)
         {
             Error = RaftKvError.AnswerTooLarge,
         };

@@ -151,8 +151,8 @@ internal sealed class HistorySize
         bool wasOn = _warning is not null;
         _warning = historyBytes < usedBytes / 4 * (wasOn ? 2 : 3)
             ? null
-            : $"Old revisions take {Math.Min(historyBytes, usedBytes) / Mebibyte} of the store's {usedBytes / Mebibyte} MiB, "
-                + "and nothing bounds them. Set HistoryBytesMax (for raftkv serve: --auto-compaction-retention), or compact.";
+            : $"Old revisions take {Math.Min(historyBytes, usedBytes) / Mebibyte} of the store's {usedBytes / Mebibyte} MiB, and no retention is "
+                + "configured. Set HistoryBytesMax (for raftkv serve: --auto-compaction-retention), or compact.";
         if (!wasOn && _warning is { } warning)
             StoreLog.HistoryLarge(_logger, _node.Status.NodeId, warning);
     }

@@ -1,7 +1,7 @@
 namespace RaftKv.Images;
 
 /// <summary>A lease in an image of a store.</summary>
-/// <param name="Id">Its id.</param>
-/// <param name="TimeToLive">How long it lives without being kept alive.</param>
-/// <param name="Remaining">What is left of it.</param>
+/// <param name="Id">The lease ID.</param>
+/// <param name="TimeToLive">The time to live that the lease was granted with.</param>
+/// <param name="Remaining">The time until the lease expires.</param>
 public readonly record struct ImageLease(long Id, TimeSpan TimeToLive, TimeSpan Remaining);

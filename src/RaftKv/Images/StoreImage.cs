@@ -6,8 +6,8 @@ using RaftKv.Storage.Mvcc;
 namespace RaftKv.Images;
 
 /// <summary>
-/// All that a store held at one moment, for writing it in another system's form: the history, the leases and the records. Reads and writes go on
-/// beside it; while it is open, closing the store waits, and its file grows by what is replaced.
+/// A snapshot of a store's history, leases and records, for export to another system. Reads and writes continue while it is open. Dispose it
+/// promptly: until then, the store cannot close or reuse the space of replaced data.
 /// </summary>
 public sealed class StoreImage : IDisposable
 {
@@ -17,38 +17,38 @@ public sealed class StoreImage : IDisposable
 
     internal StoreImage(ReaderGate readers, MvccReadTransaction view) => (_readers, _view) = (readers, view);
 
-    /// <summary>The newest revision.</summary>
+    /// <summary>The latest revision.</summary>
     public long Revision => _view.Revision;
 
     /// <summary>The revision up to which history was compacted; 0 for none.</summary>
     public long CompactedRevision => _view.CompactedRevision;
 
-    /// <summary>Reads every version in the order of revisions: <see cref="MvccReadTransaction.ReadVersions(VersionVisitor)"/>. Used by one
-    /// thread at a time.</summary>
-    /// <param name="visit">Takes the versions; an exception of its own ends the reading.</param>
+    /// <summary>
+    /// Reads every version in revision order; see <see cref="MvccReadTransaction.ReadVersions(VersionVisitor)"/>. It is not thread-safe.
+    /// </summary>
+    /// <param name="visit">Receives each version. If it throws, reading stops.</param>
     public void ReadVersions(VersionVisitor visit) => _view.ReadVersions(visit);
 
-    /// <summary>Reads every version in the order in which they lie: <see cref="MvccReadTransaction.ReadVersionsUnsorted"/>. Used by one thread at
-    /// a time.</summary>
-    /// <param name="visit">Takes the versions; an exception of its own ends the reading.</param>
+    /// <summary>Reads every version in storage order; see <see cref="MvccReadTransaction.ReadVersionsUnsorted"/>. It is not thread-safe.</summary>
+    /// <param name="visit">Receives each version. If it throws, reading stops.</param>
     public void ReadVersionsUnsorted(VersionVisitor visit) => _view.ReadVersionsUnsorted(visit);
 
-    /// <summary>The leases, with the time that each lives and what was left of it when a leader last said so.</summary>
+    /// <summary>Lists the leases. Each has its time to live, and the remaining time that a leader last recorded.</summary>
     public IReadOnlyList<ImageLease> ListLeases() =>
     [
         .. LeaseRecord.ReadAll(_view).Select(lease => new ImageLease(
             lease.Id, TimeSpan.FromMilliseconds(lease.Record!.Value.TimeToLive), TimeSpan.FromMilliseconds(lease.Record.Value.Remaining))),
     ];
 
-    /// <summary>The alarms that were on.</summary>
+    /// <summary>Lists the active alarms.</summary>
     public IReadOnlyList<StoreAlarm> ListAlarms() => StoredAlarms.ReadAll(_view);
 
-    /// <summary>A record; null when there is none.</summary>
-    /// <param name="name">Its name.</param>
+    /// <summary>Reads a record. Returns null if the record does not exist.</summary>
+    /// <param name="name">The record's name.</param>
     public StoreRecord? GetRecord(string name) =>
         _view.GetBlob(BlobNames.Record(KeyRange.Bytes(name))) is { } blob ? StoredRecords.Read(name, blob) : null;
 
-    /// <summary>Lets the store go on without it.</summary>
+    /// <summary>Releases the snapshot.</summary>
     public void Dispose()
     {
         if (Interlocked.Exchange(ref _isClosed, 1) != 0)

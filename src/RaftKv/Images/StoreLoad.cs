@@ -10,12 +10,12 @@ using RaftKv.Transactions;
 namespace RaftKv.Images;
 
 /// <summary>
-/// Fills the store of a member that is being founded with what another system of the same data model held: first the versions, then what its log did
-/// since, entry by entry. See <see cref="StoreRecovery.Found"/>.
+/// Imports data from another system with the same data model, such as etcd, into a new member's store. Load the versions first, and then replay the
+/// source's log entry by entry. See <see cref="StoreRecovery.Found"/>.
 /// </summary>
 /// <remarks>
-/// One call stands for each entry. From <see cref="BeginUndecided"/> on the entries are not in the state but go to the member's log; here their
-/// effect is seen all the same, so that those behind them can be judged.
+/// Make one call for each log entry. After <see cref="BeginUndecided"/>, entries go to the member's log instead of its store. This class still shows
+/// their effects, so that you can evaluate the entries that follow.
 /// </remarks>
 public sealed class StoreLoad : IDisposable
 {
@@ -45,14 +45,13 @@ public sealed class StoreLoad : IDisposable
         _batch.RaiseFormat(MachineFormat.StoreFormat(MachineFormat.Second));
     }
 
-    /// <summary>The newest revision so far.</summary>
+    /// <summary>The latest revision that was loaded.</summary>
     public long Revision => _batch.Revision;
 
     internal IReadOnlyList<Command> Undecided => _undecided;
 
-    /// <summary>Adds a version, or a deletion: <see cref="MvccWriteTransaction.Load"/>. All come before the first entry.</summary>
-    /// <exception cref="ArgumentException">It does not follow the one before, or its key is longer than <see
-    /// cref="MvccStore.KeyBytesMax"/>.</exception>
+    /// <summary>Adds a version or a deletion; see <see cref="MvccWriteTransaction.Load"/>. Add all versions before the first log entry.</summary>
+    /// <exception cref="ArgumentException">The version is out of order, or its key is longer than <see cref="MvccStore.KeyBytesMax"/>.</exception>
     public void Add(in StoredVersion version)
     {
         // A batch is visible as a whole, so a revision is not parted.
@@ -63,8 +62,8 @@ public sealed class StoreLoad : IDisposable
         _batchVersions++;
     }
 
-    /// <summary>Ends the versions.</summary>
-    /// <param name="revision">The newest revision, which may have left no version.</param>
+    /// <summary>Marks the end of the versions.</summary>
+    /// <param name="revision">The latest revision, even if no version of it remains.</param>
     /// <param name="compactedRevision">The revision up to which history was compacted; 0 for none.</param>
     public void EndVersions(long revision, long compactedRevision)
     {
@@ -74,43 +73,43 @@ public sealed class StoreLoad : IDisposable
             _batch.Compact(compactedRevision);
     }
 
-    /// <summary>The alarms that are on.</summary>
+    /// <summary>Lists the active alarms.</summary>
     public IReadOnlyList<StoreAlarm> ListAlarms() => StoredAlarms.ReadAll(_batch);
 
-    /// <summary>How long a lease lives that is there.</summary>
+    /// <summary>Returns the time to live of an existing lease.</summary>
     public TimeSpan TimeToLive(long id) => TimeSpan.FromMilliseconds(LeaseRecord.Decode(_batch.GetBlob(BlobNames.Lease(id))).TimeToLive);
 
-    /// <summary>Whether a lease lives.</summary>
+    /// <summary>Whether a lease exists.</summary>
     public bool HasLease(long id) => _batch.GetBlob(BlobNames.Lease(id)) is not null;
 
-    /// <summary>The keys that hang on a lease.</summary>
+    /// <summary>Lists the keys that are attached to a lease.</summary>
     public IReadOnlyList<ReadOnlyMemory<byte>> KeysOfLease(long id) => _batch.KeysOfLease(id);
 
-    /// <summary>What a record holds; empty when there is none.</summary>
+    /// <summary>Returns a record's value, or an empty value if the record does not exist.</summary>
     public ReadOnlyMemory<byte> GetRecord(string name) =>
         _batch.GetBlob(BlobNames.Record(KeyRange.Bytes(name))) is { } blob ? StoredRecords.Read(name, blob).Value : default;
 
-    /// <summary>An entry that changes nothing.</summary>
-    /// <param name="at">Its place in the log.</param>
+    /// <summary>Replays an entry that changes nothing.</summary>
+    /// <param name="at">The entry's position in the log.</param>
     public void Pass(LogPosition at)
     {
         if (_isUndecided)
             _undecided.Add(new Command(at, default));
     }
 
-    /// <summary>An entry that puts, deletes, or runs a transaction.</summary>
-    /// <returns>Whether it ran; when it names what there is not, nothing is changed.</returns>
+    /// <summary>Replays a put, a delete or a transaction.</summary>
+    /// <returns>Whether the operation ran. If it refers to something that does not exist, nothing is changed.</returns>
     public bool Run(LogPosition at, Operation operation) => Run(at, new OperationCommand(operation));
 
-    /// <summary>An entry that compacts the history.</summary>
-    /// <returns>Whether there was so much to compact.</returns>
+    /// <summary>Replays a compaction.</summary>
+    /// <returns>Whether the revision could be compacted.</returns>
     public bool Compact(LogPosition at, long revision) => Run(at, new CompactCommand(revision));
 
-    /// <summary>An entry that ends a lease, and deletes its keys.</summary>
-    /// <returns>Whether there was such a lease.</returns>
+    /// <summary>Replays the revocation of a lease, which deletes its keys.</summary>
+    /// <returns>Whether the lease existed.</returns>
     public bool EndLease(LogPosition at, long id) => Run(at, new RevokeLeaseCommand(id));
 
-    /// <summary>An entry that grants leases, or tells how much is left of them; or what was granted before the first entry.</summary>
+    /// <summary>Replays an entry that grants leases or updates their remaining time. Before the first entry, it loads the existing leases.</summary>
     public void SetLeases(LogPosition at, params IReadOnlyList<ImageLease> leases)
     {
         ArgumentNullException.ThrowIfNull(leases);
@@ -121,19 +120,19 @@ public sealed class StoreLoad : IDisposable
         ]));
     }
 
-    /// <summary>An entry that turns an alarm on or off; or one that was on before the first entry.</summary>
+    /// <summary>Replays an entry that raises or clears an alarm. Before the first entry, it loads an active alarm.</summary>
     public void SetAlarm(LogPosition at, StoreAlarm alarm, bool isOn)
     {
         ArgumentNullException.ThrowIfNull(alarm);
         Run(at, new PlaceBlobsCommand([new PlacedBlob(BlobNames.Alarm((byte)alarm.Kind, alarm.Member.Value), StoredAlarms.Write(alarm), !isOn)]));
     }
 
-    /// <summary>An entry that changes a record; or what it held before the first entry.</summary>
+    /// <summary>Replays an entry that changes a record. Before the first entry, it loads an existing record.</summary>
     public void SetRecord(LogPosition at, string name, ReadOnlySpan<byte> value) =>
         Run(at, new PlaceBlobsCommand([new PlacedBlob(BlobNames.Record(KeyRange.Bytes(name)), StoredRecords.Write(value, FormerEntry))]));
 
-    /// <summary>The entries that follow may not be committed.</summary>
-    /// <param name="at">The last one that is.</param>
+    /// <summary>Marks the point after which entries might not be committed.</summary>
+    /// <param name="at">The position of the last committed entry.</param>
     public void BeginUndecided(LogPosition at)
     {
         Commit(at);

@@ -37,7 +37,7 @@ public sealed class MemoryDirectory : IStorageDirectory
     {
         MemoryFile file = new(name);
         lock (_lock)
-            return _files.TryAdd(name, file) ? file : throw new StorageIoException($"There is a file {name} in {Path} already.");
+            return _files.TryAdd(name, file) ? file : throw new StorageIoException($"The file {name} already exists in {Path}.");
     }
 
     /// <inheritdoc/>
@@ -85,7 +85,8 @@ public sealed class MemoryDirectory : IStorageDirectory
     public IDisposable Lock()
     {
         DirectoryHold hold = new(this);
-        return Interlocked.CompareExchange(ref _hold, hold, null) is null ? hold : throw new StorageLockedException($"Another store has {Path}.");
+        return Interlocked.CompareExchange(ref _hold, hold, null) is null ? hold : throw new StorageLockedException(
+            $"Another store is using {Path}.");
     }
 
     /// <summary>Does nothing. The files remain for as long as this object is referenced.</summary>

@@ -11,12 +11,12 @@ using RaftKv.Storage.Mvcc;
 namespace RaftKv;
 
 /// <summary>
-/// The replicated machine behind <see cref="KeyValueStore"/>: commands of the log become revisions of an MVCC store. Equal logs
-/// give equal stores and equal answers on every member.
+/// The state machine behind <see cref="KeyValueStore"/>. It applies the commands in the log to an MVCC store. It is deterministic, so all members
+/// have identical stores and results.
 /// </summary>
 /// <remarks>
-/// Each batch of commands is one batch of the store, published as a whole; a compaction begins a new batch. Bytes that are no command of
-/// this version change nothing and are answered so; they never stop the member.
+/// Readers see each batch of commands atomically. A compaction begins a new batch. A command that this release cannot decode changes nothing and
+/// returns an error; it never stops the member.
 /// </remarks>
 public sealed class KeyValueStateMachine : ISnapshotMachine, IAttestedMachine, ISpaceAwareMachine, IRevisionedMachine, IDisposable
 {
@@ -42,12 +42,12 @@ public sealed class KeyValueStateMachine : ISnapshotMachine, IAttestedMachine, I
     // Since the last checkpoint.
     private long _commandBytes;
 
-    /// <summary>Opens the machine in a directory, with an empty store if there is none.</summary>
-    /// <param name="directory">Where the store is; the machine closes it when it is disposed of.</param>
-    /// <param name="options">How the store is set up.</param>
+    /// <summary>Opens the state machine in a directory, and creates an empty store if there is none.</summary>
+    /// <param name="directory">The store's directory. Disposing the state machine closes it.</param>
+    /// <param name="options">The settings of the MVCC store.</param>
     /// <param name="wakesWatchesInline">
-    /// Whether watches go on inside <see cref="Apply"/> rather than on another thread: for simulations on one thread only, since a
-    /// watcher's code then holds up applying. Default false.
+    /// Whether watches continue inside <see cref="Apply"/> instead of on another thread. Use it only in single-threaded simulations, because the code
+    /// of a watcher then blocks applying. Default false.
     /// </param>
     /// <exception cref="StorageException">The store cannot be opened; see <see cref="MvccStore.Open"/>.</exception>
     public KeyValueStateMachine(IStorageDirectory directory, MvccOptions options, bool wakesWatchesInline = false)
@@ -61,9 +61,7 @@ public sealed class KeyValueStateMachine : ISnapshotMachine, IAttestedMachine, I
         Waiting = wakesWatchesInline ? TaskCreationOptions.None : TaskCreationOptions.RunContinuationsAsynchronously;
     }
 
-    /// <summary>
-    /// The state. Readers may read it at any time; only the machine writes it. State from another member puts another store in its place.
-    /// </summary>
+    /// <summary>The MVCC store. You can read it at any time, but must not write it. The instance is replaced when a snapshot is installed.</summary>
     public MvccStore Store => _store!;
 
     /// <summary>Where the store is.</summary>
@@ -79,7 +77,9 @@ public sealed class KeyValueStateMachine : ISnapshotMachine, IAttestedMachine, I
     public LogPosition Durable => Position(Store.Durable);
 
     /// <inheritdoc/>
-    /// <remarks>Also after many commands that changed little, such as transactions whose conditions failed: the log holds them until then.</remarks>
+    /// <remarks>
+    /// It is also true after many commands that changed little, such as failed transactions, because the log keeps them until a checkpoint.
+    /// </remarks>
     public bool CheckpointDue => Store.CheckpointDue || Volatile.Read(ref _commandBytes) / 2 >= _options.CheckpointBytes;
 
     /// <inheritdoc/>
@@ -89,7 +89,7 @@ public sealed class KeyValueStateMachine : ISnapshotMachine, IAttestedMachine, I
     public bool OpensBesideApply => true;
 
     /// <inheritdoc/>
-    /// <remarks>No: keys and values are copied into pages, and answers are encoded into memory of their own.</remarks>
+    /// <remarks>Always false: keys and values are copied into pages, and results have their own memory.</remarks>
     public bool KeepsCommands => false;
 
     /// <summary>Whether the store is so small that reading a key seldom waits for the disk.</summary>
@@ -132,11 +132,9 @@ public sealed class KeyValueStateMachine : ISnapshotMachine, IAttestedMachine, I
     /// <summary>How whoever waits for the machine is to go on: inside the call that wakes it only in simulations on one thread.</summary>
     internal TaskCreationOptions Waiting { get; }
 
-    /// <summary>
-    /// Opens the machine with the options of a whole member, for a node that is started by itself (<see cref="KeyValueStore.Over"/>).
-    /// </summary>
-    /// <param name="directory">Where the store is; the machine closes it when it is disposed of.</param>
-    /// <param name="options">Of these the sizes of the cache and of checkpoints count.</param>
+    /// <summary>Opens the state machine with a store's options, for a node that you start yourself (<see cref="KeyValueStore.Over"/>).</summary>
+    /// <param name="directory">The store's directory. Disposing the state machine closes it.</param>
+    /// <param name="options">The store's options. Only the cache and checkpoint sizes are used.</param>
     /// <exception cref="StorageException">The store cannot be opened.</exception>
     public static KeyValueStateMachine Open(IStorageDirectory directory, KeyValueStoreOptions options) => new(directory, StoreOptions(options));
 
@@ -233,7 +231,7 @@ public sealed class KeyValueStateMachine : ISnapshotMachine, IAttestedMachine, I
     }
 
     /// <inheritdoc/>
-    /// <remarks>It is the store as of the last checkpoint, read beside writes and later checkpoints.</remarks>
+    /// <remarks>The snapshot is the store as of the last checkpoint. Writes and later checkpoints continue while it is read.</remarks>
     public IMachineSnapshot OpenSnapshot()
     {
         lock (_replacing)
@@ -342,7 +340,7 @@ public sealed class KeyValueStateMachine : ISnapshotMachine, IAttestedMachine, I
     private void GoOn()
     {
         if (IsGivenUp?.Invoke() == true)
-            throw new OperationCanceledException("The store is closed before everything was applied.");
+            throw new OperationCanceledException("The store was closed before all commands were applied.");
     }
 
     private static LogPosition Position(StorePosition position) => new(new Term(position.Term), new LogIndex(position.Index));

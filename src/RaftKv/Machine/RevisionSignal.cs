@@ -40,7 +40,7 @@ internal sealed class RevisionSignal(bool continuesInline = false)
 
     /// <param name="revision">The revision.</param>
     /// <param name="restarts">What <see cref="Restarts"/> was when the revision was chosen.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     /// <inheritdoc cref="ReachAsync(long, CancellationToken)"/>
     public async Task<Exception?> ReachAsync(long revision, long restarts, CancellationToken cancellationToken)
     {

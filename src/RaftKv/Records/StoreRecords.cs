@@ -7,12 +7,12 @@ using RaftKv.Storage.Mvcc;
 namespace RaftKv.Records;
 
 /// <summary>
-/// Small named values beside the keys, replicated as they are, but without revisions, history or watches: what a layer above the store keeps for
-/// itself, such as its users, roles, alarms and schedules. They travel with state and backups.
+/// Small named values outside the key space, for libraries that build on the store. The etcd server keeps its users and roles in them. Records are
+/// replicated and backed up, but have no revisions, history or watches.
 /// </summary>
 public sealed class StoreRecords
 {
-    /// <summary>The longest name, in bytes of UTF-8.</summary>
+    /// <summary>The maximum length of a name, in bytes of UTF-8.</summary>
     public const int NameBytesMax = 120;
 
     private const int PageRecords = 1024;
@@ -22,14 +22,14 @@ public sealed class StoreRecords
 
     internal StoreRecords(StoreReader reader, StoreProposer proposer) => (_reader, _proposer) = (reader, proposer);
 
-    /// <summary>Rises whenever a record may have changed on this member. It starts anew when the store is opened.</summary>
-    /// <remarks>To keep a copy of a record, note this number before reading it. The copy is current for as long as the number stays.</remarks>
+    /// <summary>A number that increases whenever a record may have changed on this member. It restarts when the store is opened.</summary>
+    /// <remarks>To cache a record, read this number first, and then the record. The cached record is current until the number changes.</remarks>
     public long Generation => _reader.RecordGeneration;
 
-    /// <summary>Reads a record; null when there is none.</summary>
-    /// <param name="name">Its name.</param>
-    /// <param name="serializable">Whether this member answers from what it has, possibly stale; default false. See <see cref="ReadOptions"/>.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <summary>Reads a record. Returns null if the record does not exist.</summary>
+    /// <param name="name">The record's name.</param>
+    /// <param name="serializable">Whether to read the local copy, which may be stale. Default false. See <see cref="ReadOptions"/>.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     public async ValueTask<StoreRecord?> GetAsync(string name, bool serializable = false, CancellationToken cancellationToken = default)
     {
         byte[] blob = BlobNames.Record(NameOf(name));
@@ -37,10 +37,10 @@ public sealed class StoreRecords
         return _reader.Read(snapshot => snapshot.GetBlob(blob)) is { } found ? StoredRecords.Read(name, found) : null;
     }
 
-    /// <summary>Reads all records whose names begin with a text, in the order of their names' bytes.</summary>
-    /// <param name="prefix">The text; default empty, for all.</param>
-    /// <param name="serializable">Whether this member answers from what it has, possibly stale; default false.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <summary>Reads all records whose names have a prefix, sorted by the bytes of their names.</summary>
+    /// <param name="prefix">The prefix. Default empty, for all records.</param>
+    /// <param name="serializable">Whether to read the local copy, which may be stale. Default false. See <see cref="ReadOptions"/>.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     public async ValueTask<IReadOnlyList<StoreRecord>> ListAsync(
         string prefix = "", bool serializable = false, CancellationToken cancellationToken = default)
     {
@@ -49,12 +49,14 @@ public sealed class StoreRecords
         return _reader.Read(snapshot => List(snapshot, blobs));
     }
 
-    /// <summary>Changes records, all at once or none.</summary>
-    /// <param name="changes">At least one; each names another record.</param>
-    /// <param name="cancellationToken">Ends the wait; the change may still happen.</param>
-    /// <returns>The version that those records have now; null when one of them had another than was asked for, and nothing was changed.</returns>
-    /// <exception cref="InvalidRequestException">A name is empty, too long or there twice, or the change is too large; nothing was sent.</exception>
-    /// <exception cref="RaftKvException">It failed; <see cref="RaftKvException.Outcome"/> says whether it happened.</exception>
+    /// <summary>Changes several records atomically.</summary>
+    /// <param name="changes">One or more changes, each for a different record.</param>
+    /// <param name="cancellationToken">Cancels the wait. The change may still happen.</param>
+    /// <returns>The new version of the records. Null if a record did not have the required version, in which case nothing was changed.</returns>
+    /// <exception cref="InvalidRequestException">
+    /// A name is empty, too long or duplicated, or the change is too large. Nothing was changed.
+    /// </exception>
+    /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the change was applied.</exception>
     public async ValueTask<long?> ChangeAsync(IReadOnlyList<RecordChange> changes, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(changes);
@@ -63,7 +65,7 @@ public sealed class StoreRecords
         {
             NameOf(change.Name);
             if (!names.Add(change.Name))
-                throw new InvalidRequestException(RequestError.DuplicateKey, $"The record '{change.Name}' is to be changed twice at once.");
+                throw new InvalidRequestException(RequestError.DuplicateKey, $"The record '{change.Name}' appears twice in one change.");
         }
         StoreResult result = await _proposer.AskAsync(new ChangeRecordsCommand(changes), cancellationToken).InPlace();
         return result.Status == StoreStatus.RecordChanged ? null : StoreProposer.Accept(result).Number;

@@ -18,7 +18,7 @@ public sealed class CompactedException(long requestedRevision, long compactedRev
     /// <summary>For a watch that cannot be given a revision. What its consumer does about a compaction helps here too.</summary>
     internal static CompactedException TooLarge(long revision, long bytesMax) => new(revision, revision + 1)
     {
-        Reason = $"The changes of revision {revision} take more than the {bytesMax} bytes that MemoryBudgetBytes leaves for them: "
-            + "read the range again, and watch from its revision.",
+        Reason = $"The changes of revision {revision} exceed the {bytesMax} bytes that MemoryBudgetBytes allows for them. "
+            + "Read the range again, and watch from its revision.",
     };
 }

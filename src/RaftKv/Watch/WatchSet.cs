@@ -5,12 +5,12 @@ using RaftKv.Transactions;
 namespace RaftKv.Watch;
 
 /// <summary>
-/// Watches that one consumer follows together, thousands of them with one task. He takes their changes at his own pace: nothing is queued for him,
-/// so that a slow one costs no memory and misses nothing.
+/// A set of watches that one task can follow, even if there are thousands. Changes are not queued, so a slow consumer uses no additional memory and
+/// misses nothing.
 /// </summary>
 /// <remarks>
-/// <see cref="WaitAsync"/> and <see cref="TryRead"/> are for one caller at a time; everything else may be called from any thread. Each watch
-/// behaves as one by <see cref="KeyValueStore.WatchAsync"/> does.
+/// Call <see cref="WaitAsync"/> and <see cref="TryRead"/> from one task at a time. The other methods are thread-safe. Each watch behaves like
+/// <see cref="KeyValueStore.WatchAsync"/>.
 /// </remarks>
 public sealed class WatchSet : IDisposable
 {
@@ -34,11 +34,11 @@ public sealed class WatchSet : IDisposable
     }
 
     /// <summary>Adds a watch.</summary>
-    /// <param name="id">A number that no other watch of the set has.</param>
+    /// <param name="id">An ID for the watch, unique within the set.</param>
     /// <param name="range">The keys.</param>
-    /// <param name="options">From where and what; default null: whatever comes after this call.</param>
-    /// <exception cref="ArgumentException">There is a watch with that number.</exception>
-    /// <exception cref="InvalidRequestException">The range or the options cannot be.</exception>
+    /// <param name="options">The start revision and the filters. Default null, for all changes after this call.</param>
+    /// <exception cref="ArgumentException">The set already has a watch with this ID.</exception>
+    /// <exception cref="InvalidRequestException">The range or the options are invalid.</exception>
     public void Add(long id, KeyRange range, WatchOptions? options = null)
     {
         _rules.CheckRange(range);
@@ -49,14 +49,14 @@ public sealed class WatchSet : IDisposable
         {
             ObjectDisposedException.ThrowIf(_isDisposed, this);
             if (!_watches.TryAdd(id, watcher))
-                throw new ArgumentException($"The set has a watch {id} already.", nameof(id));
+                throw new ArgumentException($"The set already has a watch with the ID {id}.", nameof(id));
             _hub.Join(watcher);
         }
         GoOn(watcher);
     }
 
-    /// <summary>Ends a watch: nothing is read for it any more.</summary>
-    /// <returns>Whether there was one with that number.</returns>
+    /// <summary>Removes a watch.</summary>
+    /// <returns>Whether the watch existed.</returns>
     public bool Remove(long id)
     {
         lock (_lock)
@@ -69,7 +69,7 @@ public sealed class WatchSet : IDisposable
     }
 
     /// <summary>Completes when there may be something to read.</summary>
-    /// <param name="cancellationToken">Ends the wait with <see cref="OperationCanceledException"/>.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     public Task WaitAsync(CancellationToken cancellationToken = default)
     {
         lock (_lock)
@@ -81,11 +81,11 @@ public sealed class WatchSet : IDisposable
         }
     }
 
-    /// <summary>Reads what there is for one of the watches; they take turns.</summary>
-    /// <param name="news">What there is.</param>
-    /// <returns>Whether there was something.</returns>
+    /// <summary>Reads the next changes of one watch. The watches are served in round-robin order.</summary>
+    /// <param name="news">The changes, and the watch that they belong to.</param>
+    /// <returns>Whether there was anything to read.</returns>
     /// <exception cref="ObjectDisposedException">The store was closed.</exception>
-    /// <exception cref="RaftKvException">The member cannot go on.</exception>
+    /// <exception cref="RaftKvException">The member has stopped with a fault.</exception>
     public bool TryRead([NotNullWhen(true)] out WatchNews? news)
     {
         news = null;
@@ -94,20 +94,20 @@ public sealed class WatchSet : IDisposable
         return news is not null;
     }
 
-    /// <summary>Gives back changes that the consumer has no room for now, so that he need not hold them. They are read again later.</summary>
-    /// <param name="news">What <see cref="TryRead"/> gave last.</param>
-    /// <exception cref="ArgumentException">It has no changes of a watch of this set.</exception>
+    /// <summary>Returns changes that the consumer cannot process yet. A later <see cref="TryRead"/> reads them again.</summary>
+    /// <param name="news">The last result of <see cref="TryRead"/>.</param>
+    /// <exception cref="ArgumentException"><paramref name="news"/> has no changes, or does not belong to a watch in this set.</exception>
     public void PutBack(WatchNews news)
     {
         ArgumentNullException.ThrowIfNull(news);
         if (news.Source is not ({ } watcher, long from) || watcher.Set != this)
-            throw new ArgumentException("These are no changes of a watch of this set.", nameof(news));
+            throw new ArgumentException("The argument does not contain changes of a watch in this set.", nameof(news));
         if (_hub.Rewind(watcher, from))
             Wake(watcher);
     }
 
-    /// <summary>Tells how far the watches are, if none of them lacks anything that there is.</summary>
-    /// <param name="revision">Everything up to there has been read; 0 while something has not.</param>
+    /// <summary>Gets the revision that all watches have reached, if all of them are up to date.</summary>
+    /// <param name="revision">The revision up to which all changes have been read, or 0 if some are unread.</param>
     /// <returns>Whether everything has been read.</returns>
     public bool TryGetProgress(out long revision)
     {
@@ -116,7 +116,7 @@ public sealed class WatchSet : IDisposable
         return revision > 0;
     }
 
-    /// <summary>Ends all watches.</summary>
+    /// <summary>Removes all watches.</summary>
     public void Dispose()
     {
         _hub.Close(this);

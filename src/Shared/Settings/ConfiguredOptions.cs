@@ -95,7 +95,7 @@ internal sealed class ConfiguredOptions
     public void Refuse(IConfigurationSection? section)
     {
         if (section.Exists())
-            _mistakes[section!.Path] = $"{section.Path} cannot be set by configuration: it is an object, which the program sets.";
+            _mistakes[section!.Path] = $"{section.Path} cannot be set by configuration. It is an object, so set it in code.";
     }
 
     private static bool TryNumber(string text, out NodeId id)

@@ -52,8 +52,8 @@ public sealed class TlsTests : IAsyncDisposable
 
     [Theory]
     [InlineData("untrusted", "its certificate does not lead to a trusted root")]
-    [InlineData("expired", "its certificate, or one that it leads to, is not valid now")]
-    [InlineData("early", "its certificate, or one that it leads to, is not valid now")]
+    [InlineData("expired", "its certificate, or one in its chain, is not valid now")]
+    [InlineData("early", "its certificate, or one in its chain, is not valid now")]
     [InlineData("cluster", "its certificate names raftkv://other/1, not raftkv://orders/1")]
     [InlineData("member", "its certificate names raftkv://orders/3, not raftkv://orders/1")]
     public async Task A_wrong_certificate_is_refused_with_one_line_while_others_go_on(string what, string reason)
@@ -121,7 +121,7 @@ public sealed class TlsTests : IAsyncDisposable
             // Refused, as it should be; the log says why.
         }
         await Until.True(() => two.Log.Lines(RefusedEvent).Length > 0, "the refusal is logged");
-        Assert.EndsWith(": it showed no certificate", Assert.Single(two.Log.Lines(RefusedEvent)), StringComparison.Ordinal);
+        Assert.EndsWith(": it presented no certificate", Assert.Single(two.Log.Lines(RefusedEvent)), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -144,9 +144,9 @@ public sealed class TlsTests : IAsyncDisposable
     [InlineData("its sibling's", "its certificate does not lead to a trusted root")]
     [InlineData("its namesake's", "its certificate does not lead to a trusted root")]
     [InlineData("its namesake's, with the chain", "its certificate does not lead to a trusted root")]
-    [InlineData("a leaf's", "its certificate is not good: InvalidBasicConstraints")]
-    [InlineData("expired", "its certificate, or one that it leads to, is not valid now")]
-    [InlineData("for servers", "its certificate is not good: NotValidForUsage")]
+    [InlineData("a leaf's", "its certificate is invalid: InvalidBasicConstraints")]
+    [InlineData("expired", "its certificate, or one in its chain, is not valid now")]
+    [InlineData("for servers", "its certificate is invalid: NotValidForUsage")]
     public async Task An_intermediate_authority_is_trusted_for_what_it_has_signed_and_no_more(string shown, string reason)
     {
         CertificateChain root = new("root", isAuthority: true);
@@ -184,7 +184,7 @@ public sealed class TlsTests : IAsyncDisposable
         string path = new CertificateChain("one", key: edwards).Write(Path.Combine(directory.Path, "peer"));
         RaftKvException refused = Assert.Throws<RaftKvException>(() => new PemCertificateSource($"{path}.crt", $"{path}.key", $"{path}.crt"));
         Assert.EndsWith(
-            $"{path}.crt has an Ed25519 key, with which .NET cannot secure connections; issue it anew with an ECDSA or RSA key", refused.Message,
+            $"{path}.crt has an Ed25519 key, which .NET does not support for TLS; reissue the certificate with an ECDSA or RSA key", refused.Message,
             StringComparison.Ordinal);
     }
 

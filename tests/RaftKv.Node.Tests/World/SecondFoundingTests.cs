@@ -82,7 +82,7 @@ public sealed class SecondFoundingTests
             found.Add(Assert.Throws<SimulationException>(() => cluster.Run(30_000_000)).Message);
         }
         // In the other runs two leaders of one term show it first.
-        Assert.Contains(found, message => message.Contains("founds a second cluster", StringComparison.Ordinal));
+        Assert.Contains(found, message => message.Contains("bootstraps a second cluster", StringComparison.Ordinal));
     }
 
     private static SimulatedCluster WithSurvivorAlone()

@@ -25,11 +25,11 @@ public sealed class LogStoreConformanceTests
     [InlineData(Flaw.CommitsEachCall, "What_was_not_flushed_is_gone_after_a_power_cut", "only together")]
     [InlineData(Flaw.CommitsHardStateApart, "A_power_cut_within_a_flush_leaves_all_of_it_or_nothing", "some of its changes but not all")]
     [InlineData(Flaw.CommitsWhenDisposed, "Disposing_keeps_what_was_flushed_and_drops_the_rest", "disposed of")]
-    [InlineData(Flaw.IgnoresTruncate, "Truncated_entries_are_replaced", "entry 20 of group 0 is another")]
+    [InlineData(Flaw.IgnoresTruncate, "Truncated_entries_are_replaced", "entry 20 of group 0 is different")]
     [InlineData(Flaw.ReleasesOneTooMany, "A_log_goes_on_after_what_was_released_also_beyond_its_end", "entry 2 of group 0")]
     [InlineData(Flaw.MixesGroups, "Groups_are_kept_apart", "group 0")]
     [InlineData(Flaw.ReadsBeyondTheRange, "Any_range_is_read_and_a_reader_may_stop_early", "more than these")]
-    [InlineData(Flaw.SharesItsArrays, "Entries_of_all_sizes_are_read_as_they_were_appended", "is another")]
+    [InlineData(Flaw.SharesItsArrays, "Entries_of_all_sizes_are_read_as_they_were_appended", "is different")]
     [InlineData(Flaw.BelongsToOneThread, "Calls_may_come_from_one_thread_after_another", "another thread")]
     public void A_flaw_is_found_and_named(Flaw flaw, string name, string words) =>
         Assert.Contains(words, Fault(name, Simulated(flaw)), StringComparison.Ordinal);

@@ -68,7 +68,7 @@ internal sealed class ConfigFile
                 if (document is Scalar only && IsNull(only))
                     continue;
                 foreach (string key in settings is not null && document is Dictionary<string, object> later ? [.. later.Keys] : Array.Empty<string>())
-                    _values.PassedOver.Add((key, "only the file's first document counts"));
+                    _values.PassedOver.Add((key, "only the file's first document is used"));
                 settings ??= document as Dictionary<string, object>
                     ?? throw new SettingsException($"{_path} holds no settings; write them as name: value");
             }
@@ -128,7 +128,7 @@ internal sealed class ConfigFile
         {
             Mark at = parser.Current!.Start;
             string key = (Parse(parser, depth) as Scalar)?.Value.Trim().ToLowerInvariant()
-                ?? throw new YamlException(at, at, "a key is no text; is a template's {{ }} left there?");
+                ?? throw new YamlException(at, at, "a key is not text; does the file contain an unexpanded {{ }} template?");
             object value = Parse(parser, depth);
             if (IsSecurity(key) && settings.GetValueOrDefault(key) is Dictionary<string, object> && !inherited.Remove(key))
                 throw new YamlException(at, at, $"{key} appears twice, and the first one would be ignored; merge them");
@@ -185,7 +185,7 @@ internal sealed class ConfigFile
         {
             if (FlagTable.WithoutEffect.Contains(flag))
                 return;
-            throw new SettingsException($"{_path}: {name} takes a value, not settings of its own; put the value in quotes");
+            throw new SettingsException($"{_path}: {name} takes a value, not nested settings; put the value in quotes");
         }
         // Joined with commas, such an entry would allow more names than the file lists, or all of them.
         if (name.Contains("allowed-", StringComparison.Ordinal) && value is List<object>

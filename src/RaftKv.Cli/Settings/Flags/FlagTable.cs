@@ -94,7 +94,7 @@ internal static class FlagTable
         new("metrics", FlagKind.Choice, "basic", "basic, or extensive with the duration of calls", "basic", "extensive"),
         new("log-level", FlagKind.Text, "info", "debug, info, warn, error, panic or fatal"),
         new("log-outputs", FlagKind.Text, "default", "stderr, stdout or files, separated by commas"),
-        new("log-format", FlagKind.Text, "json", "json, or console for people"),
+        new("log-format", FlagKind.Text, "json", "json, or console for human-readable lines"),
         new("enable-log-rotation", FlagKind.Switch, "false", "start a new file when the one in --log-outputs is full"),
         new("log-rotation-config-json", FlagKind.Text, "{}", "maxsize (100 MiB), maxage (days), maxbackups, localtime and compress"),
         new("enable-grpc-gateway", FlagKind.Switch, "true", "serve the API as JSON too"),
@@ -105,15 +105,15 @@ internal static class FlagTable
     ];
 
     private static IEnumerable<Flag> Tracing() => Experimental(
-        new("enable-distributed-tracing", FlagKind.Switch, "false", "send traces of calls to a collector of OpenTelemetry"),
-        new("distributed-tracing-address", FlagKind.Text, "localhost:4317", "where the collector takes OTLP over gRPC"),
+        new("enable-distributed-tracing", FlagKind.Switch, "false", "send traces of calls to an OpenTelemetry collector"),
+        new("distributed-tracing-address", FlagKind.Text, "localhost:4317", "the collector's OTLP gRPC address"),
         new("distributed-tracing-service-name", FlagKind.Text, "etcd", "the service's name in traces"),
         new("distributed-tracing-instance-id", FlagKind.Text, "", "this member's name in traces"),
         new("distributed-tracing-sampling-rate", FlagKind.Number, "0", "calls per million to trace, besides those that clients trace"));
 
     private static IEnumerable<Flag> Own() =>
     [
-        new("enable-console", FlagKind.Switch, "false", "show the cluster in browsers, at /console on the clients' port"),
+        new("enable-console", FlagKind.Switch, "false", "serve the web console at /console on the client port"),
         new("stated-version", FlagKind.Text, Etcd.EtcdApiOptions.EtcdVersion, "the etcd version to report to clients, such as 3.7.1"),
         new("backup-folder", FlagKind.Text, "", "where the leader saves backups; all members should share it"),
         new("backup-interval", FlagKind.Duration, $"{new BackupOptions().Interval.TotalSeconds}s", "how often changes are saved"),
@@ -127,9 +127,9 @@ internal static class FlagTable
 
     private static IEnumerable<Flag> ForStorage()
     {
-        const string Log = "checkpoints are written, and the log is released, by bytes";
-        const string Database = "the store is not etcd's database: it has no memory map and no batches to set";
-        const string Space = "history is removed and space is given back in small steps while the store runs";
+        const string Log = "checkpoints and log truncation are triggered by size";
+        const string Database = "the store has no memory map or batch settings";
+        const string Space = "compaction and space reclamation run incrementally, in the background";
         const string Compared = "members always compare their states";
         return
         [
@@ -152,18 +152,18 @@ internal static class FlagTable
     private static IEnumerable<Flag> ForProtocols()
     {
         const string Second = "there is no v2 API";
-        const string Discovering = "it is a detail of discovery, which is not offered";
+        const string Discovering = "discovery is not supported";
         return
         [
             .. Of(FlagKind.Switch, "it is always on", "pre-vote", "socket-reuse-address", "experimental-enable-lease-checkpoint",
                 "experimental-enable-lease-checkpoint-persist"),
-            .. Of(FlagKind.Switch, "a sole member leads at once, and others wait for a leader", "initial-election-tick-advance"),
+            .. Of(FlagKind.Switch, "a single member becomes the leader immediately, and others wait for a leader", "initial-election-tick-advance"),
             .. Of(FlagKind.Duration, "clients may ping as often as they like", "grpc-keepalive-min-time"),
-            .. Of(FlagKind.Duration, "connections between members notice silence by themselves", "raft-read-timeout", "raft-write-timeout"),
+            .. Of(FlagKind.Duration, "connections between members detect failures automatically", "raft-read-timeout", "raft-write-timeout"),
             .. Experimental([.. Of(FlagKind.Duration, "there are no downgrades", "downgrade-check-time")]),
-            .. Of(FlagKind.Switch, "it is about the runtime of Go", "enable-pprof"),
+            .. Of(FlagKind.Switch, "it configures the Go runtime", "enable-pprof"),
             .. Of(FlagKind.Text, "there is one logger", "logger"),
-            .. Of(FlagKind.Text, "the gates switch parts of etcd", "feature-gates"),
+            .. Of(FlagKind.Text, "feature gates apply only to etcd", "feature-gates"),
             .. Of(FlagKind.Text, "the JSON gateway opens no connection", "client-cert-file", "client-key-file"),
             .. Of(FlagKind.Switch, Second, "enable-v2"),
             .. Of(FlagKind.Text, Second, "v2-deprecation", "experimental-enable-v2v3"),
@@ -174,7 +174,7 @@ internal static class FlagTable
             .. Of(FlagKind.Duration, Discovering, "discovery-dial-timeout", "discovery-request-timeout", "discovery-keepalive-time",
                 "discovery-keepalive-timeout"),
             .. Of(FlagKind.Switch, Discovering, "discovery-insecure-transport", "discovery-insecure-skip-tls-verify"),
-            .. Of(FlagKind.Ignored, "etcd passes over it too", "cluster-active-size", "cluster-remove-delay", "cluster-sync-interval", "config",
+            .. Of(FlagKind.Ignored, "etcd ignores it too", "cluster-active-size", "cluster-remove-delay", "cluster-sync-interval", "config",
                 "force", "max-result-buffer", "max-retry-attempts", "peer-heartbeat-interval", "peer-election-timeout", "retry-interval",
                 "snapshot", "v", "vv"),
         ];

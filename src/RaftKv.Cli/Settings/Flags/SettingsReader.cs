@@ -24,9 +24,9 @@ internal static class SettingsReader
         foreach (string name in FlagTable.All.Keys.Where(name => name != "config-file"))
         {
             if (name == FlagTable.All[name].Name && values.IsSet(name))
-                filed.PassedOver.Add(($"--{name}", "the configuration file alone counts"));
+                filed.PassedOver.Add(($"--{name}", "only the configuration file is used"));
             if (Variable(environment, Flag.Variable(name)).Length > 0)
-                filed.PassedOver.Add((Flag.Variable(name), "the configuration file alone counts"));
+                filed.PassedOver.Add((Flag.Variable(name), "only the configuration file is used"));
         }
         return filed;
     }

@@ -26,7 +26,7 @@ internal sealed record TlsAlgorithms(SslProtocols Protocols, CipherSuitesPolicy?
         if (min == SslProtocols.Tls13)
             throw new SettingsException("cipher suites cannot be configured when only TLS1.3 is enabled");
         if (OperatingSystem.IsWindows())
-            throw new SettingsException("--cipher-suites is not offered on Windows; set them for the whole system");
+            throw new SettingsException("--cipher-suites is not supported on Windows; configure cipher suites for the whole system");
         return new TlsAlgorithms(protocols, new CipherSuitesPolicy(suites.Union(OfTls13)));
     }
 

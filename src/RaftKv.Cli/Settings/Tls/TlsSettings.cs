@@ -28,7 +28,7 @@ internal sealed class TlsSettings
         Check(Client, ClientRestrictions);
         Check(Peer, PeerRestrictions);
         if (Files(Peer) is not null && values.Path("peer-trusted-ca-file") is null)
-            throw new SettingsException("--peer-trusted-ca-file is missing: members know each other by the root of their certificates");
+            throw new SettingsException("--peer-trusted-ca-file is missing: members need it to verify each other's certificates");
         if (values.Path("peer-client-cert-file") is null != values.Path("peer-client-key-file") is null)
             throw new SettingsException("--peer-client-cert-file and --peer-client-key-file must both be present or both absent");
     }
@@ -87,7 +87,7 @@ internal sealed class TlsSettings
             throw new SettingsException($"cannot listen on TLS for {new Uri(first).Authority}: KeyFile and CertFile are not presented");
         // Or everybody would be let in by a server that was told to check.
         if (Roots(side) is null && needRoots.FirstOrDefault(IsAskedFor) is { } flag)
-            throw new SettingsException($"--{flag} needs --{side}trusted-ca-file: name the roots that certificates must lead to");
+            throw new SettingsException($"--{flag} needs --{side}trusted-ca-file, with the CA certificates to verify against");
     }
 
     private IEnumerable<(string, string)> UnenforcedAt(string listeners, string[] restrictions) =>

@@ -4,12 +4,12 @@ using RaftKv.Storage.Trees;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>
-/// The file as of one checkpoint, readable in any pieces, in any order, again and again: an interrupted copy goes on where it ended.
-/// While it is open, the pages of that checkpoint are not used again, so that the file may grow.
+/// A copy of the store's file at one checkpoint. You can read its parts repeatedly and in any order, so an interrupted transfer can resume. While it
+/// is open, the checkpoint's pages are not reused, so the file may grow.
 /// </summary>
 /// <remarks>
-/// The copy is a complete store, its damage detectable page by page; <see cref="StoreRestore"/> examines it before it takes effect.
-/// Free pages are copied as they are, and as zeros where the file no longer has them.
+/// The copy is a complete store with page checksums, which <see cref="StoreRestore"/> verifies before it installs the copy. Free pages are copied
+/// unchanged, or as zeros if the file has been truncated.
 /// </remarks>
 public sealed class StoreBackup : IDisposable
 {
@@ -32,19 +32,19 @@ public sealed class StoreBackup : IDisposable
         Revision = meta.Marks[MvccMark.Revision] + 1;
     }
 
-    /// <summary>Bytes of the copy.</summary>
+    /// <summary>The size of the copy, in bytes.</summary>
     public long Length { get; }
 
-    /// <summary>The place in the log that the copy includes.</summary>
+    /// <summary>The log position that the copy includes.</summary>
     public StorePosition Position { get; }
 
     /// <summary>The newest revision in the copy.</summary>
     public long Revision { get; }
 
-    /// <summary>Reads a piece.</summary>
-    /// <param name="offset">Where it begins, in bytes from the start of the copy.</param>
-    /// <param name="destination">Receives it; it must end inside the copy.</param>
-    /// <exception cref="StorageIoException">The device failed to read; the same piece may be tried again.</exception>
+    /// <summary>Reads a part of the copy.</summary>
+    /// <param name="offset">The offset in the copy, in bytes.</param>
+    /// <param name="destination">The buffer to fill. It must not extend past the end of the copy.</param>
+    /// <exception cref="StorageIoException">The device failed to read. You can retry.</exception>
     public void Read(long offset, Span<byte> destination)
     {
         ObjectDisposedException.ThrowIf(_ended, this);
@@ -64,8 +64,8 @@ public sealed class StoreBackup : IDisposable
     /// <summary>
     /// Verifies the pages of this checkpoint in the file. <see cref="MvccStore.Check"/> skips those that were replaced since.
     /// </summary>
-    /// <param name="progress">Called now and then; null for none.</param>
-    /// <returns>A sentence for each defect that was found.</returns>
+    /// <param name="progress">Called periodically. May be null.</param>
+    /// <returns>One message for each defect.</returns>
     public IReadOnlyList<string> FindDefects(Action? progress)
     {
         ObjectDisposedException.ThrowIf(_ended, this);

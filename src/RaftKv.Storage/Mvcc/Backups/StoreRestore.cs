@@ -4,8 +4,8 @@ using RaftKv.Storage.Trees;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>
-/// Receives the pieces of a <see cref="StoreBackup"/>, in any order, and puts the copy in the place of the directory's store once all of
-/// it was examined. Until then, and after a crash before then, the old store is what it was.
+/// Receives the parts of a <see cref="StoreBackup"/> in any order, verifies the copy, and then replaces the directory's store with it. Until then,
+/// the old store is unchanged, even after a crash.
 /// </summary>
 /// <remarks>The store of the directory must not be open when <see cref="Complete"/> is called.</remarks>
 public sealed class StoreRestore : IDisposable
@@ -22,10 +22,10 @@ public sealed class StoreRestore : IDisposable
         _file = file;
     }
 
-    /// <summary>Begins a restore in a directory, or goes on with one that was interrupted.</summary>
-    /// <param name="directory">Where the store is to be.</param>
-    /// <param name="length">Bytes of the copy.</param>
-    /// <param name="resume">Keep the pieces that an interrupted restore of the same backup left; else begin afresh.</param>
+    /// <summary>Begins a restore in a directory, or resumes an interrupted one.</summary>
+    /// <param name="directory">The store's directory.</param>
+    /// <param name="length">The size of the copy, in bytes.</param>
+    /// <param name="resume">Whether to keep the parts from an interrupted restore of the same backup.</param>
     public static StoreRestore Begin(IStorageDirectory directory, long length, bool resume = false)
     {
         ArgumentNullException.ThrowIfNull(directory);
@@ -45,13 +45,13 @@ public sealed class StoreRestore : IDisposable
         }
     }
 
-    /// <summary>Writes a piece. Durable pieces are those before the last <see cref="Flush"/>.</summary>
+    /// <summary>Writes a part of the copy. It is durable after the next <see cref="Flush"/>.</summary>
     public void Write(long offset, ReadOnlySpan<byte> piece) => File().Write(offset, piece);
 
-    /// <summary>Makes the pieces written so far durable, so that an interrupted restore can go on behind them.</summary>
+    /// <summary>Makes the parts written so far durable, so that an interrupted restore can resume after them.</summary>
     public void Flush() => File().Flush();
 
-    /// <summary>Makes the copy durable and examines it, which may take long; the old store may be open. No piece may follow.</summary>
+    /// <summary>Flushes and verifies the copy, which can take long. The old store may still be open. Do not write more parts afterward.</summary>
     /// <exception cref="StorageCorruptException">The copy is damaged or incomplete; the old store is untouched.</exception>
     public void Verify()
     {
@@ -68,7 +68,7 @@ public sealed class StoreRestore : IDisposable
         _isVerified = true;
     }
 
-    /// <summary>Examines the copy unless that was done, and puts it in place; durable on return.</summary>
+    /// <summary>Verifies the copy if necessary, and durably replaces the store with it.</summary>
     /// <exception cref="StorageCorruptException">The copy is damaged or incomplete; the old store is untouched.</exception>
     public void Complete()
     {
@@ -78,7 +78,7 @@ public sealed class StoreRestore : IDisposable
         _directory.Flush();
     }
 
-    /// <summary>Ends without putting the copy in place; what was flushed can be gone on with.</summary>
+    /// <summary>Ends the restore without replacing the store. A later restore can resume from the flushed parts.</summary>
     public void Dispose()
     {
         _file?.Dispose();

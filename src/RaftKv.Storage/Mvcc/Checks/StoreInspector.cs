@@ -4,13 +4,13 @@ using RaftKv.Storage.Trees;
 
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>Looks at a store that nobody has open, and changes nothing.</summary>
+/// <summary>Inspects a store that is not open, without changing it.</summary>
 public static class StoreInspector
 {
     private const long CacheBytes = 16L << 20;
 
-    /// <summary>What the last checkpoint says of itself. Reads the head of the file and the list of free pages only.</summary>
-    /// <param name="directory">Where <c>store.db</c> is; best locked by the caller meanwhile.</param>
+    /// <summary>Summarizes the last checkpoint. It reads only the file's header and the free list.</summary>
+    /// <param name="directory">The directory that contains <c>store.db</c>. Lock it during the call.</param>
     /// <exception cref="StorageCorruptException">No checkpoint is valid, or its list of free pages is damaged.</exception>
     /// <exception cref="ArgumentException">The directory holds no store.</exception>
     public static StoreInspection Inspect(IStorageDirectory directory)
@@ -25,11 +25,11 @@ public static class StoreInspector
     }
 
     /// <summary>
-    /// Examines every page in use: checksums, key order, and that every page is used once or free. <see cref="MvccStore.Check"/> does the
-    /// same beside normal work.
+    /// Verifies every page in use: checksums, key order, and that each page is either used once or free. For an open store, use
+    /// <see cref="MvccStore.Check"/>.
     /// </summary>
-    /// <param name="directory">Where <c>store.db</c> is; best locked by the caller meanwhile.</param>
-    /// <param name="progress">Called now and then, and at the end; null for none.</param>
+    /// <param name="directory">The directory that contains <c>store.db</c>. Lock it during the call.</param>
+    /// <param name="progress">Called periodically. May be null.</param>
     /// <exception cref="StorageCorruptException">No checkpoint is valid, or its list of free pages is damaged.</exception>
     /// <exception cref="ArgumentException">The directory holds no store.</exception>
     public static CheckReport Check(IStorageDirectory directory, Action<StoreProgress>? progress = null)

@@ -1,6 +1,6 @@
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>How far a tool has come with a store.</summary>
+/// <summary>The progress of a check or a salvage.</summary>
 /// <param name="Done">Pages examined, or entries copied.</param>
-/// <param name="Total">How many there are in all; a damaged store may have fewer.</param>
+/// <param name="Total">The total number. A damaged store may have fewer.</param>
 public readonly record struct StoreProgress(long Done, long Total);

@@ -5,32 +5,28 @@ using RaftKv.Storage.Trees;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>
-/// Copies what is readable of a damaged store into a new one, and says what was lost: for when there is neither a backup nor another
-/// member to copy from. Nothing is guessed: whatever does not have its checksum is left out.
+/// Copies the readable data of a damaged store into a new store, and reports what was lost. Use it only if you have neither a backup nor another
+/// member. Data that fails its checksum is omitted.
 /// </summary>
 /// <remarks>
-/// The newest checkpoint is copied whose meta is valid and the root of whose keys can be read; the one before it may be short of pages
-/// that were used again since. The revisions and the leases are made anew from the versions, so damage there loses nothing, and damage in
-/// the list of free pages neither. A copy with losses must not serve as a member of a cluster: the other members hold more.
-/// <para>
-/// Everything below a page that cannot be read is lost: the count beside its pointer says how many entries, and the separators around it between
-/// which keys. A damaged run loses only its entry. If a damaged page would tell whether a key's newest version waits, or has that version, the key
-/// is lost, because its leaf may hold an older one. If a leaf is lost, its keys with waiting versions are saved. If any version is lost, the copy
-/// is compacted at its newest revision, or a read could return an older version in place of the missing one.
-/// </para>
+/// It copies the latest checkpoint whose meta page and key root are readable. An older checkpoint may lack pages that have been reused. The revision
+/// and lease indexes and the free list are rebuilt, so damage to them loses nothing. Do not use a copy with losses as a member of the old cluster,
+/// because the other members have more data. <para> Everything under an unreadable page is lost, and the report gives the number of entries and their
+/// key range. A damaged large value loses only its own entry. A key is dropped if a damaged page might have held its latest version. If any version
+/// is lost, the copy is compacted at its latest revision, so that no read returns an older version instead. </para>
 /// </remarks>
 public static class StoreSalvage
 {
     private const string TemporaryName = MvccStore.FileName + ".salvage";
 
-    /// <summary>Copies a store that is not open; the damaged file is only read. The copy is durable on return, or not there.</summary>
-    /// <param name="damaged">Where the damaged <c>store.db</c> is.</param>
-    /// <param name="target">Where the copy is to be; a directory without a store.</param>
-    /// <param name="progress">Called now and then with the entries read, once more from the start when the history has to go; null for none.</param>
-    /// <exception cref="ArgumentException">The target holds a store already; nothing was done.</exception>
-    /// <exception cref="StorageCorruptException">
-    /// Neither of the two metas is valid, so that nothing in the file can be told from rubbish; or the new file is damaged too.
-    /// </exception>
+    /// <summary>Copies a store that is not open, without changing it. The copy is created atomically and durably.</summary>
+    /// <param name="damaged">The directory that contains the damaged <c>store.db</c>.</param>
+    /// <param name="target">The directory for the copy. It must not contain a store.</param>
+    /// <param name="progress">
+    /// Periodically receives the number of entries read. The count restarts if the history has to be dropped. May be null.
+    /// </param>
+    /// <exception cref="ArgumentException">The target already contains a store. Nothing was changed.</exception>
+    /// <exception cref="StorageCorruptException">Neither meta page is valid, so nothing can be salvaged. Or the new file is damaged too.</exception>
     public static StoreSalvageReport Copy(IStorageDirectory damaged, IStorageDirectory target, Action<StoreProgress>? progress = null)
     {
         ArgumentNullException.ThrowIfNull(damaged);

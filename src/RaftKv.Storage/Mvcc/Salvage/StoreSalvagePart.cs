@@ -1,11 +1,9 @@
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>What a piece of a store that could not be salvaged belonged to.</summary>
+/// <summary>The kind of data that could not be salvaged.</summary>
 public enum StoreSalvagePart
 {
-    /// <summary>
-    /// A checkpoint that could not be used: its meta, or the root of its keys. When it was the newest one, the copy is of the one before.
-    /// </summary>
+    /// <summary>A checkpoint whose meta page or key root is damaged. If it was the latest checkpoint, the previous one was copied.</summary>
     Checkpoint = 0,
 
     /// <summary>The newest versions of keys.</summary>
@@ -18,8 +16,7 @@ public enum StoreSalvagePart
     Blobs = 3,
 
     /// <summary>
-    /// Changes of a store from format 3 on, with the versions that they replaced. They lie in the order of revisions, so the keys of the loss are not
-    /// known.
+    /// Changes and the versions that they replaced, in a store of format 3 or later. They are sorted by revision, so the lost keys are unknown.
     /// </summary>
     Changes = 4,
 }

@@ -1,6 +1,6 @@
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>What <see cref="StoreSalvage"/> brought over, and what it did not.</summary>
+/// <summary>What <see cref="StoreSalvage"/> copied, and what was lost.</summary>
 public sealed class StoreSalvageReport
 {
     internal StoreSalvageReport(StorePosition position, long revision, long keys, bool keepsHistory, IReadOnlyList<StoreSalvageLoss> losses)
@@ -12,7 +12,7 @@ public sealed class StoreSalvageReport
         Losses = losses;
     }
 
-    /// <summary>The place in the log of the checkpoint that was copied.</summary>
+    /// <summary>The log position that the checkpoint includes.</summary>
     public StorePosition Position { get; }
 
     /// <summary>The newest revision of that checkpoint, and of the copy.</summary>
@@ -22,12 +22,12 @@ public sealed class StoreSalvageReport
     public long Keys { get; }
 
     /// <summary>
-    /// Whether older versions were brought over. They are when no version is lost; else the copy is compacted at <see cref="Revision"/>,
-    /// because beside a missing version an older one would be read as if it had still been there.
+    /// Whether the history was copied. If any version was lost, the copy is compacted at <see cref="Revision"/> instead, so that no read returns a
+    /// wrong version.
     /// </summary>
     public bool KeepsHistory { get; }
 
-    /// <summary>Every piece that could not be read; empty when the copy has all that the last checkpoint had.</summary>
+    /// <summary>Every part that could not be read. The list is empty if the copy is complete.</summary>
     public IReadOnlyList<StoreSalvageLoss> Losses { get; }
 
     /// <summary>Whether nothing is missing.</summary>

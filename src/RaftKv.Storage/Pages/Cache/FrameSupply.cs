@@ -13,7 +13,7 @@ internal sealed unsafe class FrameSupply : IDisposable
     private const int EvictionBatch = 64;
     private const int SpinsBeforeSleep = 256;
 
-    private const string InHand = "is in the hand of operations under way";
+    private const string InHand = "is in use by running operations";
 
     private static readonly TimeSpan WaitMax = TimeSpan.FromSeconds(30);
 
@@ -94,7 +94,7 @@ internal sealed unsafe class FrameSupply : IDisposable
     }
 
     private StorageBusyException NoMemory(string why)
-        => new($"{_fileName}: all of the {_frames.Bytes} bytes of memory for pages {why}; ask for less at once, or give the store more.");
+        => new($"{_fileName}: the whole page cache of {_frames.Bytes} bytes {why}; request less data at once, or raise CacheBytes.");
 
     // Unlinks frames ahead of need: what is unlinked now can be used once the accesses of this moment are over.
     private void MakeSpare()

@@ -358,10 +358,10 @@ internal readonly unsafe struct NodePage(byte* at)
         if (Number != number)
             return $"page {number} says it is page {Number}";
         if (Kind is not (PageKind.Leaf or PageKind.Branch) || IsLeaf != (Level == 0))
-            return $"page {number} is no node of a tree";
+            return $"page {number} is not a tree node";
         int slotsEnd = HeaderBytes + Count * SlotBytes;
         if (Count == 0 || slotsEnd > CellsStart || CellsStart > pageSizeBytes || PrefixOffset + PrefixLength > pageSizeBytes)
-            return $"page {number} has a header that contradicts itself";
+            return $"page {number} has an inconsistent header";
         for (int i = 0; i < Count; i++)
         {
             int cell = CellOffset(i);

@@ -50,7 +50,8 @@ internal sealed class FileSpace(PageFile file, FreeList freeList, long reserveBy
         if (TryGrow(file.AllocatedPages + missing + Growth) || TryGrow(file.AllocatedPages + missing))
             return;
         if (!fromReserve || pages > Available)
-            throw new StorageFullException($"{file.Name}: the device has no room for {pages} pages more, beside what is kept for deletions.");
+            throw new StorageFullException(
+                $"{file.Name}: the device has no room for {pages} more pages, in addition to the space reserved for deletions.");
     }
 
     /// <summary>Sees to it that there is room, beside the reserve, for changes that were promised to somebody and are yet to be made.</summary>
@@ -74,7 +75,7 @@ internal sealed class FileSpace(PageFile file, FreeList freeList, long reserveBy
             freeList.PutBack(page);
         // No page may be free that cannot be written.
         freeList.TrimTail();
-        throw new StorageFullException($"{file.Name}: the device has no room for {length} pages that follow each other.");
+        throw new StorageFullException($"{file.Name}: the device has no room for {length} consecutive pages.");
     }
 
     private bool TryGrow(long pageCount)

@@ -3,10 +3,10 @@ using RaftKv.Storage.Pages;
 namespace RaftKv.Storage.Trees;
 
 /// <summary>
-/// Fills an empty <see cref="BTreeStore"/> from an ascending stream: full pages, written in sequence, in memory that does not grow with the
-/// load. Nobody sees any of it before <see cref="Complete"/>; a crash or <see cref="Dispose"/> before leaves the store empty.
+/// Fills an empty <see cref="BTreeStore"/> from entries in ascending key order. It writes full pages sequentially, and uses constant memory. The
+/// entries are invisible until <see cref="Complete"/>. A crash or <see cref="Dispose"/> before that leaves the store empty.
 /// </summary>
-/// <remarks>It is the store's write transaction: other ones and checkpoints wait until it ends.</remarks>
+/// <remarks>A bulk load is a write transaction, so other write transactions and checkpoints wait until it ends.</remarks>
 public sealed class BTreeBulkLoad : IDisposable
 {
     private readonly TreeStore _store;
@@ -22,7 +22,7 @@ public sealed class BTreeBulkLoad : IDisposable
         try
         {
             if (_transaction.Trees[BTreeStore.Tree].Count > 0)
-                throw new InvalidOperationException("A bulk load fills an empty store; this one has entries.");
+                throw new InvalidOperationException("A bulk load requires an empty store, but this store has entries.");
             _loader = new TreeBulkLoader(store.Pages, _transaction, BTreeStore.Tree);
         }
         catch
@@ -32,15 +32,15 @@ public sealed class BTreeBulkLoad : IDisposable
         }
     }
 
-    /// <summary>Entries taken so far.</summary>
+    /// <summary>The number of entries added.</summary>
     public long Count => _loader.Count;
 
     /// <summary>Adds an entry.</summary>
-    /// <param name="key">The key, up to <see cref="BTreeStore.KeyBytesMax"/> bytes, behind all before.</param>
+    /// <param name="key">The key, up to <see cref="BTreeStore.KeyBytesMax"/> bytes. It must be greater than the previous key.</param>
     /// <param name="value">The value, up to <see cref="BTreeStore.ValueBytesMax"/> bytes.</param>
-    /// <exception cref="KeyOrderException">The key is not behind the one before; nothing was changed.</exception>
+    /// <exception cref="KeyOrderException">The key is not greater than the previous key. Nothing was changed.</exception>
     /// <exception cref="ArgumentException">A limit is exceeded; nothing was changed.</exception>
-    /// <exception cref="StorageFullException">No room; the load has ended.</exception>
+    /// <exception cref="StorageFullException">The disk is full, and the load has ended.</exception>
     public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         ObjectDisposedException.ThrowIf(_ended, this);
@@ -61,9 +61,10 @@ public sealed class BTreeBulkLoad : IDisposable
         }
     }
 
-    /// <summary>Shows what was loaded; durable on return.</summary>
+    /// <summary>Commits the entries, and makes them durable.</summary>
     /// <exception cref="StorageFullException">
-    /// No room. Before the load is shown it is dropped; behind that it is shown and waits for the next checkpoint.
+    /// The disk is full. If the commit failed, the entries are discarded. If only the checkpoint failed, they are visible, and become durable with
+    /// the next checkpoint.
     /// </exception>
     public void Complete()
     {
@@ -83,7 +84,7 @@ public sealed class BTreeBulkLoad : IDisposable
         _store.Checkpoint();
     }
 
-    /// <summary>Drops the load unless it was completed.</summary>
+    /// <summary>Discards the entries, unless the load was completed.</summary>
     public void Dispose()
     {
         if (_ended)

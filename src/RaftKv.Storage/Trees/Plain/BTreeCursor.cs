@@ -2,10 +2,12 @@ using RaftKv.Storage.Pages;
 
 namespace RaftKv.Storage.Trees;
 
-/// <summary>Walks a view in key order, both ways. Spans are valid until the cursor moves, or anything else of its view is used.</summary>
+/// <summary>
+/// Iterates over a read transaction in key order, forward or backward. The returned spans are valid until the cursor moves or the transaction is used
+/// for something else.
+/// </summary>
 /// <remarks>
-/// It may stand where it is for as long as its view is open, and keeps one page in memory meanwhile. A move that fails leaves it nowhere:
-/// then it has to seek again.
+/// The cursor keeps its position, and pins one page in memory, for as long as its transaction is open. After a failed move, seek again.
 /// </remarks>
 public sealed class BTreeCursor
 {
@@ -34,7 +36,7 @@ public sealed class BTreeCursor
         }
     }
 
-    /// <summary>The value, where it lies in its page; a large one is read into the cursor.</summary>
+    /// <summary>The value. A small value points directly into its page, and a large one is read into the cursor.</summary>
     public ReadOnlySpan<byte> Value
     {
         get
@@ -53,7 +55,7 @@ public sealed class BTreeCursor
         return page.Value(index);
     }
 
-    /// <summary>Moves to the first key not below the given one.</summary>
+    /// <summary>Moves to the first key that is greater than or equal to the given key.</summary>
     public bool SeekAtLeast(ReadOnlySpan<byte> key)
     {
         _reader.Pin();
@@ -70,7 +72,7 @@ public sealed class BTreeCursor
         }
     }
 
-    /// <summary>Moves to the last key not above the given one.</summary>
+    /// <summary>Moves to the last key that is less than or equal to the given key.</summary>
     public bool SeekAtMost(ReadOnlySpan<byte> key)
     {
         _reader.Pin();
@@ -99,7 +101,7 @@ public sealed class BTreeCursor
         return Rest(_cursor.SeekLast());
     }
 
-    /// <summary>Moves to the next key; false past the last.</summary>
+    /// <summary>Moves to the next key. Returns false after the last key.</summary>
     public bool MoveNext()
     {
         int version = _reader.Version;
@@ -107,7 +109,7 @@ public sealed class BTreeCursor
         return _reader.Version == version ? found : Rest(found);
     }
 
-    /// <summary>Moves to the key before; false before the first.</summary>
+    /// <summary>Moves to the previous key. Returns false before the first key.</summary>
     public bool MovePrevious()
     {
         int version = _reader.Version;
@@ -120,7 +122,7 @@ public sealed class BTreeCursor
         if (_cursor.IsCurrent)
             return _cursor.Entry(out index);
         if (!_cursor.IsValid)
-            throw new InvalidOperationException("The cursor stands on no entry.");
+            throw new InvalidOperationException("The cursor is not positioned on an entry.");
         _reader.Pin();
         NodePage page = _cursor.Entry(out index);
         _reader.Rest(page);

@@ -2,7 +2,7 @@ using RaftKv.Storage.Pages;
 
 namespace RaftKv.Storage.Trees;
 
-/// <summary>A consistent view of a <see cref="BTreeStore"/>. One thread at a time.</summary>
+/// <summary>A consistent snapshot of a <see cref="BTreeStore"/>. Use it from one thread at a time.</summary>
 public sealed class BTreeReadTransaction : IDisposable
 {
     private readonly TreeStore _store;
@@ -18,8 +18,8 @@ public sealed class BTreeReadTransaction : IDisposable
 
     /// <summary>Copies a value without allocating.</summary>
     /// <param name="key">The key.</param>
-    /// <param name="destination">Receives the value when all of it fits.</param>
-    /// <param name="length">Length of the value; larger than the destination when nothing was copied.</param>
+    /// <param name="destination">Receives the value. Nothing is copied if the value does not fit.</param>
+    /// <param name="length">The length of the value, even if it does not fit.</param>
     /// <returns>Whether the key exists.</returns>
     public bool TryGet(ReadOnlySpan<byte> key, Span<byte> destination, out int length)
     {
@@ -41,14 +41,14 @@ public sealed class BTreeReadTransaction : IDisposable
         }
     }
 
-    /// <summary>A cursor over the view; it stands nowhere until it is told to seek.</summary>
+    /// <summary>Creates a cursor. Call one of its seek methods first.</summary>
     public BTreeCursor Cursor()
     {
         ObjectDisposedException.ThrowIf(_ended, this);
         return new BTreeCursor(_store.File, _reader, _state.Trees[BTreeStore.Tree].Root);
     }
 
-    /// <summary>Ends the view and its cursors.</summary>
+    /// <summary>Ends the transaction and its cursors.</summary>
     public void Dispose()
     {
         if (_ended)

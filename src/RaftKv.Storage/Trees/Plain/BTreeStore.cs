@@ -4,8 +4,8 @@ using RaftKv.Storage.Pages;
 namespace RaftKv.Storage.Trees;
 
 /// <summary>
-/// A plain ordered map of bytes in one file, without versions: one writer, any number of readers on consistent views, transactions that
-/// are visible when committed and durable when checkpointed.
+/// An ordered map of bytes in one file, without versions. It allows one writer and any number of snapshot readers. A transaction is visible when it
+/// is committed, and durable after the next checkpoint.
 /// </summary>
 public sealed class BTreeStore : IDisposable
 {
@@ -24,10 +24,10 @@ public sealed class BTreeStore : IDisposable
     /// <summary>Longest value in bytes: 1 GiB.</summary>
     public const int ValueBytesMax = 1 << 30;
 
-    /// <summary>How many entries there are.</summary>
+    /// <summary>The number of entries.</summary>
     public long Count => Trees.Current.Trees[Tree].Count;
 
-    /// <summary>Bytes put since the newest durable checkpoint began.</summary>
+    /// <summary>The number of bytes put since the last completed checkpoint began.</summary>
     public long BytesSinceCheckpoint => Trees.SinceDurable.Bytes;
 
     /// <summary>Bytes of the file up to its last used page.</summary>
@@ -35,13 +35,13 @@ public sealed class BTreeStore : IDisposable
 
     internal TreeStore Trees { get; }
 
-    /// <summary>Opens the map of a directory, making an empty one when there is none.</summary>
+    /// <summary>Opens the store in a directory, and creates an empty store if there is none.</summary>
     /// <param name="directory">The directory.</param>
     /// <param name="pageSizeBytes">Bytes per page of a new file: a power of two from 1024 to 32768; default 4096.</param>
-    /// <param name="cacheBytes">Native memory for pages; default 256 MiB.</param>
+    /// <param name="cacheBytes">The size of the page cache, in bytes of native memory; default 256 MiB.</param>
     /// <param name="reserveBytes">
-    /// Space in bytes that only deletions, shrinking and checkpoints may use, so that a full disk can be cleared; default 4 MiB, 0 for none.
-    /// Too small: a deletion on a full disk is refused like a put. Too large: space that others could use lies idle.
+    /// File space in bytes that is reserved for deletions, shrinking and checkpoints, so that you can recover from a full disk. Default 4 MiB; 0 for
+    /// none. If it is too small, deletions also fail on a full disk.
     /// </param>
     public static BTreeStore Open(IStorageDirectory directory, int pageSizeBytes = 4096, long cacheBytes = 256L << 20,
         long reserveBytes = ReserveBytesDefault)
@@ -49,30 +49,30 @@ public sealed class BTreeStore : IDisposable
         ArgumentNullException.ThrowIfNull(directory);
         ArgumentOutOfRangeException.ThrowIfNegative(reserveBytes);
         if (pageSizeBytes is < PageFile.PageSizeMin or > PageFile.PageSizeMax || !int.IsPow2(pageSizeBytes))
-            throw new ArgumentOutOfRangeException(nameof(pageSizeBytes), pageSizeBytes, "A power of two from 1024 to 32768.");
+            throw new ArgumentOutOfRangeException(nameof(pageSizeBytes), pageSizeBytes, "The page size must be a power of two from 1024 to 32768.");
         return new BTreeStore(TreeStore.Open(directory, FileName, pageSizeBytes, cacheBytes, reserveBytes));
     }
 
-    /// <summary>Begins the one write transaction, waiting for the one before to end.</summary>
+    /// <summary>Begins a write transaction, after the previous one has ended.</summary>
     public BTreeWriteTransaction BeginWrite() => new(Trees);
 
-    /// <summary>Begins to fill the store, which must be empty, from an ascending stream; waits for the write transaction before.</summary>
+    /// <summary>Begins a bulk load into the empty store, after the previous write transaction has ended.</summary>
     /// <exception cref="InvalidOperationException">The store has entries.</exception>
     public BTreeBulkLoad BeginBulkLoad() => new(Trees);
 
-    /// <summary>Begins a consistent view.</summary>
+    /// <summary>Begins a read transaction, which is a snapshot of the committed data.</summary>
     public BTreeReadTransaction BeginRead() => new(Trees);
 
     /// <summary>Makes everything committed durable.</summary>
-    /// <exception cref="StorageFullException">The device is full; the last checkpoint stands and this may be tried again.</exception>
+    /// <exception cref="StorageFullException">The disk is full. The previous checkpoint is intact, and you can retry.</exception>
     public void Checkpoint() => Trees.Checkpoint();
 
-    /// <summary>Whether so much of the file is free that <see cref="ShrinkStep"/> is worth calling: a sixteenth, and more than 64 pages.</summary>
+    /// <summary>Whether you should call <see cref="ShrinkStep"/>. It is true if a sixteenth of the file, and more than 64 pages, are free.</summary>
     public bool ShrinkDue => Trees.Shrinker.IsDue;
 
-    /// <summary>Moves pages from the end of the file to free places; the file becomes shorter with the next checkpoint.</summary>
-    /// <param name="pagesMax">Most pages to move in this slice.</param>
-    /// <returns>Whether the round over the tree is unfinished.</returns>
+    /// <summary>Moves pages from the end of the file to free space. The file is truncated at the next checkpoint.</summary>
+    /// <param name="pagesMax">The maximum number of pages to move.</param>
+    /// <returns>Whether there is more work to do.</returns>
     public bool ShrinkStep(int pagesMax = 256)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(pagesMax);
@@ -98,6 +98,6 @@ public sealed class BTreeStore : IDisposable
             throw new ArgumentException($"A value has at most {ValueBytesMax} bytes, this one has {value.Length}.", nameof(value));
     }
 
-    /// <summary>Closes without a checkpoint.</summary>
+    /// <summary>Closes the store without a checkpoint. Commits after the last checkpoint are lost.</summary>
     public void Dispose() => Trees.Dispose();
 }

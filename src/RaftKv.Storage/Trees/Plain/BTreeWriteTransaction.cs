@@ -2,8 +2,8 @@ using RaftKv.Storage.Pages;
 
 namespace RaftKv.Storage.Trees;
 
-/// <summary>Changes to a <see cref="BTreeStore"/>, shown all at once by <see cref="Commit"/> or not at all.</summary>
-/// <remarks>An exception from a change leaves the transaction half done: it takes no other change and no commit. Dispose it.</remarks>
+/// <summary>A set of changes to a <see cref="BTreeStore"/>, which <see cref="Commit"/> applies atomically.</summary>
+/// <remarks>If a change throws, the transaction accepts no more changes and cannot be committed. Dispose it to roll it back.</remarks>
 public sealed class BTreeWriteTransaction : IDisposable
 {
     private readonly TreeStore _store;
@@ -22,7 +22,7 @@ public sealed class BTreeWriteTransaction : IDisposable
     /// <param name="value">The value, up to <see cref="BTreeStore.ValueBytesMax"/> bytes.</param>
     /// <returns>Whether the key is new.</returns>
     /// <exception cref="ArgumentException">A limit is exceeded; nothing was changed.</exception>
-    /// <exception cref="StorageFullException">No room for a long key or a large value; drop the transaction.</exception>
+    /// <exception cref="StorageFullException">The disk has no space for a long key or a large value. Dispose the transaction.</exception>
     public bool Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         ObjectDisposedException.ThrowIf(_ended, this);
@@ -39,7 +39,7 @@ public sealed class BTreeWriteTransaction : IDisposable
     }
 
     /// <summary>Deletes a key.</summary>
-    /// <returns>Whether it was there.</returns>
+    /// <returns>Whether the key existed.</returns>
     public bool Delete(ReadOnlySpan<byte> key)
     {
         ObjectDisposedException.ThrowIf(_ended, this);
@@ -51,12 +51,12 @@ public sealed class BTreeWriteTransaction : IDisposable
     }
 
     /// <summary>
-    /// Deletes every key from one on. The time grows with the pages of the edges and of the branches between them, not with the keys;
-    /// only leaves with long keys or large values are read.
+    /// Deletes a range of keys. It is fast even for many keys, because it reads only the branch pages, the leaves at the range's edges, and leaves
+    /// with long keys or large values.
     /// </summary>
-    /// <param name="from">The first key that goes; empty for the first of all.</param>
-    /// <param name="to">The first key behind that stays; empty when all to the last go.</param>
-    /// <returns>How many keys there were.</returns>
+    /// <param name="from">The inclusive start of the range, or empty to start at the first key.</param>
+    /// <param name="to">The exclusive end of the range, or empty for no end.</param>
+    /// <returns>The number of deleted keys.</returns>
     public long DeleteRange(ReadOnlySpan<byte> from, ReadOnlySpan<byte> to)
     {
         ObjectDisposedException.ThrowIf(_ended, this);
@@ -66,8 +66,8 @@ public sealed class BTreeWriteTransaction : IDisposable
         return deleted;
     }
 
-    /// <summary>Shows the changes to every view that begins from now on; durable with the next checkpoint.</summary>
-    /// <exception cref="InvalidOperationException">A change failed; nothing was shown, drop the transaction.</exception>
+    /// <summary>Makes the changes visible to new readers. They become durable with the next checkpoint.</summary>
+    /// <exception cref="InvalidOperationException">An earlier change failed. Nothing was committed; dispose the transaction.</exception>
     public void Commit()
     {
         ObjectDisposedException.ThrowIf(_ended, this);
@@ -75,7 +75,7 @@ public sealed class BTreeWriteTransaction : IDisposable
         _ended = true;
     }
 
-    /// <summary>Drops the changes unless they were committed.</summary>
+    /// <summary>Rolls back the changes, unless they were committed.</summary>
     public void Dispose()
     {
         if (_ended)

@@ -1,9 +1,9 @@
 namespace RaftKv.Storage.Trees;
 
-/// <summary>A bulk load was given a key that is not behind the one before. The key was not taken; the load may go on with another.</summary>
+/// <summary>A key in a bulk load is not greater than the previous key. The key was not added, and the load can continue.</summary>
 public sealed class KeyOrderException(long position)
-    : ArgumentException($"Key number {position} is not behind the one before it; a bulk load takes ascending keys, each once.")
+    : ArgumentException($"Key number {position} is not greater than the previous key; a bulk load requires unique keys in ascending order.")
 {
-    /// <summary>How many keys had been taken before: the number of this one, counted from 0.</summary>
+    /// <summary>The zero-based position of the key in the load.</summary>
     public long Position => position;
 }

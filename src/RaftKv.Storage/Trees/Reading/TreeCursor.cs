@@ -111,7 +111,7 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
     private bool RunOut() => _isLost = false;
 
     private bool StaysOut()
-        => _isLost ? throw new InvalidOperationException("The last move of this cursor failed, so it stands nowhere; seek again.") : false;
+        => _isLost ? throw new InvalidOperationException("The last move of this cursor failed, so it has no position; seek again.") : false;
 
     private bool Descend(ReadOnlySpan<byte> key, Edge edge)
     {

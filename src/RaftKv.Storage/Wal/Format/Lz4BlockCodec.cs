@@ -2,10 +2,10 @@ using K4os.Compression.LZ4;
 
 namespace RaftKv.Storage.Wal;
 
-/// <summary>The LZ4 block format: any LZ4 decoder reads what this writes, and the other way round.</summary>
+/// <summary>The standard LZ4 block format, which is compatible with other LZ4 implementations.</summary>
 /// <remarks>
-/// K4os.Compression.LZ4 does the work. It never reads or writes outside of the spans it is given, whatever the source holds. A damaged block may
-/// still be restored to something else of the right length: that is for the checksums of whoever keeps it.
+/// It uses K4os.Compression.LZ4, and never accesses memory outside the given spans. A damaged block can still decompress to wrong data of the right
+/// length, so store a checksum with it.
 /// </remarks>
 public sealed class Lz4BlockCodec : IBlockCodec
 {

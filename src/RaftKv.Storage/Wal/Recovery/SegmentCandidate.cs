@@ -102,7 +102,7 @@ internal sealed class SegmentCandidate : IDisposable
         if (!SegmentHeader.TryRead(area.AsSpan(0, CopyBytes), out SegmentHeader header, out int version)
             && !SegmentHeader.TryRead(area.AsSpan(SegmentHeader.SecondCopyOffset, CopyBytes), out header, out version))
         {
-            Blame(WalDamageKind.UnreadableSegment, 0, "neither copy of the segment header is sound");
+            Blame(WalDamageKind.UnreadableSegment, 0, "neither copy of the segment header is intact");
             return;
         }
 
@@ -114,7 +114,7 @@ internal sealed class SegmentCandidate : IDisposable
         else if (header.Sequence != Sequence)
             Blame(WalDamageKind.UnreadableSegment, 0, $"the segment says it is number {header.Sequence}, its name says {Sequence}");
         else if (File.Length < header.FileBytes)
-            Blame(WalDamageKind.UnreadableSegment, File.Length, $"the file was cut: it had {header.FileBytes} bytes");
+            Blame(WalDamageKind.UnreadableSegment, File.Length, $"the file was truncated: it had {header.FileBytes} bytes");
     }
 
     private void Blame(WalDamageKind kind, long offset, string what) =>

@@ -1,15 +1,15 @@
 namespace RaftKv.Storage.Wal;
 
-/// <summary>What is wrong with a log besides a torn end.</summary>
+/// <summary>The kinds of damage to a log. A torn write at the end of the log is not damage.</summary>
 public enum WalDamageKind
 {
-    /// <summary>Records that were durable are not what was written; the ones behind them are sound.</summary>
+    /// <summary>Durable records are corrupt. The records after them are intact.</summary>
     Records,
 
-    /// <summary>A segment between others is not there.</summary>
+    /// <summary>A segment in the middle of the log is missing.</summary>
     MissingSegment,
 
-    /// <summary>A segment is there, but its header is not sound, or it is cut, or is not the one its name says.</summary>
+    /// <summary>A segment has a damaged header, is truncated, or does not match its file name.</summary>
     UnreadableSegment,
 
     /// <summary>A segment belongs to another log.</summary>
@@ -19,15 +19,15 @@ public enum WalDamageKind
     NewerFormat,
 }
 
-/// <summary>One damaged place and what was lost there.</summary>
+/// <summary>A damaged part of the log, and what was lost there.</summary>
 /// <param name="Kind">What is wrong.</param>
 /// <param name="File">The segment file.</param>
 /// <param name="Offset">Where the damage begins, in bytes from the start of the file.</param>
-/// <param name="Bytes">How far it reaches; 0 where something is missing between two sound records or the file is.</param>
-/// <param name="What">The finding in words.</param>
+/// <param name="Bytes">The length of the damage, or 0 if records or the whole file are missing.</param>
+/// <param name="What">A description of the damage.</param>
 /// <param name="Lost">What is known to be lost, by group; exact when <paramref name="LossIsKnown"/>.</param>
 /// <param name="LossIsKnown">
-/// False while no later record of each group tells its counters: then a group's last entries or its state may be lost too.
+/// Whether later records of every group show what was lost. If not, a group's last entries or its state may be lost too.
 /// </param>
 public sealed record WalDamage(
     WalDamageKind Kind, string File, long Offset, long Bytes, string What, IReadOnlyList<WalLoss> Lost, bool LossIsKnown);
@@ -35,14 +35,14 @@ public sealed record WalDamage(
 /// <summary>What a group lost.</summary>
 /// <param name="Group">The group.</param>
 /// <param name="FirstIndex">The first entry lost.</param>
-/// <param name="LastIndex">The last entry lost; one less than the first when only the state is.</param>
-/// <param name="State">Whether the state blob is an older one than the last that was durable.</param>
+/// <param name="LastIndex">The last lost entry. If only the state was lost, it is one less than the first.</param>
+/// <param name="State">Whether the latest durable state blob was lost, so that an older one is returned.</param>
 public sealed record WalLoss(long Group, long FirstIndex, long LastIndex, bool State);
 
-/// <summary>The files are not this log's, or of a later format; nothing was read from them or changed.</summary>
-/// <param name="damage">The finding.</param>
+/// <summary>The files belong to another log, or have a newer format. They were not used or changed.</summary>
+/// <param name="damage">A description of the problem.</param>
 public sealed class WalFormatException(WalDamage damage) : StorageException($"{damage.File}: {damage.What}")
 {
-    /// <summary>The finding.</summary>
+    /// <summary>A description of the problem.</summary>
     public WalDamage Damage { get; } = damage;
 }

@@ -1,21 +1,20 @@
 namespace RaftKv.Storage.Wal;
 
-/// <summary>What opening a log found besides a clean end.</summary>
+/// <summary>The torn writes and the damage that were found when a log was opened.</summary>
 public sealed class WalRecoveryReport
 {
-    /// <summary>The end of the log that a crash left unfinished and that was cut off; null when there was none.</summary>
+    /// <summary>The incomplete write at the end of the log that was truncated, or null if there was none.</summary>
     public WalTornTail? TornTail { get; init; }
 
-    /// <summary>What is damaged, in the order of the log; not empty only with <see cref="WalOptions.KeepWhatFollowsDamage"/>.</summary>
+    /// <summary>The damage, in log order. It is always empty unless <see cref="WalOptions.KeepWhatFollowsDamage"/> is set.</summary>
     public IReadOnlyList<WalDamage> Damage { get; init; } = [];
 
     /// <summary>
-    /// The groups that may have lost more than <see cref="Damage"/> lists, in ascending order: their state, or last entries that no later
-    /// record tells of.
+    /// The groups that may also have lost their state or their last entries, beyond what <see cref="Damage"/> lists. They are in ascending order.
     /// </summary>
     public IReadOnlyList<long> DoubtfulGroups { get; init; } = [];
 
-    /// <summary>Whether a group may be lost whole, so that nothing of it is found.</summary>
+    /// <summary>Whether a whole group may have been lost without a trace.</summary>
     public bool MayLackGroups { get; init; }
 
     /// <summary>Segments read.</summary>
@@ -25,7 +24,7 @@ public sealed class WalRecoveryReport
     public long Bytes { get; init; }
 }
 
-/// <summary>A write that a crash interrupted: no caller was told that it is durable.</summary>
+/// <summary>A write that a crash interrupted. It was never acknowledged.</summary>
 /// <param name="File">The segment file.</param>
 /// <param name="Offset">Where the log now ends, in bytes from the start of the file.</param>
 /// <param name="Bytes">Bytes after it that still held parts of the write.</param>

@@ -1,24 +1,24 @@
 namespace RaftKv.Storage.Wal;
 
-/// <summary>What a log holds and what is wrong with it.</summary>
-/// <param name="Segments">The segments needed that can be read, in order.</param>
+/// <summary>The content of a log, and any damage.</summary>
+/// <param name="Segments">The readable segments that the log needs, in order.</param>
 /// <param name="Groups">The groups, in ascending order.</param>
-/// <param name="TornTail">A write that a crash interrupted; opening cuts it off. Not damage.</param>
+/// <param name="TornTail">A write that a crash interrupted. It is not damage, and opening the log truncates it.</param>
 /// <param name="Damage">What is damaged or missing, in the order of the log.</param>
 public sealed record WalVerification(
     IReadOnlyList<WalSegmentInfo> Segments, IReadOnlyList<WalGroupInfo> Groups, WalTornTail? TornTail, IReadOnlyList<WalDamage> Damage)
 {
-    /// <summary>Whether everything that was durable is there.</summary>
+    /// <summary>Whether all durable data is intact.</summary>
     public bool IsSound => Damage.Count == 0;
 }
 
 /// <summary>One segment.</summary>
 /// <param name="File">The file.</param>
-/// <param name="Sequence">Its place among the segments.</param>
+/// <param name="Sequence">The segment's sequence number.</param>
 /// <param name="FileBytes">The length reserved.</param>
 /// <param name="UsedBytes">Where its records end.</param>
-/// <param name="Records">Sound records.</param>
-/// <param name="IsSealed">Whether the log goes on in the next segment.</param>
+/// <param name="Records">The number of intact records.</param>
+/// <param name="IsSealed">Whether the log continues in the next segment.</param>
 public sealed record WalSegmentInfo(string File, long Sequence, long FileBytes, long UsedBytes, int Records, bool IsSealed);
 
 /// <summary>One group.</summary>
@@ -39,8 +39,8 @@ public sealed record WalGroupInfo(long Group, long FirstIndex, long LastIndex, i
 /// <param name="RawBytes">Payload bytes before compression.</param>
 public sealed record WalRecordInfo(long Offset, string Type, long Group, long Index, long Tag, byte Kind, int StoredBytes, int RawBytes);
 
-/// <summary>How far a look at a log has come.</summary>
+/// <summary>The progress of verifying a log.</summary>
 /// <param name="File">The segment that is read next.</param>
 /// <param name="SegmentsDone">Segments read.</param>
-/// <param name="Segments">Segments in all.</param>
+/// <param name="Segments">The total number of segments.</param>
 public readonly record struct WalProgress(string File, int SegmentsDone, int Segments);

@@ -139,6 +139,6 @@ internal sealed class GuardedStore(ILogStore store)
 
     // Whatever it is, even a lack of room: only the store knows what became of its changes, and a second flush may succeed without them.
     private StorageFailedException Fail(string method, Exception met) => _failure = new StorageFailedException(
-        $"{Name}.{method} threw {met.GetType().Name}: {met.Message.TrimEnd('.')}. Nothing more is asked of this log store; remove the cause and "
-        + "open it again.", met);
+        $"{Name}.{method} threw {met.GetType().Name}: {met.Message.TrimEnd('.')}. This log store is no longer used; "
+        + "fix the cause and reopen it.", met);
 }

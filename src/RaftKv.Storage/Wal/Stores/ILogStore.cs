@@ -1,19 +1,14 @@
 namespace RaftKv.Storage.Wal;
 
-/// <summary>Keeps a member's entries and hard state in place of the built-in log, as in a database that the application has anyway.</summary>
+/// <summary>A custom store for a member's log entries and hard state, such as an existing database. It replaces the built-in log.</summary>
 /// <remarks>
-/// A group is a number from 0 to <see cref="long.MaxValue"/> with its own entries and hard state; even a member with one Raft group uses a few.
-/// Entries and hard states are bytes that carry their own checksums, so damage is noticed and never applied.
-/// <para>
-/// Calls come one at a time, from any thread, and may block. Nothing is read between a change and the next <see cref="Flush"/>. A call that
-/// throws stops the member, and only <see cref="IDisposable.Dispose"/> is called after it. The exception is an <see cref="InvalidDataException"/>
-/// from a read, which says that those bytes are damaged. Disposing drops what was not flushed.
-/// </para>
-/// <para>
-/// The member counts the flushes in its data directory, and so detects a store that comes back without its last ones. After a power cut,
-/// up to 16 of the newest flushes may be missing from that count.
-/// </para>
-/// <para><c>LogStoreConformance</c> in RaftKv.Testing checks an implementation.</para>
+/// Each group is a number from 0 to <see cref="long.MaxValue"/>, and has its own entries and hard state. Even a member with one Raft group uses
+/// several numbers. Entries and hard states contain their own checksums, so damage is detected and never applied. <para> Calls are never concurrent,
+/// can come from any thread, and may block. No read occurs between a change and the next <see cref="Flush"/>. A read can throw
+/// <see cref="InvalidDataException"/> to report damaged data. Any other exception stops the member, and only <see cref="IDisposable.Dispose"/> is
+/// called after it. Disposing must discard the changes that were not flushed. </para> <para> The member counts the flushes in its data directory, so
+/// it detects a store that has lost its last flushes. After a power failure, the count may lack up to 16 of the latest flushes. </para> <para>Test
+/// your implementation with <c>LogStoreConformance</c> in RaftKv.Testing.</para>
 /// </remarks>
 public interface ILogStore : IDisposable
 {
@@ -23,36 +18,36 @@ public interface ILogStore : IDisposable
     /// <param name="entry">Never empty; valid only during the call.</param>
     void Append(long group, long index, ReadOnlySpan<byte> entry);
 
-    /// <summary>Reads entries in the order of their indexes. The caller may stop early, so read them as they are asked for.</summary>
+    /// <summary>Reads entries in index order. The caller may stop early, so read them lazily.</summary>
     /// <param name="group">The group.</param>
-    /// <param name="first">The first index; it was appended, and neither truncated nor released.</param>
-    /// <param name="last">The last index, inclusive, of which the same holds.</param>
+    /// <param name="first">The first index. The entry exists: it was appended, and not truncated or released.</param>
+    /// <param name="last">The last index, inclusive. This entry also exists.</param>
     /// <returns>Arrays that belong to the caller.</returns>
     IEnumerable<byte[]> Read(long group, long first, long last);
 
     /// <summary>Removes the end of a group's log, because a new leader replaces it.</summary>
     /// <param name="group">The group.</param>
-    /// <param name="first">The first index that goes.</param>
+    /// <param name="first">The first index to remove.</param>
     void Truncate(long group, long first);
 
-    /// <summary>Gives up the beginning of a group's log, because a snapshot includes it. The space may be freed later.</summary>
+    /// <summary>Removes the beginning of a group's log, because a snapshot includes it. You can free the space later.</summary>
     /// <param name="group">The group.</param>
-    /// <param name="last">The last index that goes; it may lie beyond the last entry.</param>
+    /// <param name="last">The last index to remove. It can be greater than the index of the last entry.</param>
     void Release(long group, long last);
 
-    /// <summary>Replaces what a group remembers beside its entries: term, vote, members, and where its log begins and ends.</summary>
+    /// <summary>Replaces a group's hard state: its term, vote, members and log bounds.</summary>
     /// <param name="group">The group.</param>
     /// <param name="state">Never empty; valid only during the call.</param>
     void WriteHardState(long group, ReadOnlySpan<byte> state);
 
-    /// <summary>Reads what <see cref="WriteHardState"/> was given last.</summary>
+    /// <summary>Reads the last state that was passed to <see cref="WriteHardState"/>.</summary>
     /// <param name="group">The group.</param>
     /// <returns>An array that belongs to the caller; null when there is none.</returns>
     byte[]? ReadHardState(long group);
 
     /// <summary>
-    /// Makes all changes since the last flush durable together. Once it has returned they survive a power cut. After a crash before that, all of
-    /// them are there or none. Votes and acknowledgements leave when it returns.
+    /// Atomically makes all changes since the last flush durable. After a crash during the call, either all of them exist or none. The member sends
+    /// its votes and acknowledgements when the call returns.
     /// </summary>
     void Flush();
 }

@@ -151,7 +151,7 @@ internal sealed class StoredLog : ILogBackend
     private StoredGroup Changeable(long group) =>
         group is not (StoreRecords.ListGroup or StoreRecords.CountGroup)
             ? Find(group).Copy()
-            : throw new ArgumentException($"Group {group} is the log's own.", nameof(group));
+            : throw new ArgumentException($"Group {group} is reserved for the log itself.", nameof(group));
 
     private StoredGroup Require(long group, long first, long last)
     {
@@ -170,7 +170,8 @@ internal sealed class StoredLog : ILogBackend
         {
             RecordHeader header = Next(ref rest, out ReadOnlySpan<byte> payload);
             if (header.Type == RecordType.Repair || (header.Flags & RecordFlags.Compressed) != 0)
-                throw new ArgumentException("A log in a store takes no repairs, and no batch that another log has compressed.", nameof(batch));
+                throw new ArgumentException(
+                    "A custom log store does not support repairs, or batches that another log has compressed.", nameof(batch));
             if (!changed.TryGetValue(header.Group, out StoredGroup? group))
                 changed[header.Group] = group = Changeable(header.Group);
             if (header.Type == RecordType.State)

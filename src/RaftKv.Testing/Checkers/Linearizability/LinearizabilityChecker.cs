@@ -1,22 +1,22 @@
 namespace RaftKv.Testing.Checkers;
 
 /// <summary>
-/// Decides whether a history of concurrent calls is linearizable: whether every call can be thought to happen at one moment between
-/// its beginning and its end (Herlihy and Wing, Linearizability, 1990; Raft thesis 6.3).
+/// Checks whether a history of concurrent calls is linearizable: whether each call appears to take effect at one instant between its start and its
+/// end (Herlihy and Wing, Linearizability, 1990; Raft thesis 6.3).
 /// </summary>
 /// <remarks>
-/// The search is Wing's and Gong's (1993) with Lowe's memory of configurations seen (Testing for Linearizability, 2017), on each part
-/// of the state by itself. Calls of unknown fate may have happened at any moment since they began, or never.
+/// It uses the search of Wing and Gong (1993) with Lowe's memoization (Testing for Linearizability, 2017), separately for each part of the state. A
+/// call with an unknown outcome may take effect at any time after its start, or never.
 /// </remarks>
 public static class LinearizabilityChecker
 {
     private const long FirstShare = 4096;
 
-    /// <summary>Judges a history.</summary>
-    /// <param name="model">What a correct object does.</param>
-    /// <param name="history">The calls; those that certainly did not happen are left out by the caller.</param>
+    /// <summary>Checks a history.</summary>
+    /// <param name="model">The specification of a correct object.</param>
+    /// <param name="history">The calls. Omit those that certainly had no effect.</param>
     /// <param name="stepsMax">
-    /// Bound on all of it, in calls tried: the search, and making what it found smaller; default 20 million, which is seconds.
+    /// The maximum number of calls to try, for the search and for minimizing a counterexample. Default 20 million, which takes seconds.
     /// </param>
     public static LinearizabilityVerdict<TCall, TAnswer> Check<TState, TCall, TAnswer>(
         SequentialModel<TState, TCall, TAnswer> model, IEnumerable<TimedCall<TCall, TAnswer>> history, long stepsMax = 20_000_000)

@@ -3,31 +3,31 @@ namespace RaftKv.Testing.Checkers;
 /// <summary>Whether a history is linearizable.</summary>
 public enum LinearizabilityOutcome
 {
-    /// <summary>There is an order that explains it.</summary>
+    /// <summary>A valid order of the calls exists.</summary>
     Linearizable,
 
-    /// <summary>There is none.</summary>
+    /// <summary>No valid order of the calls exists.</summary>
     NotLinearizable,
 
-    /// <summary>The bound on the search was reached first.</summary>
+    /// <summary>The search reached its step limit.</summary>
     Undecided,
 }
 
 /// <summary>What <see cref="LinearizabilityChecker"/> found.</summary>
-/// <typeparam name="TCall">What a client asks.</typeparam>
-/// <typeparam name="TAnswer">What it is told.</typeparam>
+/// <typeparam name="TCall">The type of a request.</typeparam>
+/// <typeparam name="TAnswer">The type of a response.</typeparam>
 public sealed class LinearizabilityVerdict<TCall, TAnswer>
 {
     /// <summary>Whether the history is linearizable.</summary>
     public required LinearizabilityOutcome Outcome { get; init; }
 
     /// <summary>
-    /// When it is not: the shortest beginning of one part of the history that nothing explains, without the reads that do not
-    /// matter. When it is undecided: that part as a whole. Else empty.
+    /// If the history is not linearizable, a minimal counterexample, without irrelevant reads. If the search was undecided, the whole part of the
+    /// history that it could not decide. Otherwise empty.
     /// </summary>
     public required IReadOnlyList<TimedCall<TCall, TAnswer>> Offending { get; init; }
 
-    /// <summary>Calls that were tried at some place of some order.</summary>
+    /// <summary>The number of search steps.</summary>
     public required long Steps { get; init; }
 
     /// <inheritdoc/>

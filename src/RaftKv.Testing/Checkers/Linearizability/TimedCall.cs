@@ -1,27 +1,27 @@
 namespace RaftKv.Testing.Checkers;
 
 /// <summary>One call of a concurrent history.</summary>
-/// <typeparam name="TCall">What a client asks.</typeparam>
-/// <typeparam name="TAnswer">What it is told.</typeparam>
-/// <param name="call">What was asked.</param>
+/// <typeparam name="TCall">The type of a request.</typeparam>
+/// <typeparam name="TAnswer">The type of a response.</typeparam>
+/// <param name="call">The request.</param>
 /// <param name="started">When it began; any number that grows with time.</param>
-/// <param name="ended">When it was answered; <see cref="long.MaxValue"/> when it was not and may still happen.</param>
-/// <param name="answer">The answer; ignored when there was none.</param>
+/// <param name="ended">When the response arrived, or <see cref="long.MaxValue"/> if there was none and the call may still take effect.</param>
+/// <param name="answer">The response. It is ignored if the call is pending.</param>
 public sealed class TimedCall<TCall, TAnswer>(TCall call, long started, long ended, TAnswer? answer)
 {
-    /// <summary>What was asked.</summary>
+    /// <summary>The request.</summary>
     public TCall Call => call;
 
     /// <summary>When it began.</summary>
     public long Started => started;
 
-    /// <summary>When it was answered; <see cref="long.MaxValue"/> when it was not and may still happen.</summary>
+    /// <summary>When the response arrived, or <see cref="long.MaxValue"/> if there was none and the call may still take effect.</summary>
     public long Ended => ended;
 
-    /// <summary>The answer; without meaning when there was none.</summary>
+    /// <summary>The response. It is ignored if the call is pending.</summary>
     public TAnswer? Answer => answer;
 
-    /// <summary>Whether nobody knows whether it happened.</summary>
+    /// <summary>Whether the call's outcome is unknown.</summary>
     public bool IsPending => ended == long.MaxValue;
 
     /// <inheritdoc/>

@@ -4,7 +4,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Testing.Network;
 
-/// <summary>Opens transports of the kind that <see cref="TransportConformance"/> is to check. One harness serves one case.</summary>
+/// <summary>Opens the transports that <see cref="TransportConformance"/> tests. Each case needs a new harness.</summary>
 public interface ITransportHarness : IAsyncDisposable
 {
     /// <summary>Where a member is reached, or will be once it runs.</summary>
@@ -13,11 +13,11 @@ public interface ITransportHarness : IAsyncDisposable
 
     /// <summary>Starts a member's transport without peers.</summary>
     /// <param name="member">1 to 3; not running.</param>
-    /// <param name="receiver">Takes what arrives.</param>
-    /// <param name="snapshots">The states it has; null for none.</param>
+    /// <param name="receiver">Receives the incoming messages.</param>
+    /// <param name="snapshots">The member's snapshots, or null for none.</param>
     Task<ITransport> StartAsync(NodeId member, ITransportReceiver receiver, ISnapshotSource? snapshots);
 
-    /// <summary>Stops a member's transport; what it was about to send or fetch ends.</summary>
+    /// <summary>Stops a member's transport, and cancels its pending sends and fetches.</summary>
     /// <param name="member">A member that runs.</param>
     Task StopAsync(NodeId member);
 }

@@ -2,8 +2,8 @@ using RaftKv.Node.Transport;
 
 namespace RaftKv.Testing.Network;
 
-/// <summary>Takes states of <see cref="PatternSnapshotSource"/> and compares every byte; keeps none of them.</summary>
-/// <param name="held">What an earlier fetch left; it is right in every byte.</param>
+/// <summary>Receives the snapshots of a <see cref="PatternSnapshotSource"/>, and verifies every byte without storing it.</summary>
+/// <param name="held">The valid part that an earlier fetch received.</param>
 public sealed class PatternSnapshotSink(SnapshotHolding? held = null) : ISnapshotSink
 {
     private readonly Lock _lock = new();
@@ -13,7 +13,7 @@ public sealed class PatternSnapshotSink(SnapshotHolding? held = null) : ISnapsho
     private SnapshotDescription? _description;
     private SnapshotHolding _held = held ?? default;
 
-    /// <summary>Completes with null when the state is there, else with the reason why it is not. More than one end is an error.</summary>
+    /// <summary>Completes with null when the snapshot is complete, or with the reason for the failure. Ending twice is an error.</summary>
     public Task<string?> Ended => _ended.Task;
 
     /// <summary>The offsets at which deliveries began, in order.</summary>

@@ -5,7 +5,7 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Testing.Network;
 
-/// <summary>Opens states whose bytes follow from their identity and offset, so that they cost no memory whatever their length.</summary>
+/// <summary>Provides snapshots whose bytes are computed from their ID and offset, so they use no memory.</summary>
 /// <param name="id">The identity of the state.</param>
 /// <param name="position">The position it includes; a request for more is refused.</param>
 /// <param name="length">Bytes; 0 or more.</param>
@@ -24,7 +24,7 @@ public sealed class PatternSnapshotSource(long id, LogPosition position, long le
     /// <summary>How many states are open.</summary>
     public int Open => Volatile.Read(ref _open);
 
-    /// <summary>Whether the length is said before the end.</summary>
+    /// <summary>Whether the length is announced in advance.</summary>
     /// <value>Default true.</value>
     public bool SaysLength { get; init; } = true;
 

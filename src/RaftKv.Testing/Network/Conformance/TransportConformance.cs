@@ -395,7 +395,7 @@ public sealed class TransportConformance
     private static void Require(bool condition, string what)
     {
         if (!condition)
-            throw new TransportFaultException($"It does not hold that {what}.");
+            throw new TransportFaultException($"Expected that {what}.");
     }
 
     private static async Task UntilAsync(Func<bool> condition, string what, Action? again = null)
@@ -411,7 +411,7 @@ public sealed class TransportConformance
             }
             catch (OperationCanceledException)
             {
-                throw new TransportFaultException($"Waited {Patience} in vain until {what}.");
+                throw new TransportFaultException($"Timed out after {Patience} waiting until {what}.");
             }
         }
     }

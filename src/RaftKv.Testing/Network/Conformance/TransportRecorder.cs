@@ -7,7 +7,7 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Testing.Network;
 
-/// <summary>Keeps what a transport hands over.</summary>
+/// <summary>Records everything that a transport delivers.</summary>
 public sealed class TransportRecorder : ITransportReceiver
 {
     private volatile TaskCompletionSource? _closed;
@@ -31,10 +31,10 @@ public sealed class TransportRecorder : ITransportReceiver
     /// <summary>The notices about damaged logs, in the order they came.</summary>
     public ConcurrentQueue<RepairNotice> Repairs { get; } = new();
 
-    /// <summary>How often it was said that messages to a peer were dropped.</summary>
+    /// <summary>How often the transport reported a peer as unreachable.</summary>
     public int Unreachable => Volatile.Read(ref _unreachable);
 
-    /// <summary>Takes no more messages until <see cref="OpenDoor"/>, as a node that has fallen behind.</summary>
+    /// <summary>Stops accepting messages until <see cref="OpenDoor"/>, like an overloaded node.</summary>
     public void CloseDoor() => _closed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>Takes messages again.</summary>

@@ -25,7 +25,7 @@ public sealed class MemoryNetwork(TimeProvider? time = null)
         MemoryTransport transport = new(this, member, receiver, snapshots, time ?? TimeProvider.System);
         return _members.TryAdd(member, transport)
             ? transport
-            : throw new ArgumentException($"Member {member} is open already.", nameof(member));
+            : throw new ArgumentException($"Member {member} is already open.", nameof(member));
     }
 
     /// <summary>Cuts the link from one member to another, in that direction only. Snapshot transfers need both directions.</summary>

@@ -159,7 +159,7 @@ public sealed class MemoryTransport : ITransport, IAsyncDisposable
         }
     }
 
-    /// <summary>Takes the member off the network. What it was about to send is dropped, and what it fetches is given up.</summary>
+    /// <summary>Removes the member from the network, and cancels its pending sends and fetches.</summary>
     public async ValueTask DisposeAsync()
     {
         _network.Close(this);

@@ -3,7 +3,7 @@ namespace RaftKv.Testing.Network;
 /// <summary>How a simulated network treats messages.</summary>
 public sealed class NetworkFaults
 {
-    /// <summary>A network that only takes a moment.</summary>
+    /// <summary>A network with a short delay and no faults.</summary>
     public static NetworkFaults None { get; } = new();
 
     /// <summary>The probability that a message is lost.</summary>
@@ -26,7 +26,7 @@ public sealed class NetworkFaults
     /// <value>0 to 1; default 0.</value>
     public double LateChance { get; init; }
 
-    /// <summary>The probability that a message arrives damaged: its checksum gives it away, and it is dropped.</summary>
+    /// <summary>The probability that a message is corrupted. The receiver detects this by its checksum, and drops it.</summary>
     /// <value>0 to 1; default 0.</value>
     public double CorruptChance { get; init; }
 

@@ -8,8 +8,8 @@ using RaftKv.Testing.World;
 namespace RaftKv.Testing.Network;
 
 /// <summary>
-/// Carries messages between simulated members in virtual time. It loses, repeats, delays and reorders as it is told, and cuts
-/// links in one direction or both. Every message crosses the wire format.
+/// Carries messages between simulated members in virtual time. It can lose, duplicate, delay and reorder messages, and cut links in one or both
+/// directions. Every message is encoded in the wire format.
 /// </summary>
 public sealed class SimulatedNetwork
 {
@@ -66,7 +66,7 @@ public sealed class SimulatedNetwork
     /// <summary>Holds back everything from one member to another; <see cref="Heal"/> lets it all arrive at once.</summary>
     public void Clog(NodeId from, NodeId to) => _clogged.TryAdd((from, to), []);
 
-    /// <summary>Mends every link. What was held back arrives.</summary>
+    /// <summary>Restores every link, and delivers the messages that were held back.</summary>
     public void Heal()
     {
         _cut.Clear();

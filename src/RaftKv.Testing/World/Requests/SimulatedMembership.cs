@@ -14,7 +14,7 @@ public sealed class SimulatedMembership : MembershipInput
     /// <summary>Whether it has ended. One whose member crashed never does.</summary>
     public bool IsOver => Succeeded || Failure is not null;
 
-    /// <summary>Whether it is so.</summary>
+    /// <summary>Whether the change was made.</summary>
     public bool Succeeded { get; private set; }
 
     /// <summary>Why it failed; null unless it did.</summary>

@@ -11,7 +11,7 @@ public sealed class SimulatedProposal : ProposalInput
     {
     }
 
-    /// <summary>Whether it has ended. One whose member crashed never does: its fate is unknown.</summary>
+    /// <summary>Whether it has ended. If its member crashed, it never ends, and its outcome is unknown.</summary>
     public bool IsOver => Result is not null || Failure is not null;
 
     /// <summary>The machine's answer; null unless it was applied.</summary>

@@ -12,7 +12,7 @@ public sealed class SimulatedRead : ReadInput
     /// <summary>Whether it has ended. One whose member crashed never does.</summary>
     public bool IsOver => Succeeded || Failure is not null;
 
-    /// <summary>Whether the member was new enough, at the moment the machine was read.</summary>
+    /// <summary>Whether the member had caught up, so that the read ran.</summary>
     public bool Succeeded { get; private set; }
 
     /// <summary>Why it failed; null unless it did.</summary>

@@ -3,7 +3,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Testing.World;
 
-/// <summary>A hand-over of leadership asked for in a simulated run; read it between steps.</summary>
+/// <summary>A leadership transfer in a simulated run. Read it between steps.</summary>
 public sealed class SimulatedTransfer : TransferInput
 {
     internal SimulatedTransfer(NodeId? target)

@@ -55,7 +55,7 @@ internal static class BackupFrames
         {
             throw new InvalidDataException(header.AsSpan().StartsWith(Start[..VersionAt])
                 ? $"its format {BinaryPrimitives.ReadUInt32LittleEndian(header.AsSpan(VersionAt))} is not known to this build"
-                : "it does not begin as a backup");
+                : "it does not have the header of a backup");
         }
         for (uint sum = Seed(name); ;)
         {

@@ -78,7 +78,8 @@ internal sealed class BackupCatalog(BackupPlace place)
     private BackupHistory Meant(string? named)
     {
         if (Histories.Count == 0)
-            throw Refusal($"{place} holds no backup. Name the place that has them; to begin without one, leave the restore out.");
+            throw Refusal(
+                $"{place} holds no backup. Specify the folder or target that has the backups, or remove the restore setting to start empty.");
         BackupHistory[] meant = string.IsNullOrEmpty(named)
             ? [.. Histories.Where(history => !_listing.IsReplaced(history))]
             : [.. Histories.Where(history => BackupName.Describe(history.Id) == named)];

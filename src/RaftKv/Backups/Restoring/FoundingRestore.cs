@@ -49,7 +49,8 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
             if (progress is not null && progress.Revision != view.Revision)
             {
                 throw BackupCatalog.Refusal(
-                    "A member without the setting Restore has written during the restore. Set it on all members, and begin with empty directories.");
+                    "A member without the setting Restore has written during the restore. "
+                    + "Set it on all members, and restart them with empty directories.");
             }
             return progress is not null || (options.Restore is not null && view.Revision == 1);
         }
@@ -89,11 +90,12 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
             if (!IsPending(out LoadProgress? progress))
                 return;
             if (options.Restore is not { } restore)
-                throw BackupCatalog.Refusal("The cluster is half restored. Set Restore as it was, or begin with empty directories on all members.");
+                throw BackupCatalog.Refusal(
+                    "The cluster is half restored. Set Restore to its previous value, or restart all members with empty directories.");
             if (node.Status.ActiveFormat.Machine >= MachineFormat.Fourth)
                 await SendAsync(restore, progress).InPlace();
             else if (!options.ActivatesFormats)
-                throw BackupCatalog.Refusal("Restore needs the newest format: found the cluster with ActivatesFormats on.");
+                throw BackupCatalog.Refusal("Restore needs the newest format: bootstrap the cluster with ActivatesFormats enabled.");
         }
         catch (RaftKvException passing) when (passing.Error != RaftKvError.Storage)
         {

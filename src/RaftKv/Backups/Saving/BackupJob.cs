@@ -70,7 +70,7 @@ internal sealed class BackupJob
     {
         lock (_lock)
         {
-            return _held?.Store == store ? read() : throw new OperationCanceledException("The backup was given up.");
+            return _held?.Store == store ? read() : throw new OperationCanceledException("The backup was canceled.");
         }
     });
 

@@ -79,8 +79,8 @@ internal sealed class OptimisticRunner(IKeyValueStore store, TimeProvider time)
     }
 
     private static RaftKvException TooMany(string[] keys) => new(
-        $"For {ConflictsMax} somebody changed what the transaction had read ({string.Join(", ", keys.Take(3))}) before it could commit; nothing was "
-        + "written. Its own function must not write to those keys but through the transaction.",
+        $"The transaction conflicted with other writes for {ConflictsMax}, and nothing was written. It read these keys: "
+        + $"{string.Join(", ", keys.Take(3))}. Its function must write to those keys only through the transaction.",
         WriteOutcome.NotApplied)
     {
         Error = RaftKvError.Timeout,

@@ -6,8 +6,8 @@ using RaftKv.Transactions;
 namespace RaftKv.Coordination;
 
 /// <summary>
-/// One attempt of an optimistic transaction. Its reads show the store at one revision, and its own writes. Those are kept back until the function
-/// returns, and happen together, only if nothing that was read has changed.
+/// One attempt of an optimistic transaction. Reads see the store at one revision, plus the transaction's own writes. Writes are buffered until your
+/// function returns. They are then committed atomically, provided that no key that was read has changed.
 /// </summary>
 public sealed class OptimisticTransaction
 {
@@ -32,15 +32,15 @@ public sealed class OptimisticTransaction
 
     internal string[] Keys => [.. _reads.Keys.Union(_writes.Keys)];
 
-    /// <summary>Reads a value as text; null when the key is not there.</summary>
-    /// <exception cref="RaftKvException">The cluster cannot be asked.</exception>
+    /// <summary>Reads a value as text. Returns null if the key does not exist.</summary>
+    /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     public async ValueTask<string?> GetAsync(string key) => (await ReadAsync(key).InPlace())?.ValueText;
 
-    /// <summary>Reads a value as JSON; the type's default when the key is not there.</summary>
+    /// <summary>Reads a value as JSON. Returns the type's default if the key does not exist.</summary>
     /// <param name="key">The key.</param>
-    /// <param name="type">How it was written.</param>
-    /// <exception cref="JsonException">It is no such JSON; the message names the key.</exception>
-    /// <exception cref="RaftKvException">The cluster cannot be asked.</exception>
+    /// <param name="type">The JSON type information of the value.</param>
+    /// <exception cref="JsonException">The value cannot be deserialized. The message includes the key.</exception>
+    /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     public async ValueTask<T?> GetAsync<T>(string key, JsonTypeInfo<T> type)
     {
         ArgumentNullException.ThrowIfNull(type);
@@ -51,14 +51,14 @@ public sealed class OptimisticTransaction
     /// <summary>Stores a value as text, when the transaction commits.</summary>
     /// <param name="key">The key.</param>
     /// <param name="value">The value.</param>
-    /// <param name="options">The key's lease; default null: none.</param>
+    /// <param name="options">Options for the put, such as a lease. Default null, for no lease.</param>
     public void Put(string key, string value, PutOptions? options = null) => Write(key, KeyRange.Bytes(value), options);
 
-    /// <summary>Stores a value as JSON, as it is now, when the transaction commits.</summary>
+    /// <summary>Serializes a value to JSON now, and stores it when the transaction commits.</summary>
     /// <param name="key">The key.</param>
     /// <param name="value">The value.</param>
-    /// <param name="type">How it is written.</param>
-    /// <param name="options">The key's lease; default null: none.</param>
+    /// <param name="type">The JSON type information of the value.</param>
+    /// <param name="options">Options for the put, such as a lease. Default null, for no lease.</param>
     [OverloadResolutionPriority(-1)]
     public void Put<T>(string key, T value, JsonTypeInfo<T> type, PutOptions? options = null) =>
         Write(key, JsonSerializer.SerializeToUtf8Bytes(value, type), options);
@@ -155,7 +155,8 @@ public sealed class OptimisticTransaction
     {
         ArgumentNullException.ThrowIfNull(key);
         if (options is { KeepsValue: true })
-            throw new InvalidRequestException(RequestError.Contradiction, "A put of an optimistic transaction has a value: leave out KeepsValue.");
+            throw new InvalidRequestException(RequestError.Contradiction,
+                "KeepsValue is not supported in an optimistic transaction. Pass the value instead.");
         lock (_lock)
         {
             RequireOpen();
@@ -166,7 +167,8 @@ public sealed class OptimisticTransaction
     private void RequireOpen()
     {
         if (_isOver)
-            throw new InvalidOperationException("The transaction's function has returned: await every read in it, and keep the transaction nowhere.");
+            throw new InvalidOperationException(
+                "The transaction was used after its function returned. Await every read inside the function, and do not store the transaction.");
     }
 
     private static KeyValue? Single(RangeResult found) => found.Items is [var pair] ? pair : null;

@@ -10,7 +10,7 @@ internal static class Changes
     /// <param name="keys">Whose changes count.</param>
     /// <param name="seen">The revision that was looked at: the first change after it counts.</param>
     /// <param name="onlyDeletes">Whether puts do not count.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     /// <exception cref="RaftKvException">The store was closed, or its member cannot go on.</exception>
     public static async ValueTask NextAsync(IKeyValueStore store, KeyRange keys, long seen, bool onlyDeletes, CancellationToken cancellationToken)
     {
