@@ -22,7 +22,7 @@ public sealed class LogStoreConformanceTests
     [InlineData(Flaw.SyncsOnlyEntries, Durable, TooEarly)]
     [InlineData(Flaw.WritesAtTheNextFlush, Durable, TooEarly)]
     [InlineData(Flaw.ForgetsTheDirectory, Durable, TooEarly)]
-    [InlineData(Flaw.CommitsEachCall, "What_was_not_flushed_is_gone_after_a_power_cut", "only together")]
+    [InlineData(Flaw.CommitsEachCall, "What_was_not_flushed_is_gone_after_a_power_cut", "durable atomically")]
     [InlineData(Flaw.CommitsHardStateApart, "A_power_cut_within_a_flush_leaves_all_of_it_or_nothing", "some of its changes but not all")]
     [InlineData(Flaw.CommitsWhenDisposed, "Disposing_keeps_what_was_flushed_and_drops_the_rest", "disposed of")]
     [InlineData(Flaw.IgnoresTruncate, "Truncated_entries_are_replaced", "entry 20 of group 0 is different")]
