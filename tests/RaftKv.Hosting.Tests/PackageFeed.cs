@@ -8,7 +8,12 @@ internal static class PackageFeed
     /// <summary>The address that packages are made for.</summary>
     public const string Address = "https://example.org/raftkv";
 
-    private static readonly string[] Packages = ["RaftKv.Raft", "RaftKv.Storage", "RaftKv.Node", "RaftKv", "RaftKv.Hosting"];
+    // Several test projects compile this file, and each packs what it references.
+    private static readonly string[] Packages =
+    [
+        .. ((string[])["RaftKv.Raft", "RaftKv.Storage", "RaftKv.Node", "RaftKv", "RaftKv.Hosting", "RaftKv.FusionCache", "RaftKv.Orleans"])
+            .Where(package => File.Exists(Path.Combine(AppContext.BaseDirectory, $"{package}.dll"))),
+    ];
 
     // Packed once for all tests of a run.
     private static readonly Lazy<Task<string>> Feed = new(PackAllAsync);
@@ -72,7 +77,7 @@ internal static class PackageFeed
         return RunAsync("dotnet",
             [
                 "pack", $"src/{package}", "--no-build", "--configuration", configuration, "--output", feed, "--verbosity", "quiet",
-                $"-p:RepositoryUrl={Address}.git",
+                $"-p:RepositoryUrl={Address}.git", $"-p:NuspecOutputPath={Path.Combine(feed, "specs")}",
             ],
             Root);
     }

@@ -13,6 +13,8 @@ public sealed class ArrowTests
         ["RaftKv"] = ["RaftKv.Node"],
         ["RaftKv.Testing"] = ["RaftKv.Raft", "RaftKv.Storage", "RaftKv.Node", "RaftKv"],
         ["RaftKv.Hosting"] = ["RaftKv"],
+        ["RaftKv.FusionCache"] = ["RaftKv.Hosting"],
+        ["RaftKv.Orleans"] = ["RaftKv.Hosting"],
         ["RaftKv.EtcdFiles"] = [],
         ["RaftKv.Etcd"] = ["RaftKv", "RaftKv.Client", "RaftKv.EtcdFiles"],
         ["RaftKv.Client"] = ["RaftKv"],
@@ -22,7 +24,8 @@ public sealed class ArrowTests
     };
 
     /// <summary>Projects that an application composes a server or a client of; they may use more than abstractions.</summary>
-    private static readonly string[] Hosts = ["RaftKv.Hosting", "RaftKv.Client", "RaftKv.Etcd", "RaftKv.Cli", "RaftKv.OpenTelemetry"];
+    private static readonly string[] Hosts =
+        ["RaftKv.Hosting", "RaftKv.Client", "RaftKv.Etcd", "RaftKv.Cli", "RaftKv.OpenTelemetry", "RaftKv.FusionCache", "RaftKv.Orleans"];
 
     [Fact]
     public void Arrows_between_products_run_one_way_and_the_leaves_never_meet()
@@ -84,8 +87,9 @@ public sealed class ArrowTests
     public void Every_project_is_in_the_solution()
     {
         string solution = Repository.Read("RaftKv.sln").Replace('\\', '/');
-        // The tests of the mutants pass only in the copy that has them.
+        // The tests of the mutants pass only in the copy that has them. The Aspire sample needs a large download, so only .ci/run builds it.
         Offenders.None(Repository.Files("", ".csproj").Except(Repository.Files("tests/RaftKv.Mutants.Tests/"))
+            .Except(Repository.Files("samples/Aspire/"))
             .Where(project => !solution.Contains(project, StringComparison.Ordinal)));
     }
 

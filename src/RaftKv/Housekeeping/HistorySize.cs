@@ -29,7 +29,7 @@ internal sealed class HistorySize
     // There while the cluster has, or had, a member from before it was given Peers.
     private const string OlderRecord = "raftkv/older-than-peers";
 
-    // There if the store was small when it got a replicated object. Each of its writes leaves keys in the history, for which nobody has asked.
+    // Exists if the store was small when it got a replicated object or an integration. Their writes leave a history that nobody asked for.
     private const string ObjectsRecord = "raftkv/bound-for-objects";
 
     private readonly IRaftNode _node;
@@ -53,7 +53,7 @@ internal sealed class HistorySize
         _isBoundByPeers = _usesPeers && options.HistoryBytesMax is null;
         _bytesMax = options.HistoryBytesMax ?? (_isBoundByPeers ? PeersBytesMax : 0);
         _hasOtherBound = options.HistoryRevisionsMax > 0 || options.HistoryTimeMax > TimeSpan.Zero;
-        _hasNoOption = options.HistoryBytesMax is null && !_isBoundByPeers && !_hasOtherBound;
+        _hasNoOption = options.HistoryBytesMax is null && !_hasOtherBound;
         _stepBytes = _bytesMax == 0 ? 4 * Mebibyte : Math.Min(4 * Mebibyte, _bytesMax / 16);
         _meter = new HistoryMeter(_stepBytes);
     }

@@ -1,0 +1,37 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+
+namespace RaftKv.Hosting.Running;
+
+/// <summary>
+/// Gives an embedded store the default history bound of replicated objects, for integrations that write continuously. A store that has a retention
+/// option, or is already large, keeps its history. A client leaves the retention to its servers.
+/// </summary>
+internal sealed class HistoryBound(KeyValueStore? store) : BackgroundService
+{
+    private static readonly TimeSpan Pause = TimeSpan.FromSeconds(1);
+
+    /// <summary>Adds the service for a store. If several integrations add it, they write the same record.</summary>
+    public static void Add(IServiceCollection services, Func<IServiceProvider, string?> storeKey) =>
+        services.AddSingleton<IHostedService>(provider => new HistoryBound(provider.GetKeyedService<KeyValueStore>(storeKey(provider))));
+
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    {
+        while (store is { Completion.IsCompleted: false } && !stoppingToken.IsCancellationRequested)
+        {
+            try
+            {
+                // The size of a member that has not caught up says nothing about the cluster.
+                await store.ReadBarrierAsync(stoppingToken).ConfigureAwait(false);
+                if (store.History.BoundForObjects(store.Status.StoreBytesUsed) is { } bound)
+                    await store.Records.ChangeAsync([bound], stoppingToken).ConfigureAwait(false);
+                return;
+            }
+            catch (RaftKvException)
+            {
+                // The store reports why it is unavailable, and warns if its history stays unbounded.
+                await Task.Delay(Pause, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+        }
+    }
+}

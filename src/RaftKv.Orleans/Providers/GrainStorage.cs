@@ -1,0 +1,56 @@
+using Orleans;
+using Orleans.Runtime;
+using Orleans.Serialization.Serializers;
+using Orleans.Storage;
+using RaftKv.Transactions;
+
+namespace RaftKv.Orleans.Providers;
+
+/// <summary>
+/// Grain state, one key for each state of a grain. Every write is conditional on the ETag, so a write whose outcome was unknown cannot
+/// overwrite a later one.
+/// </summary>
+internal sealed class GrainStorage(ProviderStore store, IGrainStorageSerializer serializer, IActivatorProvider activators) : IGrainStorage
+{
+    public async Task ReadStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState)
+    {
+        if (await store.GetAsync(KeyOf(stateName, grainId)).ConfigureAwait(false) is not { } pair)
+        {
+            Reset(grainState);
+            return;
+        }
+        grainState.State = serializer.Deserialize<T>(pair.Value);
+        (grainState.ETag, grainState.RecordExists) = (ProviderStore.ETagOf(pair.ModRevision), true);
+    }
+
+    public async Task WriteStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState)
+    {
+        string key = KeyOf(stateName, grainId);
+        ReadOnlyMemory<byte> value = serializer.Serialize(grainState.State).ToMemory();
+        long revision = await ChangeAsync(key, grainState.ETag, Operation.Put(key, value, options: null)).ConfigureAwait(false);
+        (grainState.ETag, grainState.RecordExists) = (ProviderStore.ETagOf(revision), true);
+    }
+
+    public async Task ClearStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState)
+    {
+        string key = KeyOf(stateName, grainId);
+        await ChangeAsync(key, grainState.ETag, Operation.Delete(key)).ConfigureAwait(false);
+        Reset(grainState);
+    }
+
+    private string KeyOf(string stateName, GrainId grain) => $"{store.Root}state/{KeyParts.Escape(grain)}/{KeyParts.Escape(stateName)}";
+
+    private void Reset<T>(IGrainState<T> state) =>
+        (state.State, state.ETag, state.RecordExists) = (activators.GetActivator<T>().Create(), null, false);
+
+    private async Task<long> ChangeAsync(string key, string? etag, Operation change)
+    {
+        Transaction transaction = Transaction.When(ProviderStore.Matches(key, etag)).Then(change)
+            .Else(Operation.Range(KeyRange.Single(key), new RangeOptions { KeysOnly = true }));
+        TransactionResult result = await store.WriteAsync(transaction, $"the grain state {key}").ConfigureAwait(false);
+        if (result.Succeeded)
+            return result.Revision;
+        string? stored = result.Results is [RangeResult { Items: [KeyValue pair] }] ? ProviderStore.ETagOf(pair.ModRevision) : null;
+        throw new InconsistentStateException($"The grain state {key} has changed since it was read.", stored, etag);
+    }
+}

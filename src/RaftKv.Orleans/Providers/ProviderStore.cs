@@ -1,0 +1,101 @@
+using System.Globalization;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using Orleans.Runtime;
+using RaftKv.Hosting;
+using RaftKv.Hosting.HttpPort;
+using RaftKv.Hosting.Running;
+using RaftKv.Transactions;
+
+namespace RaftKv.Orleans.Providers;
+
+/// <summary>The store as a provider uses it: with the service's key prefix, revisions as ETags, and errors that Orleans can serialize.</summary>
+internal sealed partial class ProviderStore(IServiceProvider services, RaftKvProviderOptions options)
+{
+    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(250);
+
+    private readonly IKeyValueStore _store = services.GetRequiredKeyedService<IKeyValueStore>(options.StoreKey);
+
+    /// <summary>The prefix of all keys of this Orleans service.</summary>
+    public string Root { get; } = $"{options.KeyPrefix}{KeyParts.Escape(services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId)}/";
+
+    /// <summary>Whether this process is a member of the store's cluster.</summary>
+    public bool IsEmbedded { get; } = services.GetKeyedService<KeyValueStore>(options.StoreKey) is not null;
+
+    public static string ETagOf(long revision) => revision.ToString(CultureInfo.InvariantCulture);
+
+    /// <summary>The condition that a key has an ETag. No ETag matches only a missing key, and a malformed one matches nothing.</summary>
+    public static Compare Matches(string key, string? etag) => Compare.ModRevision(key).Equal(
+        string.IsNullOrEmpty(etag) ? 0 : long.TryParse(etag, NumberStyles.None, CultureInfo.InvariantCulture, out long revision) ? revision : -1);
+
+    /// <summary>Waits for a quorum, which can take much longer than one request when all silos start together.</summary>
+    public async Task WaitForClusterAsync(CancellationToken cancellationToken)
+    {
+        RequireOwnPort();
+        TimeSpan timeout = services.GetRequiredService<IOptions<ClusterMembershipOptions>>().Value.MaxJoinAttemptTime;
+        long start = TimeProvider.System.GetTimestamp();
+        for (string? logged = null; ;)
+        {
+            try
+            {
+                await _store.GetAsync(Root, cancellationToken: cancellationToken).ConfigureAwait(false);
+                return;
+            }
+            catch (RaftKvException failure) when (Outages.IsPassing(_store, failure))
+            {
+                string reason = (_store as KeyValueStore)?.Status.NotReadyReason ?? failure.Message;
+                if (TimeProvider.System.GetElapsedTime(start) >= timeout)
+                {
+                    throw new OrleansException(
+                        $"Orleans cannot start, because the RaftKv cluster was not available within {timeout} (MaxJoinAttemptTime). {reason} "
+                        + "If replicas wait for each other, start them in parallel.");
+                }
+                if (reason != logged)
+                    LogWaiting(services.GetRequiredService<ILogger<KeyValueStore>>(), logged = reason);
+            }
+            await Task.Delay(Pause, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    public Task<KeyValue?> GetAsync(string key) => CallAsync(() => _store.GetAsync(key), $"read {key}");
+
+    /// <summary>Reads a range at one revision, page by page.</summary>
+    public Task<List<KeyValue>> ListAsync(KeyRange range) => CallAsync(() => _store.EnumerateAsync(range).ToListAsync(), $"read {range}");
+
+    /// <param name="transaction">The write.</param>
+    /// <param name="subject">What is written, for the error message.</param>
+    public Task<TransactionResult> WriteAsync(Transaction transaction, string subject) =>
+        CallAsync(() => _store.TransactAsync(transaction), $"write {subject}", isWrite: true);
+
+    // Orleans sends exceptions to callers on other silos and to clients, which may not know RaftKv's types. So there is no inner exception.
+    private static async Task<T> CallAsync<T>(Func<ValueTask<T>> call, string action, bool isWrite = false)
+    {
+        try
+        {
+            return await call().ConfigureAwait(false);
+        }
+        catch (RaftKvException failure) when (isWrite && failure.Outcome != WriteOutcome.NotApplied)
+        {
+            throw new OrleansException($"The request to {action} failed, and may have been applied. Read before you write again. {failure.Message}");
+        }
+        catch (Exception failure) when (failure is RaftKvException or InvalidRequestException or CompactedException)
+        {
+            throw new OrleansException($"Cannot {action}, and nothing was changed. {failure.Message}");
+        }
+    }
+
+    [LoggerMessage(300, LogLevel.Warning, "Orleans is waiting for the RaftKv cluster: {Reason}")]
+    private static partial void LogWaiting(ILogger logger, string reason);
+
+    private void RequireOwnPort()
+    {
+        if (services.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(options.StoreKey ?? Options.DefaultName).Connections is HttpConnections)
+        {
+            throw new OrleansConfigurationException(
+                "Orleans clustering and reminders cannot use a store with UseHttpPort: the silo needs the store before the web server listens. "
+                + "Remove UseHttpPort, and give the store its own port in Peers.");
+        }
+    }
+}

@@ -1,0 +1,69 @@
+using Orleans;
+using Orleans.Runtime;
+using RaftKv.Transactions;
+
+namespace RaftKv.Orleans.Providers;
+
+/// <summary>The reminders of one Orleans service. A key begins with the grain's hash, so a silo's part of the ring is a range of keys.</summary>
+internal sealed class ReminderTable(ProviderStore store) : IReminderTable
+{
+    private readonly string _root = $"{store.Root}reminders/";
+
+    public Task StartAsync(CancellationToken cancellationToken = default) => store.WaitForClusterAsync(cancellationToken);
+
+    public async Task<ReminderEntry?> ReadRow(GrainId grainId, string reminderName) =>
+        await store.GetAsync(KeyOf(grainId, reminderName)).ConfigureAwait(false) is { } pair ? ToEntry(pair) : null;
+
+    public Task<ReminderTableData> ReadRows(GrainId grainId) => ReadAsync(KeyRange.Prefix(PrefixOf(grainId)));
+
+    // The range is (begin, end]. It wraps around unless begin is less than end.
+    public Task<ReminderTableData> ReadRows(uint begin, uint end) => begin < end
+        ? ReadAsync(KeyRange.Between(After(begin), After(end)))
+        : ReadAsync(KeyRange.Between(After(begin), After(uint.MaxValue)), KeyRange.Between(_root, After(end)));
+
+    public async Task<string?> UpsertRow(ReminderEntry entry)
+    {
+        string key = KeyOf(entry.GrainId, entry.ReminderName);
+        Operation put = Operation.Put(key, new ReminderRow(entry.StartAt, entry.Period), RowJson.Default.ReminderRow);
+        return ProviderStore.ETagOf((await store.WriteAsync(Transaction.Always(put), key).ConfigureAwait(false)).Revision);
+    }
+
+    public async Task<bool> RemoveRow(GrainId grainId, string reminderName, string eTag)
+    {
+        string key = KeyOf(grainId, reminderName);
+        Transaction removal = Transaction.When(Compare.Version(key).Greater(0), ProviderStore.Matches(key, eTag)).Then(Operation.Delete(key));
+        return (await store.WriteAsync(removal, key).ConfigureAwait(false)).Succeeded;
+    }
+
+    public Task TestOnlyClearTable() => store.WriteAsync(Transaction.Always(Operation.Delete(KeyRange.Prefix(_root))), _root);
+
+    private string PrefixOf(GrainId grain) => $"{_root}{grain.GetUniformHashCode():X8}/{KeyParts.Escape(grain)}/";
+
+    private string KeyOf(GrainId grain, string name) => PrefixOf(grain) + KeyParts.Escape(name);
+
+    // The character 0 follows the slash, so this sorts after all keys of the hash and before those of the next one.
+    private string After(uint hash) => $"{_root}{hash:X8}0";
+
+    private async Task<ReminderTableData> ReadAsync(params KeyRange[] ranges)
+    {
+        List<ReminderEntry> entries = [];
+        foreach (KeyRange range in ranges)
+            entries.AddRange((await store.ListAsync(range).ConfigureAwait(false)).Select(ToEntry));
+        return new ReminderTableData(entries);
+    }
+
+    private ReminderEntry ToEntry(KeyValue pair)
+    {
+        if (pair.KeyText[_root.Length..].Split('/') is not [_, string type, string key, string name])
+            throw new OrleansException($"The key {pair.KeyText} is not a reminder. Delete it, or give Orleans another KeyPrefix.");
+        ReminderRow row = RowJson.Read(pair, RowJson.Default.ReminderRow);
+        return new ReminderEntry
+        {
+            GrainId = KeyParts.ToGrainId(type, key),
+            ReminderName = KeyParts.ToText(name),
+            StartAt = row.StartAt,
+            Period = row.Period,
+            ETag = ProviderStore.ETagOf(pair.ModRevision),
+        };
+    }
+}

@@ -1,0 +1,105 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using Orleans.Messaging;
+using Orleans.Providers;
+using Orleans.Runtime.Hosting;
+using Orleans.Serialization.Serializers;
+using Orleans.Storage;
+using RaftKv;
+using RaftKv.Hosting.Running;
+using RaftKv.Orleans.Providers;
+
+namespace Orleans.Hosting;
+
+/// <summary>Adds Orleans providers that keep their data in the application's <see cref="IKeyValueStore"/>.</summary>
+/// <remarks>Register the store with <c>AddRaftKv</c>, or a client with <c>AddRaftKvClient</c>, before or after these calls.</remarks>
+public static class RaftKvOrleansExtensions
+{
+    /// <summary>Keeps the silo's membership table in the store.</summary>
+    /// <param name="builder">The silo.</param>
+    /// <param name="configure">Sets the options.</param>
+    /// <remarks>
+    /// Startup waits until the store has a quorum, for up to <see cref="ClusterMembershipOptions.MaxJoinAttemptTime"/>. The web server starts
+    /// later, so the store cannot use <c>UseHttpPort</c>.
+    /// </remarks>
+    public static ISiloBuilder UseRaftKvClustering(this ISiloBuilder builder, Action<RaftKvClusteringOptions>? configure = null)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        Func<IServiceProvider, ProviderStore> store = AddProvider(builder.Services, Options.DefaultName, configure);
+        builder.Services.AddSingleton(provider => new MembershipTable(store(provider), ClusterIdOf(provider)));
+        builder.Services.AddSingleton<IMembershipTable>(static provider => provider.GetRequiredService<MembershipTable>());
+        builder.Services.TryAddEnumerable(ServiceDescriptor.Singleton<IHostedService, JointShutdown>());
+        return builder;
+    }
+
+    /// <summary>Finds the gateways of the silos in the store.</summary>
+    /// <param name="builder">The Orleans client. It needs the service ID and cluster ID of the silos.</param>
+    /// <param name="configure">Sets the options.</param>
+    public static IClientBuilder UseRaftKvClustering(this IClientBuilder builder, Action<RaftKvClusteringOptions>? configure = null)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        Func<IServiceProvider, ProviderStore> store = AddProvider(builder.Services, Options.DefaultName, configure);
+        builder.Services.AddSingleton<IGatewayListProvider>(provider => new GatewayList(
+            new MembershipTable(store(provider), ClusterIdOf(provider)), provider.GetRequiredService<IOptions<GatewayOptions>>().Value));
+        return builder;
+    }
+
+    /// <summary>Enables reminders, and keeps them in the store.</summary>
+    /// <param name="builder">The silo.</param>
+    /// <param name="configure">Sets the options.</param>
+    /// <inheritdoc cref="UseRaftKvClustering(ISiloBuilder, Action{RaftKvClusteringOptions})" path="/remarks"/>
+    public static ISiloBuilder UseRaftKvReminderService(this ISiloBuilder builder, Action<RaftKvReminderTableOptions>? configure = null)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        Func<IServiceProvider, ProviderStore> store = AddProvider(builder.Services, Options.DefaultName, configure);
+        builder.AddReminders().Services.AddSingleton<IReminderTable>(provider => new ReminderTable(store(provider)));
+        return builder;
+    }
+
+    /// <summary>Keeps the state of grains that name no storage provider in the store.</summary>
+    /// <param name="builder">The silo.</param>
+    /// <param name="configure">Sets the options.</param>
+    public static ISiloBuilder AddRaftKvGrainStorageAsDefault(this ISiloBuilder builder, Action<RaftKvGrainStorageOptions>? configure = null) =>
+        builder.AddRaftKvGrainStorage(ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME, configure);
+
+    /// <summary>Adds a named storage provider that keeps grain state in the store.</summary>
+    /// <param name="builder">The silo.</param>
+    /// <param name="name">The name by which grains select the provider. It is not part of the keys.</param>
+    /// <param name="configure">Sets the options.</param>
+    /// <remarks>A serialized state must fit into one request, which is 1.5 MiB by default.</remarks>
+    public static ISiloBuilder AddRaftKvGrainStorage(this ISiloBuilder builder, string name, Action<RaftKvGrainStorageOptions>? configure = null)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        ArgumentException.ThrowIfNullOrEmpty(name);
+        Func<IServiceProvider, ProviderStore> store = AddProvider(builder.Services, name, configure);
+        builder.Services.TryAddEnumerable(ServiceDescriptor.Transient<
+            IPostConfigureOptions<RaftKvGrainStorageOptions>, DefaultStorageProviderSerializerOptionsConfigurator<RaftKvGrainStorageOptions>>());
+        builder.Services.AddGrainStorage(name, (provider, _) => new GrainStorage(
+            store(provider), OptionsOf<RaftKvGrainStorageOptions>(provider, name).GrainStorageSerializer,
+            provider.GetRequiredService<IActivatorProvider>()));
+        return builder;
+    }
+
+    private static Func<IServiceProvider, ProviderStore> AddProvider<TOptions>(IServiceCollection services, string name, Action<TOptions>? configure)
+        where TOptions : RaftKvProviderOptions
+    {
+        OptionsBuilder<TOptions> options = services.AddOptions<TOptions>(name)
+            .Validate(static options => !string.IsNullOrEmpty(options.KeyPrefix), $"{typeof(TOptions).Name}.KeyPrefix must not be empty.")
+            .Validate<IServiceProvider>(
+                static (options, provider) => provider.GetKeyedService<IKeyValueStore>(options.StoreKey) is not null,
+                $"No store is registered for {typeof(TOptions).Name}. Call AddRaftKv or AddRaftKvClient. If the store has a key, set StoreKey.")
+            .ValidateOnStart();
+        if (configure is not null)
+            options.Configure(configure);
+        HistoryBound.Add(services, provider => OptionsOf<TOptions>(provider, name).StoreKey);
+        return provider => new ProviderStore(provider, OptionsOf<TOptions>(provider, name));
+    }
+
+    private static TOptions OptionsOf<TOptions>(IServiceProvider provider, string name) =>
+        provider.GetRequiredService<IOptionsMonitor<TOptions>>().Get(name);
+
+    private static string ClusterIdOf(IServiceProvider provider) => provider.GetRequiredService<IOptions<ClusterOptions>>().Value.ClusterId;
+}

@@ -1,0 +1,142 @@
+using System.Net;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using RaftKv.Hosting;
+using RaftKv.Integrations.Tests.Support;
+using RaftKv.Node.Tests.Support;
+using RaftKv.Samples.Cluster.Processes;
+using RaftKv.Tests.Coordination;
+
+namespace RaftKv.Integrations.Tests.Silos;
+
+/// <summary>Silos that start and stop, in this process.</summary>
+[Long]
+public sealed class SiloLifetimeTests
+{
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task The_store_outlives_the_silo_in_either_order_of_registration_and_bounds_its_history(bool addsStoreFirst)
+    {
+        MemoryDirectory disk = new();
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
+        Action[] steps = [() => AddStore(builder, disk), () => AddSilo(builder)];
+        Array.ForEach(addsStoreFirst ? steps : [steps[1], steps[0]], step => step());
+        using (IHost host = builder.Build())
+        {
+            await host.StartAsync();
+            await host.Services.GetRequiredService<IGrainFactory>().GetGrain<INoteGrain>("a").EditAsync("saved at shutdown");
+            KeyValueStore running = host.Services.GetRequiredService<KeyValueStore>();
+            await Until.True(async () => await running.Records.GetAsync("raftkv/bound-for-objects") is not null, "the history is bounded");
+            await host.StopAsync();
+        }
+
+        await using KeyValueStore store = await TestStore.OpenAsync(disk);
+        Assert.Contains("saved at shutdown", (await store.GetAsync("orleans/default/state/note/a/note"))!.ValueText, StringComparison.Ordinal);
+        KeyValue row = await store.EnumerateAsync(KeyRange.Prefix("orleans/default/members/default/silos/")).SingleAsync();
+        Assert.Contains($"\"status\":{(int)SiloStatus.Dead}", row.ValueText, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_silo_waits_for_the_cluster_and_a_client_finds_it_and_receives_its_storage_errors()
+    {
+        await using TestStore test = await TestStore.StartAsync();
+        Interposed store = new(test.Store);
+        store.Before = call => store.Calls.Count <= 3 ? Interposed.NoLeader(call) : Task.CompletedTask;
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
+        AddSilo(builder).AddSingleton<IKeyValueStore>(store);
+        using IHost silo = builder.Build();
+        builder = Host.CreateEmptyApplicationBuilder(null);
+        builder.UseOrleansClient(client => client.UseRaftKvClustering(options => options.StoreKey = "other"));
+        builder.Services.AddKeyedSingleton("other", test.Store);
+        using IHost client = builder.Build();
+
+        await silo.StartAsync();
+        await client.StartAsync();
+
+        INoteGrain note = client.Services.GetRequiredService<IGrainFactory>().GetGrain<INoteGrain>("a");
+        await note.EditAsync(new string('x', 1_600_000));
+        Assert.Contains("RequestBytesMax", (await Assert.ThrowsAsync<OrleansException>(note.SaveAsync)).Message, StringComparison.Ordinal);
+        await note.EditAsync("short");
+        await note.SaveAsync();
+        await client.StopAsync();
+        await silo.StopAsync();
+    }
+
+    [Fact]
+    public async Task A_stopped_silo_keeps_its_store_open_while_another_silo_is_stopping()
+    {
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
+        AddStore(builder, new MemoryDirectory());
+        AddSilo(builder);
+        using IHost host = builder.Build();
+        await host.StartAsync();
+        IMembershipTable table = host.Services.GetRequiredService<IMembershipTable>();
+        await host.Services.GetRequiredService<Silo>().StopAsync(CancellationToken.None);
+        MembershipEntry other = new() { SiloAddress = SiloAddress.New(FreePorts.Pick(1)[0], 1), Status = SiloStatus.ShuttingDown };
+        Assert.True(await table.InsertRowAsync(other, (await table.ReadAllAsync()).Version.Next()));
+
+        Task stop = host.StopAsync();
+
+        // Each write takes a round trip through the store, which a member without the wait closes within a few of them.
+        for (int beat = 0; beat < 200; beat++)
+            await table.UpdateIAmAliveAsync(other);
+        Assert.False(stop.IsCompleted);
+        await table.DeleteMembershipTableEntriesAsync("default");
+        await stop;
+    }
+
+    [Fact]
+    public async Task A_silo_without_a_cluster_gives_up_after_its_join_time_with_the_reason()
+    {
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
+        IReadOnlyList<IPEndPoint> peers = FreePorts.Pick(3);
+        AddStore(builder, new MemoryDirectory()).Services
+            .Configure<RaftKvOptions>(options => (options.Peers, options.RequestTimeout) = (string.Join(',', peers), TimeSpan.FromMilliseconds(100)));
+        AddSilo(builder).Configure<ClusterMembershipOptions>(options => options.MaxJoinAttemptTime = TimeSpan.FromMilliseconds(300));
+        using IHost host = builder.Build();
+
+        Exception failure = await Assert.ThrowsAnyAsync<Exception>(() => host.StartAsync());
+
+        Assert.Contains("the RaftKv cluster was not available within 00:00:00.3", failure.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_store_on_the_http_port_is_refused()
+    {
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
+        AddSilo(builder);
+        AddStore(builder, new MemoryDirectory()).UseHttpPort().Services
+            .Configure<RaftKvOptions>(options => (options.Peers, options.SharedSecret) = ($"{FreePorts.Pick(1)[0]}", "sixteen characters"));
+        using IHost host = builder.Build();
+
+        OrleansConfigurationException refusal = await Assert.ThrowsAsync<OrleansConfigurationException>(
+            () => host.Services.GetRequiredService<IMembershipTable>().InitializeMembershipTableAsync(true));
+
+        Assert.Contains("Remove UseHttpPort", refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_silo_without_a_store_is_told_to_add_one()
+    {
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
+        AddSilo(builder);
+        using IHost host = builder.Build();
+
+        OptionsValidationException refusal = await Assert.ThrowsAsync<OptionsValidationException>(() => host.StartAsync());
+
+        Assert.Contains("Call AddRaftKv or AddRaftKvClient", refusal.Message, StringComparison.Ordinal);
+    }
+
+    private static RaftKvBuilder AddStore(HostApplicationBuilder builder, MemoryDirectory disk) =>
+        builder.AddRaftKv(options => (options.Storage, options.RequestTimeout) = (disk, Until.Patience));
+
+    private static IServiceCollection AddSilo(HostApplicationBuilder builder)
+    {
+        IReadOnlyList<IPEndPoint> ports = FreePorts.Pick(2);
+        return builder.UseOrleans(silo => silo.ConfigureEndpoints(IPAddress.Loopback, ports[0].Port, ports[1].Port)
+            .UseRaftKvClustering().UseRaftKvReminderService().AddRaftKvGrainStorageAsDefault()).Services;
+    }
+}

@@ -1,0 +1,68 @@
+using System.Net;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.Extensions.DependencyInjection;
+using RaftKv.Client;
+using RaftKv.Etcd;
+using RaftKv.Node.Tests.Support;
+using RaftKv.Samples.Cluster.Processes;
+
+namespace RaftKv.Integrations.Tests.Support;
+
+/// <summary>An in-memory store, used directly or through a client on loopback.</summary>
+internal sealed class TestStore : IAsyncDisposable
+{
+    private readonly IPEndPoint _address = FreePorts.Pick(1)[0];
+    private WebApplication? _server;
+    private RaftKvClient? _client;
+
+    public KeyValueStore Member { get; private set; } = null!;
+
+    public IKeyValueStore Store => (IKeyValueStore?)_client ?? Member;
+
+    public static async Task<TestStore> StartAsync(bool isRemote = false)
+    {
+        TestStore store = new() { Member = await OpenAsync() };
+        if (isRemote)
+        {
+            await store.ServeAsync(store.Member);
+            store._client = new RaftKvClient(new RaftKvClientOptions { EndPoints = $"{store._address}", RequestTimeout = Until.Patience });
+        }
+        return store;
+    }
+
+    public static Task<KeyValueStore> OpenAsync(MemoryDirectory? directory = null) =>
+        KeyValueStore.OpenAsync(new KeyValueStoreOptions { Storage = directory ?? new MemoryDirectory(), RequestTimeout = Until.Patience });
+
+    /// <summary>Serves a store at the client's address, in place of the previous one.</summary>
+    public async Task ServeAsync(KeyValueStore member)
+    {
+        await StopServerAsync();
+        if (member != Member)
+            await Member.DisposeAsync();
+        WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
+        builder.Services.AddSingleton(Member = member).AddRouting().AddEtcdApi();
+        builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => kestrel.ListenEtcd(_address));
+        _server = builder.Build();
+        _server.MapEtcdApi();
+        await _server.StartAsync();
+    }
+
+    public async Task<string[]> KeysAsync() => await Member.EnumerateAsync(KeyRange.All).Select(pair => pair.KeyText).ToArrayAsync();
+
+    public async ValueTask DisposeAsync()
+    {
+        if (_client is not null)
+            await _client.DisposeAsync();
+        await StopServerAsync();
+        await Member.DisposeAsync();
+    }
+
+    private async Task StopServerAsync()
+    {
+        if (_server is null)
+            return;
+        await _server.StopAsync(new CancellationToken(canceled: true));
+        await _server.DisposeAsync();
+    }
+}
