@@ -12,6 +12,7 @@ namespace RaftKv.Node.Tests.Discovery;
 /// </summary>
 public sealed class FoundingScheduleTests
 {
+    [Long]
     [Fact]
     public void Of_rival_foundings_exactly_one_ends()
     {
@@ -239,6 +240,13 @@ public sealed class FoundingScheduleTests
         {
             // What ended is counted.
         }
+
+        public void ReportClusters(PeerReport one, PeerReport other)
+        {
+            // What ended is counted.
+        }
+
+        public void ReportDuplicate(PeerReport other) => Assert.Fail("No directory is copied.");
 
         // What comes for a process that has ended is lost.
         private void Unless(PeerFinder asker, Action act)

@@ -79,7 +79,7 @@ public sealed class AutopilotTests
     {
         SimulatedCluster cluster = Started(1);
         Followers(cluster)[0].Crash();
-        cluster.RunUntil(() => cluster.Leader!.Driver!.Health!.Activity.Contains("start a replica", StringComparison.Ordinal));
+        cluster.RunUntil(() => cluster.Leader!.Driver!.Health!.Activity.Contains("start another replica", StringComparison.Ordinal));
         SimulatedNode replica = Join(cluster);
         Assert.True(Members(replica).IsVoter(replica.Id));
     }
@@ -119,6 +119,7 @@ public sealed class AutopilotTests
         cluster.RunUntil(() => cluster.Nodes.All(node => node.Driver!.Health is { FailuresTolerated: 2, IsDegraded: false }));
     }
 
+    [Long]
     [Fact]
     public void Through_stops_crashes_and_partitions_three_members_that_run_end_with_the_votes()
     {
