@@ -115,6 +115,9 @@ public sealed class HistoryBytesTests
             },
             "the bound is known");
         Assert.Equal(isBounded, await store.Records.GetAsync(Record) is null);
+
+        await store.Records.ChangeAsync([store.History.BoundForObjects(usedBytes: 0)!]);
+        await Until.True(() => store.History.ReadBound() == 256 * Megabyte, "an object or an integration has bounded the small store");
     }
 
     private static void Write(MvccStore store, Action<MvccWriteTransaction> change)
