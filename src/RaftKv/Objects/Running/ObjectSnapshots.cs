@@ -242,12 +242,14 @@ internal sealed class ObjectSnapshots<TState>(
 
     private void Blame(Checkpoint own, SnapshotHeader header, StateDifference difference)
     {
+        // Before its declaration this replica has answered nothing, and an older build may have reset the properties that it counts in.
+        if (!(roster.Current.Own?.StoredAt < header.StoredAt))
+            return;
         if (own.IsOfOwnBuild)
         {
             warnings.Diverge($"another replica had another state at revision {header.Revision}, in {difference.Path}, which this one has taken over");
         }
-        // Before its declaration this replica has answered nothing, and no other replica could know of its members.
-        else if (roster.Current.Own?.StoredAt < header.StoredAt)
+        else
         {
             warnings.Set(WarningKind.Divergence, $"Another build of the application stored a snapshot of the object '{keys.Name}' in which "
                 + $"{difference.Path} differs, and this replica has taken it over. That build lacks the member and runs RaftKv 0.1, or applies "
