@@ -125,6 +125,9 @@ public sealed class RaftKvOptions
     /// <inheritdoc cref="KeyValueStoreOptions.ElectionDelayTicks"/>
     public int ElectionDelayTicks { get; set; }
 
+    /// <inheritdoc cref="KeyValueStoreOptions.LeaseReads"/>
+    public bool LeaseReads { get; set; }
+
     /// <inheritdoc cref="KeyValueStoreOptions.RequestTimeout"/>
     public TimeSpan RequestTimeout { get; set; } = Defaults.RequestTimeout;
 

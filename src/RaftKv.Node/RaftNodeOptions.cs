@@ -206,13 +206,13 @@ public sealed class RaftNodeOptions
     public int ElectionDelayTicks { get; init; }
 
     /// <summary>
-    /// Whether a leader answers linearizable reads at once, without a round to the others, while a majority's promise not to elect
-    /// anybody else lasts (Raft thesis 6.4.1). All members must agree on it.
+    /// Whether the leader serves linearizable reads under a leader lease, without a round trip to the other members (Raft thesis 6.4.1). Give all
+    /// members the same value: the leader does not use its lease while a member has it off.
     /// </summary>
     /// <value>Default false.</value>
     /// <remarks>
-    /// With it reads are linearizable only while the clocks of the members run equally fast within two ticks in an election timeout; a
-    /// pause of the process does no harm. A member that has just started, or lost its leader, votes later.
+    /// Reads are then linearizable only while the members' clocks drift apart by less than two ticks in an election timeout. A paused process
+    /// does no harm. Failover always takes an election timeout, even if the leader's process is known to be gone.
     /// </remarks>
     public bool LeaseReads { get; init; }
 
@@ -222,7 +222,7 @@ public sealed class RaftNodeOptions
     /// </summary>
     /// <value>Ticks; default 0, which never rests; at least 0. Ten times <see cref="ElectionTicks"/> is usual.</value>
     /// <remarks>
-    /// While a group rests nobody notices that its leader is gone; the first request brings an election about. Too small: a group with
+    /// While a group rests nobody notices that its leader is silent; the first request brings an election about. Too small: a group with
     /// a little work falls asleep and wakes all the time. Too large: idle groups go on heartbeating.
     /// </remarks>
     public int QuiesceTicks { get; init; }

@@ -238,6 +238,22 @@ public sealed class RaftCore
         (protocol.Role as LeaderRole)?.Replicator.Find(id)?.Unreachable();
     });
 
+    /// <summary>
+    /// Reports evidence that a peer's process is gone: its connection closed, and a new one was refused. If the peer is this member's leader, the
+    /// member campaigns and votes without waiting for the election timeout.
+    /// </summary>
+    /// <remarks>
+    /// The evidence may be false and may be repeated: a leader stays as long as a quorum receives its heartbeats. The report has no effect with
+    /// <see cref="RaftOptions.LeaseReads"/>, or without <see cref="RaftOptions.PreVote"/> or <see cref="RaftOptions.CheckQuorum"/>.
+    /// </remarks>
+    public void ReportGone(NodeId peer) => _runner.Report(peer, static (protocol, id) => protocol.EarlyElection.Report(id));
+
+    /// <summary>
+    /// Ends the leader lease, so that reads are confirmed by a quorum until the lease is renewed. Call it after each message while a peer runs
+    /// without <see cref="RaftOptions.LeaseReads"/>, because that peer does not keep the promise that the lease relies on.
+    /// </summary>
+    public void EndLease() => _runner.Report(static protocol => (protocol.Role as LeaderRole)?.EndLease());
+
     /// <summary>Takes the work that has gathered; an empty one when there is none.</summary>
     public Ready TakeReady() => _runner.TakeReady();
 

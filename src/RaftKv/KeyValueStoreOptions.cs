@@ -92,6 +92,9 @@ public sealed class KeyValueStoreOptions
     /// <value>Default 0, which means no preference; up to 10,000; 20 for a member that should lead only if no other can.</value>
     public int ElectionDelayTicks { get; init; }
 
+    /// <inheritdoc cref="RaftNodeOptions.LeaseReads"/>
+    public bool LeaseReads { get; init; }
+
     /// <summary>How long one request may take before it fails. What fails in passing, busy or without a leader, is tried again until then.</summary>
     /// <value>Default 5 s. Too small: writes end as <see cref="WriteOutcome.Unknown"/> during a fail-over.</value>
     [ConfigurationKeyName(ConfiguredOptions.NoKey)]
@@ -411,6 +414,7 @@ public sealed class KeyValueStoreOptions
         MayFound = MayFound,
         TickInterval = TickInterval,
         ElectionDelayTicks = ElectionDelayTicks,
+        LeaseReads = LeaseReads,
         RequestTimeout = RequestTimeout,
         StopTimeout = StopTimeout,
         JoinsExisting = JoinsExisting,

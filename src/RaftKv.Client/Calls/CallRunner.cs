@@ -114,8 +114,9 @@ internal sealed class CallRunner(ConnectionSet connections, Login login, TimeSpa
     public bool IsOver(long since) => TimeProvider.System.GetElapsedTime(since) >= _lastStart;
 
     /// <summary>How long to wait after all were asked so many times: a little longer each time, and not all clients at once.</summary>
+    /// <remarks>The first pause is about as long as the election after a leader's process has died.</remarks>
     public static TimeSpan Pause(int rounds) =>
-        TimeSpan.FromMilliseconds(Math.Min(1000, 25 << Math.Min(rounds, 6)) * (0.5 + RandomNumberGenerator.GetInt32(1000) / 1000.0));
+        TimeSpan.FromMilliseconds(Math.Min(1000, 5 << Math.Min(rounds, 8)) * (0.5 + RandomNumberGenerator.GetInt32(1000) / 1000.0));
 
     private async Task PauseAsync(TimeSpan pause, CancellationToken cancellationToken)
     {

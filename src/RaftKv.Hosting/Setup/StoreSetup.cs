@@ -61,6 +61,7 @@ internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, stri
             Connections = options.Connections,
             TickInterval = options.TickInterval,
             ElectionDelayTicks = options.ElectionDelayTicks,
+            LeaseReads = options.LeaseReads,
             RequestTimeout = options.RequestTimeout,
             StopTimeout = options.StopTimeout,
             KeyBytesMax = options.KeyBytesMax,

@@ -6,7 +6,7 @@ public enum LeaderChangeReason : byte
     /// <summary>This member has just started and knew no leader before.</summary>
     Started = 1,
 
-    /// <summary>Nothing was heard of the leader for an election timeout: it stopped, hangs, or cannot be reached.</summary>
+    /// <summary>The leader's process is gone, or the leader sent no heartbeat for an election timeout.</summary>
     LeaderSilent,
 
     /// <summary>This member led, and a majority of the members answered no more.</summary>

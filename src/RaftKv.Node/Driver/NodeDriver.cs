@@ -203,7 +203,7 @@ public sealed class NodeDriver
         switch (input)
         {
             // What is lost now is repeated when the core works again.
-            case MessagesInput when _parts.Transfer.IsUnderWay:
+            case MessagesInput or PeerGoneInput when _parts.Transfer.IsUnderWay:
                 break;
             case MessagesInput arrived:
                 for (int i = 0; i < arrived.Messages.Count; i++)
@@ -216,10 +216,7 @@ public sealed class NodeDriver
                 _parts.Requests.Add(request);
                 break;
             case MembersHeardInput heard:
-                if (_parts.Membership.Heard(heard.From, heard.Notice))
-                    Stop(StopReasons.Removed(_context.Options.Self));
-                else if (_parts.Membership.FindsNotAdmitted(heard.Notice))
-                    _context.Observer.NotAdmitted(heard.Notice.Configuration);
+                HandleMembers(heard);
                 break;
             case ReportHeardInput heard:
                 _parts.Autopilot.Heard(heard.From, heard.Report.Span);
@@ -237,6 +234,9 @@ public sealed class NodeDriver
             case PeerUnreachableInput peer:
                 _unreachable.Add(peer.Peer);
                 _parts.Membership.Founding.Unreachable(peer.Peer);
+                break;
+            case PeerGoneInput gone:
+                _core.ReportGone(gone.Peer);
                 break;
             case BootstrapInput bootstrap:
                 if (_core.Bootstrap(bootstrap.Founding))
@@ -270,6 +270,16 @@ public sealed class NodeDriver
         _parts.Membership.HeardFrom(message.From);
         _parts.Requests.CatchUp.Heard(message);
         _core.Receive(message);
+        if (_context.Transport.HasPeerWithoutLeaseReads)
+            _core.EndLease();
+    }
+
+    private void HandleMembers(MembersHeardInput heard)
+    {
+        if (_parts.Membership.Heard(heard.From, heard.Notice))
+            Stop(StopReasons.Removed(_context.Options.Self));
+        else if (_parts.Membership.FindsNotAdmitted(heard.Notice))
+            _context.Observer.NotAdmitted(heard.Notice.Configuration);
     }
 
     private void HandleTick()

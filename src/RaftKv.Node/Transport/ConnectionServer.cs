@@ -7,11 +7,9 @@ namespace RaftKv.Node.Transport;
 /// <param name="receiver">Takes the messages.</param>
 /// <param name="snapshots">Sends state.</param>
 /// <param name="probes">Answers probes.</param>
-/// <param name="isPeer">Whether a node is a peer.</param>
-/// <param name="peerArrived">Called when a peer has connected to send messages.</param>
+/// <param name="senderTo">Finds the sender to a node; null if the node is not a peer.</param>
 internal sealed class ConnectionServer(
-    TcpTransportOptions options, ITransportReceiver receiver, SnapshotServer snapshots, Probes probes,
-    Func<NodeId, bool> isPeer, Action<NodeId> peerArrived)
+    TcpTransportOptions options, ITransportReceiver receiver, SnapshotServer snapshots, Probes probes, Func<NodeId, PeerSender?> senderTo)
     : IConnectionServer
 {
     private readonly MembershipServer _membership = new(options);
@@ -22,7 +20,7 @@ internal sealed class ConnectionServer(
         switch (purpose)
         {
             case ConnectionPurpose.Membership:
-                return _membership.Serve(connection, from, isPeer(from), stopping);
+                return _membership.Serve(connection, from, senderTo(from) is not null, stopping);
             case ConnectionPurpose.Discovery:
                 return probes.Serve(connection);
             case ConnectionPurpose.Operator:
@@ -31,9 +29,24 @@ internal sealed class ConnectionServer(
                 return snapshots.Serve(connection, from, stopping);
             default:
                 options.Journal.PeerAccepted(from, remote);
-                peerArrived(from);
-                FrameStatus ended = new PeerReceiver(options, from, connection, receiver).Run(stopping);
-                return ended == FrameStatus.NeedMore ? "" : connection.CloseReason ?? FrameReader.Describe(ended);
+                return ReceiveMessages(connection, from, stopping);
+        }
+    }
+
+    private string ReceiveMessages(Connection connection, NodeId from, CancellationToken stopping)
+    {
+        PeerSender? sender = senderTo(from);
+        sender?.Inbound.Opened(connection.PeerHasLeaseReads);
+        sender?.RetryNow();
+        try
+        {
+            FrameStatus ended = new PeerReceiver(options, from, connection, receiver).Run(stopping);
+            return ended == FrameStatus.NeedMore ? "" : connection.CloseReason ?? FrameReader.Describe(ended);
+        }
+        finally
+        {
+            sender?.Inbound.Closed();
+            senderTo(from)?.RetryNow();
         }
     }
 }

@@ -61,7 +61,7 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
         TwinCheck twins = new(
             options, _connector, peer => _senders.GetValueOrDefault(peer) is { } sender ? (sender.Address, sender.PeerRun) : null);
         Probes = new Probes(options, _connector);
-        ConnectionServer server = new(options, receiver, _snapshots, Probes, IsPeer, peer => _senders.GetValueOrDefault(peer)?.RetryNow());
+        ConnectionServer server = new(options, receiver, _snapshots, Probes, peer => _senders.GetValueOrDefault(peer));
         _acceptor = new ConnectionAcceptor(options, _threads, receiver, server, twins, IsPeer);
         UpdatePeers(options.Peers);
         if (options.Register is { } register)
@@ -151,6 +151,9 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
     public IReadOnlyDictionary<NodeId, LogFormatRange> PeerFormats => _peerFormats;
 
     /// <inheritdoc/>
+    public bool HasPeerWithoutLeaseReads => _options.LeaseReads && _senders.Values.Any(static sender => sender.Inbound.LacksLeaseReads);
+
+    /// <inheritdoc/>
     public void Flush()
     {
         foreach (PeerSender sender in _senders.Values)
@@ -175,7 +178,7 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
                     continue;
                 }
                 bool stays = present.TryGetValue(peer, out PeerSender? sender) && sender.Address.Equals(address);
-                next.Add(peer, stays ? sender! : MakeSender(peer, address));
+                next.Add(peer, stays ? sender! : MakeSender(peer, address, sender?.Inbound ?? new InboundPeer()));
             }
             _senders = next;
             _room.Share(next.Count);
@@ -260,9 +263,10 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
             sender.StateAnew();
     }
 
-    private PeerSender MakeSender(NodeId peer, EndPoint address) =>
+    private PeerSender MakeSender(NodeId peer, EndPoint address, InboundPeer inbound) =>
         new(_options, peer, address, _connector, _room, _receiver, _threads)
         {
+            Inbound = inbound,
             FormatsChanged = GatherFormats,
             Reconnected = () => _acceptor.CloseSilent(peer),
         };

@@ -35,6 +35,9 @@ public sealed class TcpTransportOptions
     /// <value>Default all that the build knows.</value>
     internal byte Features { get; init; } = WireFormat.FeaturesKnown;
 
+    /// <summary>Whether this member serves reads under a leader lease. Its peers are told.</summary>
+    internal bool LeaseReads { get; init; }
+
     /// <summary>The certificates for connections between members: all are secured by TLS, and both sides must show one.</summary>
     /// <value>Default null: no TLS. All members must agree on it.</value>
     public ICertificateSource? Certificates { get; init; }

@@ -345,6 +345,7 @@ internal sealed class HostParts : IObservedHost
             ClusterId = options.ClusterId,
             Peers = options.Members,
             Formats = options.Formats,
+            LeaseReads = options.LeaseReads,
             Listener = listener!,
             Connections = options.Connections,
             Certificates = options.Certificates,

@@ -27,7 +27,8 @@ internal sealed class ForwardedProposals(int countMax, int giveUpTicks)
         while (count < _unsent.Count)
         {
             bytes += _unsent[count].Payload.Length + Entry.OverheadBytes;
-            if (count > 0 && bytes > bytesMax)
+            // The numbers in a message must ascend, and a proposal that is repeated keeps its number.
+            if (count > 0 && (bytes > bytesMax || _unsent[count].RequestId <= _unsent[count - 1].RequestId))
                 break;
             count++;
         }

@@ -8,8 +8,8 @@ internal sealed class CandidateRole(Protocol protocol, bool transfer) : Campaign
     // Who wins without a rival, or despite one, has won by then.
     private const int SplitTicks = 2;
 
-    // The one with the smallest number, of those who ask for votes in the same term; nobody while none does.
-    private NodeId _rival;
+    // The best of the others who request votes in the same term; null while none does.
+    private Contender? _rival;
 
     public override Role Kind => Role.Candidate;
 
@@ -32,18 +32,19 @@ internal sealed class CandidateRole(Protocol protocol, bool transfer) : Campaign
     }
 
     /// <summary>
-    /// Where nobody wins because of a rival, both would wait out another election timeout. So the one with the smaller number asks anew before that.
+    /// Where nobody wins because of a rival, both would wait out another election timeout. So the better one campaigns again before that.
     /// Test: trace split_vote.
     /// </summary>
     public override void Tick()
     {
         base.Tick();
-        if (Protocol.Role == this && Protocol.Self < _rival && Ticks >= SplitTicks + Protocol.Options.ElectionDelayTicks)
+        bool isBest = _rival is { } rival && new Contender(Protocol.Self, Protocol.Log.Last).Beats(rival);
+        if (Protocol.Role == this && isBest && Ticks >= SplitTicks + Protocol.Options.ElectionDelayTicks)
             Campaign();
     }
 
     /// <summary>Somebody else asks for votes in the same term.</summary>
-    public void Met(NodeId rival) => _rival = _rival == NodeId.None || rival < _rival ? rival : _rival;
+    public void Met(Contender rival) => _rival = _rival is { } best && best.Beats(rival) ? best : rival;
 
     public override void Persisted()
     {

@@ -36,7 +36,7 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
         DropReads(_reads.Tick());
         AnswerProposals(_proposals.Tick(), ProposeStatus.Unknown);
         _ticksSinceContact++;
-        if (_ticksSinceContact < Protocol.ElectionTimeout)
+        if (_ticksSinceContact < Protocol.ElectionTimeout && !Protocol.EarlyElection.IsDue)
             return;
 
         // A learner cannot replace a leader that is silent, but must not go on naming it.

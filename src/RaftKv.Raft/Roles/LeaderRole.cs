@@ -32,6 +32,8 @@ internal sealed class LeaderRole : RoleState
 
     public Replicator Replicator => _replicator;
 
+    public void EndLease() => _reads.EndLease();
+
     public override void Enter()
     {
         // It cannot tell which entries of earlier terms are committed until one of its own is (Raft 8). The founding configuration is in no

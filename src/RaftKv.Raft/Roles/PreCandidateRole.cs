@@ -9,18 +9,31 @@ internal sealed class PreCandidateRole(Protocol protocol) : CampaignRole(protoco
 
     public override void Enter()
     {
-        foreach (NodeId member in Protocol.Configuration.Members())
-        {
-            if (member == Protocol.Self || !Protocol.Configuration.IsVoter(member))
-                continue;
-            Protocol.Send(new PreVoteRequest
-            {
-                Header = Protocol.HeaderTo(member, Protocol.Term.Next),
-                Last = Protocol.Log.Last,
-            });
-        }
+        RequestFromAll();
         Count(Protocol.Self, granted: true);
     }
+
+    public override void Tick()
+    {
+        base.Tick();
+        if (Protocol.Role == this && Protocol.EarlyElection.IsRunning)
+            RequestFromAll();
+    }
+
+    public void RequestFromAll()
+    {
+        foreach (NodeId member in Protocol.Configuration.Members())
+        {
+            if (member != Protocol.Self && Protocol.Configuration.IsVoter(member))
+                RequestFrom(member);
+        }
+    }
+
+    public void RequestFrom(NodeId voter) => Protocol.Send(new PreVoteRequest
+    {
+        Header = Protocol.HeaderTo(voter, Protocol.Term.Next),
+        Last = Protocol.Log.Last,
+    });
 
     public ReceiveStatus Receive(PreVoteResponse response)
     {

@@ -42,6 +42,7 @@ internal sealed class Protocol
         _hardState = new HardStateWriter(restored.HardState);
         SnapshotReceiver = new SnapshotReceiver(this);
         Rest = new Rest(this);
+        EarlyElection = new EarlyElection(this);
         Spoken = new SpokenFormats(this);
         Role = new FollowerRole(this);
         DrawSpread();
@@ -65,6 +66,8 @@ internal sealed class Protocol
     public SnapshotReceiver SnapshotReceiver { get; }
 
     public Rest Rest { get; }
+
+    public EarlyElection EarlyElection { get; }
 
     public SpokenFormats Spoken { get; }
 
@@ -149,7 +152,11 @@ internal sealed class Protocol
 
     public bool IsWriting => Log.IsWriting || _hardState.IsWriting;
 
-    public void LeaderHeard() => _leaderHeardAt = Now;
+    public void LeaderHeard()
+    {
+        _leaderHeardAt = Now;
+        EarlyElection.End();
+    }
 
     /// <summary>A member asked for this one's vote, as of a voter, in vain: its log is behind.</summary>
     public void RefusedShorterLog() => _refusedShorterLogAt = Now;
@@ -173,7 +180,10 @@ internal sealed class Protocol
         Invariant.Check(IsLegal(previous, next));
         Role.Leave();
         if (term > Term)
+        {
             (Term, VotedFor, _shared, TakenFromOthers) = (term, NodeId.None, LogIndex.Zero, null);
+            EarlyElection.End();
+        }
         DrawSpread();
         Role = next switch
         {

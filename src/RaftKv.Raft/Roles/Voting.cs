@@ -10,7 +10,8 @@ internal static class Voting
         bool isNewTerm = request.Term > protocol.Term;
         if (isNewTerm && IsBound(protocol, request))
             return ReceiveStatus.LeaderInContact;
-        bool granted = IsUpToDate(protocol, request.Last) && isNewTerm && !protocol.IsStranger;
+        bool isPreferred = protocol.EarlyElection.YieldsTo(request);
+        bool granted = IsUpToDate(protocol, request.Last) && isNewTerm && !protocol.IsStranger && isPreferred;
         protocol.Send(new PreVoteResponse
         {
             Header = protocol.HeaderTo(request.From, granted ? request.Term : protocol.Term),
@@ -37,7 +38,7 @@ internal static class Voting
             protocol.VoteFor(request.From);
             (protocol.Role as FollowerRole)?.Heard();
         }
-        (protocol.Role as CandidateRole)?.Met(request.From);
+        (protocol.Role as CandidateRole)?.Met(new Contender(request.From, request.Last));
         Answer(protocol, request, granted);
         return ReceiveStatus.Accepted;
     }

@@ -19,7 +19,7 @@ internal static class ScenarioGenerator
     [
         "clock", "clog", "come", "copy", "crash", "cut", "demote", "distort", "downgrade", "fill", "flushfails", "flushpower", "hang",
         "installpower", "isolate", "jump", "kill", "leave", "loses", "logloses", "logrot", "logstrays", "memory", "part", "pause", "power",
-        "replace", "rollout", "rot", "slow", "stop", "storepower", "strays", "transfer", "weather", "wipe", "writefails",
+        "refuse", "reject", "replace", "rollout", "rot", "slow", "stop", "storepower", "strays", "transfer", "weather", "wipe", "writefails",
     ];
 
     private static readonly SortedSet<string> OfAll = new(StringComparer.Ordinal)
@@ -76,7 +76,7 @@ internal static class ScenarioGenerator
         yield return new ScenarioStep(at, fault switch
         {
             "clock" => Words($"clock {one} {50 + random.Next(150)}"),
-            "clog" or "cut" => Words($"{fault} {one} {other}"),
+            "clog" or "cut" or "refuse" or "reject" => Words($"{fault} {one} {other}"),
             "activate" or "come" => fault,
             "jump" => Words($"jump {one} {1 + random.Next(60)}"),
             "part" => Words($"part {1 + random.Next((1 << members) - 1)}"),
@@ -106,7 +106,7 @@ internal static class ScenarioGenerator
         "demote" => [Words($"promote {one}")],
         "downgrade" => [Words($"upgrade {one}")],
         "installpower" => ["revive"],
-        "cut" or "clog" or "isolate" or "part" => ["mend"],
+        "cut" or "clog" or "isolate" or "part" or "reject" => ["mend"],
         "fill" => [Words($"empty {one}")],
         "hang" => [Words($"unhang {one}")],
         "pause" => [Words($"resume {one}")],

@@ -15,6 +15,8 @@ internal sealed class ClusterChecks
     private readonly List<(Term Term, LogIndex Commit)> _seen = [];
     private readonly OneCluster _oneCluster = new();
 
+    public NeedlessElections Elections { get; } = new();
+
     /// <summary>Commands applied anywhere so far, in the order of the log.</summary>
     public IReadOnlyList<byte[]> History => [.. _applied.Select(command => command.Payload).OfType<byte[]>()];
 
@@ -70,6 +72,7 @@ internal sealed class ClusterChecks
     /// <summary>A member that crashed may have forgotten what it had only heard.</summary>
     public void Crashed(NodeId member)
     {
+        Elections.Crashed(member);
         if (member.Value <= _seen.Count)
             _seen[(int)member.Value - 1] = default;
     }

@@ -14,6 +14,8 @@ internal sealed class ProcessObserver(SimulatedCluster cluster, SimulatedNode no
         {
             case RoleChanged role:
                 Note(Words(role.Current), role.Term.Value);
+                if (role is { Previous: Role.PreCandidate, Current: Role.Candidate })
+                    cluster.Checks.Elections.Campaigns(node.Id, process.Core!, role.Term);
                 break;
             case LeaderChanged leader:
                 Note("knows leader", leader.Leader.Value);

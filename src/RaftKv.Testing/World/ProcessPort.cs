@@ -21,7 +21,11 @@ internal sealed class ProcessPort(SimulatedCluster cluster, SimulatedNode node, 
     /// <summary>The members are others from now on.</summary>
     public void Follow(Configuration configuration) => _peers = configuration.Members();
 
-    public void Send(Message message) => cluster.Network.Send(message);
+    public void Send(Message message)
+    {
+        cluster.Checks.Elections.Sends(message);
+        cluster.Network.Send(message);
+    }
 
     public void Announce(GroupId group, LogIndex applied)
     {

@@ -139,11 +139,17 @@ public sealed class SimulatedNode : INetworkMember
         Disk.Crash();
     }
 
-    /// <summary>Kills the member's process while its machine runs on: it stops at once, and its disk forgets nothing.</summary>
+    /// <summary>
+    /// Kills the member's process while its machine runs on: it stops at once, its disk forgets nothing, and its connections are closed and refused.
+    /// </summary>
     public void Kill()
     {
+        bool wasUp = IsUp;
         GoDown("kill");
         Disk.Kill();
+        long boot = Boot;
+        foreach (SimulatedNode other in _cluster.Nodes.Where(other => wasUp && other != this))
+            _cluster.Network.Close(Id, other.Id, () => Boot == boot);
     }
 
     /// <summary>

@@ -121,7 +121,10 @@ internal sealed class SimulatedProcess
         if (IsOver || _driver is not { } driver)
             return;
         if (input is not null)
+        {
+            _cluster.Checks.Elections.Takes(_node.Id, Core!, input);
             driver.Handle(input);
+        }
         driver.Pump();
         if (!driver.IsMended)
             return;

@@ -52,6 +52,9 @@ internal sealed class LeaseKeeper(
     /// <summary>Takes a question if this member leads.</summary>
     public bool TryTake(LeaseCall call)
     {
+        // A new term ends the calls that wait, so it must begin before this one is taken.
+        if (IsTermNew())
+            GoOn();
         lock (_lock)
         {
             if (LeadsIn() is not { } term)
@@ -92,6 +95,12 @@ internal sealed class LeaseKeeper(
     }
 
     private Term? LeadsIn() => node.Status is { StopReason: null, IsRebuilding: false, Raft: { Role: Role.Leader } raft } ? raft.Term : null;
+
+    private bool IsTermNew()
+    {
+        lock (_lock)
+            return LeadsIn() != _term;
+    }
 
     // Begins whatever there is to do and is not under way. Nothing of it holds up the caller.
     private void GoOn()
@@ -217,7 +226,8 @@ internal sealed class LeaseKeeper(
         }
     }
 
-    private async Task<bool> IsConfirmedAsync()
+    /// <summary>Whether a quorum confirms the current leader before the request timeout.</summary>
+    public async Task<bool> IsConfirmedAsync()
     {
         try
         {

@@ -22,6 +22,7 @@ internal sealed class LeaseRoute(IRaftNode node, LeaseKeeper keeper, TimeSpan ti
     // Nobody who was asked leads: asked again at once they would go round and round until somebody does.
     private List<LocalLeaseCall> _later = [];
     private long _lastNumber;
+    private bool _followsLeader;
     private Exception? _closedBy;
 
     private sealed record Asked(IReadOnlyList<LocalLeaseCall> Calls, long At);
@@ -44,35 +45,7 @@ internal sealed class LeaseRoute(IRaftNode node, LeaseKeeper keeper, TimeSpan ti
     }
 
     /// <summary>Asks again what was not answered, and gives up what has waited too long. Called several times a second.</summary>
-    public void Tick()
-    {
-        List<LocalLeaseCall> again;
-        List<LocalLeaseCall> late = [];
-        long now = node.Time.GetTimestamp();
-        lock (_lock)
-        {
-            (again, _later) = (_later, []);
-            again.AddRange(_unasked);
-            _unasked.Clear();
-            foreach ((long number, Asked asked) in _asked)
-            {
-                if (node.Time.GetElapsedTime(asked.At, now).TotalMilliseconds < MillisToAnswer)
-                    continue;
-                again.AddRange(asked.Calls);
-                _asked.Remove(number);
-            }
-            while (_open.TryPeek(out LocalLeaseCall? oldest) && (oldest.IsOver || oldest.Deadline <= now))
-                late.Add(_open.Dequeue());
-        }
-        foreach (LocalLeaseCall call in late)
-            call.Fail(TooLate());
-        foreach (LocalLeaseCall call in again)
-        {
-            if (!call.IsOver && !keeper.TryTake(call))
-                Pass(call);
-        }
-        Send();
-    }
+    public void Tick() => Repeat(MillisToAnswer);
 
     /// <summary>Takes what another member sent.</summary>
     public void Hear(NodeId from, ReadOnlyMemory<byte> datagram)
@@ -101,6 +74,61 @@ internal sealed class LeaseRoute(IRaftNode node, LeaseKeeper keeper, TimeSpan ti
             call.Fail(Failure(reason));
     }
 
+    // Sends the requests that wait to each new leader, until the member stops.
+    private async Task FollowLeaderAsync()
+    {
+        try
+        {
+            LeaderChange change = await node.WaitForLeaderChangeAsync(known: null).InPlace();
+            while (change.Reason != LeaderChangeReason.MemberStopped)
+            {
+                change = await node.WaitForLeaderChangeAsync(change).InPlace();
+                if (change.Leader is not null && IsWaiting() && await keeper.IsConfirmedAsync().InPlace())
+                    Repeat(millisMin: 0);
+            }
+        }
+        catch (Exception e) when (e is NotSupportedException or ObjectDisposedException)
+        {
+            // The node is closed, or does not report changes. Tick repeats the requests.
+        }
+    }
+
+    private bool IsWaiting()
+    {
+        lock (_lock)
+            return _asked.Count + _unasked.Count + _later.Count > 0;
+    }
+
+    private void Repeat(long millisMin)
+    {
+        List<LocalLeaseCall> again;
+        List<LocalLeaseCall> late = [];
+        long now = node.Time.GetTimestamp();
+        lock (_lock)
+        {
+            (again, _later) = (_later, []);
+            again.AddRange(_unasked);
+            _unasked.Clear();
+            foreach ((long number, Asked asked) in _asked)
+            {
+                if (node.Time.GetElapsedTime(asked.At, now).TotalMilliseconds < millisMin)
+                    continue;
+                again.AddRange(asked.Calls);
+                _asked.Remove(number);
+            }
+            while (_open.TryPeek(out LocalLeaseCall? oldest) && (oldest.IsOver || oldest.Deadline <= now))
+                late.Add(_open.Dequeue());
+        }
+        foreach (LocalLeaseCall call in late)
+            call.Fail(TooLate());
+        foreach (LocalLeaseCall call in again)
+        {
+            if (!call.IsOver && !keeper.TryTake(call))
+                Pass(call);
+        }
+        Send();
+    }
+
     private void AskAgain(LocalLeaseCall call)
     {
         lock (_lock)
@@ -111,6 +139,9 @@ internal sealed class LeaseRoute(IRaftNode node, LeaseKeeper keeper, TimeSpan ti
     {
         lock (_lock)
             _unasked.Add(call);
+        // Not earlier, because waiting for a leader opens a store that is opened on demand.
+        if (!Interlocked.Exchange(ref _followsLeader, true))
+            _ = FollowLeaderAsync();
         Send();
     }
 

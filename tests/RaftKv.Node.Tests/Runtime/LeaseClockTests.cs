@@ -27,13 +27,14 @@ public sealed class LeaseClockTests
 
     // The heartbeat that the lease counts from has left when the process pauses: the other's promise runs out meanwhile.
     [Theory]
-    [InlineData(0, true)]
-    [InlineData(5, false)]
-    public void A_pause_right_after_the_first_heartbeat_of_a_leader_counts(int seconds, bool isHeld)
+    [InlineData(0, false, true)]
+    [InlineData(5, false, false)]
+    [InlineData(0, true, false)]
+    public void A_lease_is_not_held_after_a_pause_or_with_a_peer_that_has_lease_reads_off(int seconds, bool differs, bool isHeld)
     {
         ManualTime time = new();
         TimeSpan tick = TimeSpan.FromMilliseconds(100);
-        using LeasedLeader member = new(time, tick);
+        using LeasedLeader member = new(time, tick) { HasPeerWithoutLeaseReads = differs };
         bool hasPaused = false;
         member.Sending = message =>
         {

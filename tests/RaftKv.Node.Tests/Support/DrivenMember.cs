@@ -22,6 +22,8 @@ internal abstract class DrivenMember : ILogSink, IApplySink, ITransport, INodeOb
 
     protected virtual bool KeepsMessages => true;
 
+    public bool HasPeerWithoutLeaseReads { get; init; }
+
     public abstract void Persist(Ready ready);
 
     public abstract void Apply(ReadOnlyMemory<Entry> entries);

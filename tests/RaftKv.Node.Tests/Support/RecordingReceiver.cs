@@ -19,6 +19,8 @@ internal sealed class RecordingReceiver : ITransportReceiver
 
     public ConcurrentQueue<(NodeId Node, EndPoint Address)> Knocks { get; } = new();
 
+    public ConcurrentQueue<NodeId> Gone { get; } = new();
+
     /// <summary>What those wait for who have brought messages.</summary>
     public Task Room { get; set; } = Task.CompletedTask;
 
@@ -39,6 +41,8 @@ internal sealed class RecordingReceiver : ITransportReceiver
     public void MembersHeard(NodeId from, MemberNotice notice) => Notices.Enqueue(notice);
 
     public void Knocked(NodeId node, EndPoint address) => Knocks.Enqueue((node, address));
+
+    public void PeerGone(NodeId peer) => Gone.Enqueue(peer);
 
     public void PeerUnreachable(NodeId peer) => Interlocked.Increment(ref _unreachable);
 }

@@ -59,6 +59,8 @@ internal sealed class TcpMember : IAsyncDisposable
 
     public byte Features { get; init; } = WireFormat.FeaturesKnown;
 
+    public bool LeaseReads { get; init; }
+
     public int HalfOpenMax { get; init; } = 128;
 
     public long SnapshotBytesPerSecondMax { get; init; }
@@ -90,6 +92,7 @@ internal sealed class TcpMember : IAsyncDisposable
                 FrameTimeout = FrameTimeout,
                 SilenceTimeout = SilenceTimeout,
                 Features = Features,
+                LeaseReads = LeaseReads,
                 HalfOpenMax = HalfOpenMax,
                 Snapshots = Snapshots,
                 Membership = Membership,

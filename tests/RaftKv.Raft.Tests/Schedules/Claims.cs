@@ -109,6 +109,16 @@ internal sealed class Claims(IReadOnlyList<TestMember> members, Func<NodeId, lon
 
     public void Received(TestMember member, Message message) => _leadership.Received(member, message);
 
+    /// <summary>One member's evidence that a peer is gone neither deposes a leader nor breaks its lease.</summary>
+    /// <param name="before">The member's status before the evidence.</param>
+    public static void Reported(RaftCore core, NodeId gone, RaftStatus before)
+    {
+        bool mayGiveUp = gone == before.Leader && core.Protocol.Options is { PreVote: true, CheckQuorum: true, LeaseReads: false };
+        Require(mayGiveUp || core.Leader == before.Leader, "a leader is given up early only on evidence about it, and only where that is safe");
+        bool isQuorum = JointQuorum.VoteResult(before.Configuration, [new Ballot(before.Self, true)]) == VoteResult.Won;
+        Require(isQuorum || core.Term == before.Term, "evidence at a minority raises no term");
+    }
+
     public void ReadAsked(NodeId node, long request)
     {
         _reads[(node, request)] = CommittedMax;

@@ -17,6 +17,15 @@ internal sealed class Faults(DrawnGroup group)
         if (!group.Options.Crashes)
             return;
         group.Run(member.IsUp ? $"crash {member.Id}" : $"restart {member.Id}");
+        if (!member.IsUp && group.Random.Chance(0.5))
+            ReportGone(member.Id);
+    }
+
+    /// <summary>Some members get evidence that a member's process is gone, whether it is or not.</summary>
+    public void ReportGone(NodeId gone)
+    {
+        foreach (TestMember member in group.World.Members.Where(member => member.Id != gone && group.Random.Chance(0.6)).ToArray())
+            group.Run($"gone {member.Id} {gone}");
     }
 
     public void CutOrMend()

@@ -77,6 +77,8 @@ internal sealed class Schedule
             _governing.Govern(member);
         else if (dice < 99)
             _faults.CrashOrRestart(member);
+        else if (_group.Random.Chance(0.25))
+            _faults.ReportGone(member.Id);
         else
             _faults.CutOrMend();
     }

@@ -109,6 +109,15 @@ public sealed class PeerUnreachableInput(NodeId peer) : NodeInput
     public NodeId Peer { get; } = peer;
 }
 
+/// <summary>Another member's connection has closed, and a new one was refused: its process is probably gone.</summary>
+/// <param name="peer">The member.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
+public sealed class PeerGoneInput(NodeId peer) : NodeInput
+{
+    /// <summary>The member.</summary>
+    public NodeId Peer { get; } = peer;
+}
+
 /// <summary>A worker met something the node cannot go on after.</summary>
 /// <param name="reason">What it met.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]

@@ -24,6 +24,9 @@ internal sealed class PendingProposals(NodeDriverOptions options)
 
     // Those that end committed, in the order of the log; of this member's present leadership.
     private readonly Queue<(LogPosition Position, ProposalInput Proposal)> _uncommitted = new();
+
+    // Forwarded without a response before this member lost its leader. If the same leader returns, they are forwarded again.
+    private readonly List<long> _unanswered = [];
     private List<ProposalInput> _unsent = [];
     private List<ProposalInput> _sending = [];
     private long _lastRequestId;
@@ -48,6 +51,8 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     /// <summary>Hands unsent proposals to the core, in batches.</summary>
     public void Flush(RaftCore core)
     {
+        if (_unanswered.Count > 0 && core.Leader != NodeId.None)
+            RepeatUnanswered(core);
         if (_unsent.Count == 0 || _leaderMissing)
             return;
         (_sending, _unsent) = (_unsent, _sending);
@@ -90,7 +95,8 @@ internal sealed class PendingProposals(NodeDriverOptions options)
             // The message or its answer is lost. In the same term the leader recognises the number, so it may be sent once more.
             case ProposeStatus.Unknown when core.Term == proposal.SentIn:
                 proposal.WasRepeated = true;
-                core.Propose(proposal.RequestId, proposal.Envelope);
+                if (core.Propose(proposal.RequestId, proposal.Envelope).Status == ProposeStatus.NoLeader)
+                    _unanswered.Add(proposal.RequestId);
                 break;
             default:
                 break;
@@ -187,6 +193,16 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     }
 
     private static bool IsSent(ProposalInput proposal) => proposal.SentIn != Term.Zero;
+
+    private void RepeatUnanswered(RaftCore core)
+    {
+        foreach (long requestId in _unanswered)
+        {
+            if (_sent.TryGetValue(requestId, out ProposalInput? proposal) && proposal.SentIn == core.Term)
+                core.Propose(requestId, proposal.Envelope);
+        }
+        _unanswered.Clear();
+    }
 
     // Fills the batch from a place in the list and returns where it ended; what ended meanwhile is left out.
     private int TakeBatch(int next)

@@ -29,6 +29,9 @@ internal sealed class Connection(ConnectionStream plain, EndPoint? remote, EndPo
     /// <summary>The log formats that the other side's build speaks, once it has said so.</summary>
     public LogFormatRange? PeerFormats { get; set; }
 
+    /// <summary>Whether the peer that opened it has <c>LeaseReads</c> on.</summary>
+    public bool PeerHasLeaseReads { get; set; }
+
     /// <summary>What the other side said of its process and its directory; null when it said nothing.</summary>
     public MemberStatement? PeerStatement { get; set; }
 

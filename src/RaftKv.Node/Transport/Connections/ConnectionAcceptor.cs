@@ -245,6 +245,7 @@ internal sealed class ConnectionAcceptor(
             Math.Min(hello!.VersionMax, WireFormat.VersionMax), (byte)(hello.Features & options.Features), options.Formats,
             options.Register?.StatementTo(hello.From));
         connection.PeerStatement = hello.Statement;
+        connection.PeerHasLeaseReads = (hello.Features & WireFormat.LeaseReads) != 0;
         connection.Format = _handshake with { Version = welcome.Version, Features = welcome.Features };
         FrameBuffer answer = new(_handshake);
         answer.Add(FrameKind.Welcome, welcome.Encode());

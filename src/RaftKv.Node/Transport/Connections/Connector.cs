@@ -101,7 +101,10 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
             // Whatever it is, the platform's refusal of a family of addresses too: it ends the attempt and not whoever makes attempts.
             connection?.Dispose();
             token.ThrowIfCancellationRequested();
-            return (null, new Refusal(connection?.CloseReason ?? (e is OperationCanceledException ? Silent : e.GetBaseException().Message)));
+            return (null, new Refusal(connection?.CloseReason ?? (e is OperationCanceledException ? Silent : e.GetBaseException().Message))
+            {
+                IsPortClosed = e.GetBaseException() is SocketException { SocketErrorCode: SocketError.ConnectionRefused },
+            });
         }
     }
 
@@ -133,7 +136,7 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
             From = options.Self,
             To = peer,
             Purpose = purpose,
-            Features = options.Features,
+            Features = (byte)(options.Features | (options.LeaseReads ? WireFormat.LeaseReads : 0)),
             Address = about ?? ownAddress(),
             Formats = options.Formats,
             Statement = options.Register?.StatementTo(peer),

@@ -16,6 +16,9 @@ internal sealed record Refusal(string Text, RefusalCode Code = RefusalCode.Other
     /// <summary>Whether the other side sent it.</summary>
     public bool IsRemote { get; private init; }
 
+    /// <summary>Whether the other side's system refused the connection, as it does when no process listens.</summary>
+    public bool IsPortClosed { get; init; }
+
     /// <summary>A refusal without a code; null for no reason.</summary>
     public static Refusal? Of(string? reason) => reason is null ? null : new Refusal(reason);
 

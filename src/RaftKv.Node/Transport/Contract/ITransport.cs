@@ -33,6 +33,12 @@ public interface ITransport
     /// <value>Another object whenever it changes, and one that is not changed any more. Default empty.</value>
     IReadOnlyDictionary<NodeId, LogFormatRange> PeerFormats => FrozenDictionary<NodeId, LogFormatRange>.Empty;
 
+    /// <summary>
+    /// Whether this member has <c>LeaseReads</c> on, and a peer has connected that does not. A leader then confirms every read with a quorum.
+    /// </summary>
+    /// <value>Default false: all members are assumed to have the same setting.</value>
+    bool HasPeerWithoutLeaseReads => false;
+
     /// <summary>Lets everything sent so far leave. Called after each round of work, by whoever sent.</summary>
     void Flush();
 

@@ -62,6 +62,17 @@ public interface ITransportReceiver
     /// <param name="peer">The peer.</param>
     void PeerUnreachable(NodeId peer);
 
+    /// <summary>
+    /// A peer's process is probably gone: its connection has closed, and a new one was refused. If the peer is the leader, an election starts
+    /// before the election timeout.
+    /// </summary>
+    /// <param name="peer">The peer.</param>
+    /// <remarks>Call it after the peer's last message was delivered, and again for each refused connection. Never call it for a timeout.</remarks>
+    void PeerGone(NodeId peer)
+    {
+        // Without it, failover takes an election timeout.
+    }
+
     /// <summary>Bytes were handed to the connection with a peer. For whoever counts them.</summary>
     /// <param name="peer">The peer.</param>
     /// <param name="bytes">How many, framing included; at least 1.</param>

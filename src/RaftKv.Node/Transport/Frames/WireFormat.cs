@@ -26,6 +26,9 @@ internal readonly record struct WireFormat(uint ClusterTag, byte Version, byte F
     /// <summary>Both sides of a connection for messages send <see cref="FrameKind.Keepalive"/>.</summary>
     public const byte Keepalive = 64;
 
+    /// <summary>In a hello: the sender has <c>LeaseReads</c> on. It is not negotiated, so no welcome has it.</summary>
+    public const byte LeaseReads = 128;
+
     private const byte Repair = 2;
     private const byte Attestation = 4;
     private const byte Datagrams = 8;

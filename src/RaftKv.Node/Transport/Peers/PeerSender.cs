@@ -38,7 +38,7 @@ internal sealed class PeerSender : IPoolWork, IDisposable
     private long _outageSince;
     private bool _isOutageTold;
     private bool _wasConnected;
-    private RefusalCode? _refusedAs;
+    private Refusal? _refusal;
     private readonly Demand _demand;
 
     // Held by whoever sends inside Flush; guards the five below, of which the first is also read without it. While a thread drains the queue,
@@ -70,6 +70,9 @@ internal sealed class PeerSender : IPoolWork, IDisposable
     }
 
     public EndPoint Address { get; }
+
+    /// <summary>The other direction. It is kept when the peer's address changes.</summary>
+    public InboundPeer Inbound { get; init; } = new();
 
     /// <summary>The log formats that the peer speaks by the word it gave on the present connection; null while there is none.</summary>
     /// <remarks>Read without the lock: who holds that must look at the queue again afterwards, see <see cref="Flush"/>.</remarks>
@@ -160,7 +163,7 @@ internal sealed class PeerSender : IPoolWork, IDisposable
         }
     }
 
-    /// <summary>The peer has just connected to us, so it is worth connecting to it without waiting out the pause.</summary>
+    /// <summary>The peer's own connection has just opened or closed, so it is worth connecting to it without waiting out the pause.</summary>
     public void RetryNow() => _retryNow.Set();
 
     /// <summary>Ends <see cref="Run"/>: the peer is none any more, or the transport stops.</summary>
@@ -187,8 +190,10 @@ internal sealed class PeerSender : IPoolWork, IDisposable
             string reason = ConnectAndSend();
             if (_end.IsCancellationRequested || reason == Unneeded)
                 continue;
-            NoteOutage(reason);
             _queue.Clear();
+            if (_refusal is { IsPortClosed: true } && Inbound.MayBeGone)
+                _receiver.PeerGone(_peer);
+            NoteOutage(reason);
             _receiver.PeerUnreachable(_peer);
             // An attempt that took its time was a pause already.
             TimeSpan pause = _backoff.Next() - _options.Clock.GetElapsedTime(begunAt);
@@ -227,7 +232,7 @@ internal sealed class PeerSender : IPoolWork, IDisposable
         if (reason != _outage)
             (_outageSince, _isOutageTold) = (_options.Clock.GetTimestamp(), false);
         _outage = reason;
-        bool isExpected = _options.Discovery is not null && _refusedAs == RefusalCode.NotAPeer
+        bool isExpected = _options.Discovery is not null && _refusal?.Code == RefusalCode.NotAPeer
             && _options.Clock.GetElapsedTime(_outageSince) < _options.HandshakeTimeout;
         if (_isOutageTold || isExpected)
             return;
@@ -240,10 +245,9 @@ internal sealed class PeerSender : IPoolWork, IDisposable
     {
         try
         {
-            (Connection? connection, Refusal? refusal) = _connector.TryConnect(_peer, Address, ConnectionPurpose.Messages, _end.Token);
-            _refusedAs = refusal?.Code;
+            (Connection? connection, _refusal) = _connector.TryConnect(_peer, Address, ConnectionPurpose.Messages, _end.Token);
             if (connection is null)
-                return refusal!.Text;
+                return _refusal!.Text;
             using Connection owned = connection;
             using CancellationTokenRegistration end =
                 _end.Token.UnsafeRegister(static ended => ((Connection)ended!).Close(Unneeded), connection);

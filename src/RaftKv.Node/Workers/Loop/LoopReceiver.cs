@@ -43,6 +43,8 @@ internal sealed class LoopReceiver(
 
     public void Received(NodeId peer, long bytes) => metrics.Received(peer, bytes);
 
+    public void PeerGone(NodeId peer) => loop.PostToAll(new PeerGoneInput(peer));
+
     public void PeerUnreachable(NodeId peer)
     {
         metrics.Dropped(peer);

@@ -79,6 +79,9 @@ internal sealed class LeaderChanges
     {
         LeaderChange last = Last;
         bool isLost = changed.Leader == NodeId.None;
+        // A follower that does not campaign gives its leader up without a change of role.
+        if (isLost && changed.Term == last.Term)
+            _cause ??= LeaderChangeReason.LeaderSilent;
         // The cause of the loss holds until somebody else leads.
         LeaderChangeReason reason = _cause ?? (last.Leader is null ? last.Reason : LeaderChangeReason.HandedOver);
         if (!isLost)

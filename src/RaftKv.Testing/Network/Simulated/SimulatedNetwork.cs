@@ -13,11 +13,16 @@ namespace RaftKv.Testing.Network;
 /// </summary>
 public sealed class SimulatedNetwork
 {
+    // The pauses between a member's attempts to connect.
+    private const long RedialMicrosMin = 20_000;
+    private const long RedialMicrosMax = 1_000_000;
+
     private readonly EventQueue _events;
     private readonly SplittableRandom _random;
     private readonly TraceHash _trace;
     private readonly Func<NodeId, INetworkMember> _member;
     private readonly HashSet<(NodeId From, NodeId To)> _cut = [];
+    private readonly HashSet<(NodeId From, NodeId To)> _rejected = [];
     private readonly SortedDictionary<(NodeId From, NodeId To), List<Action>> _clogged = [];
     private readonly SortedList<(NodeId To, GroupId Group), SimulatedSnapshotFetch> _fetches = [];
     private readonly ArrayBufferWriter<byte> _wire = new(1024);
@@ -70,9 +75,27 @@ public sealed class SimulatedNetwork
     public void Heal()
     {
         _cut.Clear();
+        _rejected.Clear();
         foreach (Action arrive in _clogged.Values.SelectMany(held => held))
             _events.After(0, arrive);
         _clogged.Clear();
+    }
+
+    /// <summary>A process has ended on a machine that runs on: its connection to a member closes, and new ones are refused while it is down.</summary>
+    /// <remarks>As with TCP, the end of the connection follows its last message. Only a message that is late may come after it.</remarks>
+    internal void Close(NodeId ended, NodeId other, Func<bool> isDown) => _events.After(
+        Faults.DelayMicrosMax,
+        () => Redial(isDown, RedialMicrosMin, () => Transmit(ended, other, () => _member(other).Take(new PeerGoneInput(ended)))));
+
+    /// <summary>A firewall rejects all traffic between two members until <see cref="Heal"/>. To each, the other's process seems to be gone.</summary>
+    internal void Reject(NodeId one, NodeId other)
+    {
+        foreach ((NodeId from, NodeId to) in new[] { (one, other), (other, one) })
+        {
+            Cut(from, to);
+            if (_rejected.Add((from, to)))
+                Redial(() => _rejected.Contains((from, to)), RedialMicrosMin, () => _member(to).Take(new PeerGoneInput(from)));
+        }
     }
 
     internal void Send(Message message)
@@ -197,6 +220,14 @@ public sealed class SimulatedNetwork
             served = true;
         });
         return served;
+    }
+
+    private void Redial(Func<bool> isRefused, long pauseMicros, Action refused)
+    {
+        if (!isRefused())
+            return;
+        refused();
+        _events.After(pauseMicros, () => Redial(isRefused, Math.Min(2 * pauseMicros, RedialMicrosMax), refused));
     }
 
     private bool IsQuarantined(NodeId from, NodeId to) => Quarantine is { } only && (from == only.Member || to == only.Member);

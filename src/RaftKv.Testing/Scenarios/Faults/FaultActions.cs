@@ -1,5 +1,6 @@
 using System.Globalization;
 using RaftKv.Node;
+using RaftKv.Node.Driver;
 using RaftKv.Raft;
 using RaftKv.Storage;
 using RaftKv.Testing.Network;
@@ -23,6 +24,7 @@ namespace RaftKv.Testing.Scenarios;
 /// pause n, resume n                                                    transfer n   leadership away from n
 /// clock n p      ticks take p percent of their time                    jump n t     t ticks at once
 /// isolate n, cut a b (one way), part bits (those members from the others), clog a b (held back), mend
+/// reject a b     a firewall between them, until mend       refuse a b   one connection of a to b is refused, though b runs
 /// weather loss repeat late corrupt delay   per mille each, and microseconds
 /// slow n micros, hang n, unhang n          the log's disk
 /// memory n bytes the host leaves so many to entries, each for those kept, applied and written; room n  as many as usual
@@ -96,6 +98,12 @@ internal sealed class FaultActions
                 break;
             case ("cut", [var from, var to]):
                 _cluster.Network.Cut(new NodeId(from), new NodeId(to));
+                break;
+            case ("reject", [var one, var other]) when IsMember(one) && IsMember(other):
+                _cluster.Network.Reject(new NodeId(one), new NodeId(other));
+                break;
+            case ("refuse", [var member, var peer]) when IsMember(member):
+                Node(member).Take(new PeerGoneInput(new NodeId(peer)));
                 break;
             case ("clog", [var from, var to]):
                 _cluster.Network.Clog(new NodeId(from), new NodeId(to));

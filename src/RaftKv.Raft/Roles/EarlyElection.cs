@@ -1,0 +1,64 @@
+using RaftKv.Raft.Messages;
+
+namespace RaftKv.Raft.Roles;
+
+/// <summary>The election that starts when a follower has evidence that its leader's process is gone, before the election timeout.</summary>
+/// <remarks>
+/// Evidence ends only this member's own contact with the leader. Voters that still receive heartbeats ignore its pre-vote requests, so false
+/// evidence at a minority deposes nobody. All voters with evidence request pre-votes at once. To avoid a split vote, each grants them only to the
+/// best <see cref="Contender"/> that it knows. Traces: leader_gone and its siblings.
+/// </remarks>
+internal sealed class EarlyElection(Protocol protocol)
+{
+    // The leader that is gone; nobody once a leader is heard or a new term begins.
+    private NodeId _gone;
+    private long _campaignAt;
+    private Contender? _best;
+
+    /// <summary>
+    /// Whether it is in progress. It lasts until voters without evidence, such as those of an earlier release, have timed out too. After that the
+    /// usual rules apply, because the best candidate may be unable to win.
+    /// </summary>
+    public bool IsRunning => _gone != NodeId.None && protocol.Now <= _campaignAt + protocol.Options.ElectionTicks + 1;
+
+    /// <summary>Whether a member with <see cref="RaftOptions.ElectionDelayTicks"/> has just waited for that long.</summary>
+    public bool IsDue => IsRunning && protocol.Now == _campaignAt;
+
+    // Without pre-vote and leader stickiness, one member's evidence would depose the leader. A leader lease relies on the full timeout.
+    private bool IsAllowed => protocol.Options is { PreVote: true, CheckQuorum: true, LeaseReads: false };
+
+    /// <inheritdoc cref="RaftCore.ReportGone"/>
+    public void Report(NodeId peer)
+    {
+        // A voter that does not campaign, such as a witness, may have got its own evidence since the last request.
+        if (IsRunning && peer == _gone)
+            (protocol.Role as PreCandidateRole)?.RequestFromAll();
+        if (!IsAllowed || protocol.Role.Kind != Role.Follower || protocol.Leader == NodeId.None || peer != protocol.Leader)
+            return;
+        protocol.Rest.Disturb();
+        (_gone, _campaignAt, _best) = (peer, protocol.Now + protocol.Options.ElectionDelayTicks, null);
+        protocol.Become(IsDue && protocol.MayLead ? Role.PreCandidate : Role.Follower, protocol.Term, NodeId.None);
+    }
+
+    public void End() => _gone = NodeId.None;
+
+    /// <summary>Whether the sender is the best candidate that this member knows. If it is, this member ends its own campaign.</summary>
+    public bool YieldsTo(PreVoteRequest request)
+    {
+        if (!IsRunning || request.Term != protocol.Term.Next)
+            return true;
+        Contender rival = new(request.From, request.Last);
+        if (protocol.Role is PreCandidateRole own && new Contender(protocol.Self, protocol.Log.Last).Beats(rival))
+        {
+            // The rival ignored this member's first request if its own evidence came later.
+            own.RequestFrom(rival.Id);
+            return false;
+        }
+        if (_best is { } best && best.Beats(rival))
+            return false;
+        _best = rival;
+        if (protocol.Role is PreCandidateRole)
+            protocol.Become(Role.Follower, protocol.Term, NodeId.None);
+        return true;
+    }
+}

@@ -1,0 +1,72 @@
+using RaftKv.Node.Driver;
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+using RaftKv.Raft.Messages;
+
+namespace RaftKv.Testing.World;
+
+/// <summary>
+/// No member deposes a leader that a quorum still hears (thesis 4.2.3 and 9.6). A member may raise its term only after a quorum has received its
+/// pre-vote request while out of contact with a leader. Contact is judged from the members' inputs and messages, not from their own state.
+/// </summary>
+internal sealed class NeedlessElections
+{
+    private static readonly int ElectionTicks = new RaftOptions { Self = default }.ElectionTicks;
+
+    private readonly Dictionary<NodeId, Contact> _contacts = [];
+    private readonly HashSet<(NodeId Voter, NodeId Candidate, Term Term)> _free = [];
+
+    /// <summary>Called before a member handles an input.</summary>
+    public void Takes(NodeId member, RaftCore core, NodeInput input)
+    {
+        Contact? contact = _contacts.GetValueOrDefault(member);
+        switch (input)
+        {
+            case TickInput when contact is not null:
+                contact.Ticks++;
+                break;
+            case PeerGoneInput gone when gone.Peer == contact?.Heartbeat.From:
+                _contacts.Remove(member);
+                break;
+            case MessagesInput { Messages: [Heartbeat { Round: > 0 } heartbeat] } when heartbeat.Term >= core.Term:
+                _contacts[member] = new Contact(heartbeat);
+                break;
+            case MessagesInput { Messages: [PreVoteRequest request] } when !IsInContact(core, contact):
+                _free.Add((member, request.From, request.Term));
+                break;
+            default:
+                break;
+        }
+    }
+
+    /// <summary>A heartbeat counts once it is answered, because a member that repairs its log or installs a snapshot drops messages.</summary>
+    public void Sends(Message message)
+    {
+        if (message is HeartbeatResponse response && _contacts.GetValueOrDefault(response.From) is { } contact)
+            contact.IsAnswered |= (response.Term, response.Round) == (contact.Heartbeat.Term, contact.Heartbeat.Round);
+    }
+
+    public void Crashed(NodeId member) => _contacts.Remove(member);
+
+    /// <summary>A member has won its pre-vote and raised its term.</summary>
+    public void Campaigns(NodeId candidate, RaftCore core, Term term)
+    {
+        Configuration configuration = core.Status.Configuration;
+        if (!IsFree(configuration.Voters.ToArray()) || (configuration.IsJoint && !IsFree(configuration.VotersOutgoing.ToArray())))
+            throw new SimulationException($"Member {candidate} starts an election in term {term} although a quorum was in contact with its leader.");
+
+        bool IsFree(NodeId[] voters) => 2 * voters.Count(voter => voter == candidate || _free.Contains((voter, candidate, term))) > voters.Length;
+    }
+
+    private static bool IsInContact(RaftCore core, Contact? contact) =>
+        core.Role == Role.Leader || (contact is { IsAnswered: true } && contact.Ticks < ElectionTicks && contact.Heartbeat.Term == core.Term);
+
+    private sealed class Contact(Heartbeat heartbeat)
+    {
+        public Heartbeat Heartbeat => heartbeat;
+
+        public int Ticks { get; set; }
+
+        public bool IsAnswered { get; set; }
+    }
+}

@@ -1,0 +1,89 @@
+using System.Net;
+using RaftKv.Node.Tests.Support;
+using RaftKv.Node.Transport;
+using RaftKv.Raft;
+using RaftKv.Testing.Network;
+
+namespace RaftKv.Node.Tests.Transport;
+
+/// <summary>What counts as evidence that a peer's process is gone. Source: <see cref="InboundPeer"/>, <see cref="PeerSender"/>.</summary>
+public sealed class PeerGoneTests
+{
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_closed_connection_and_a_refused_one_are_evidence_unless_the_peer_has_lease_reads(bool leaseReads)
+    {
+        using ReservedPort port = new();
+        await using TcpMember one = new(1);
+        await using TcpMember two = new(2, port) { LeaseReads = leaseReads };
+        await ConnectAsync(one, two, two.Address);
+
+        await two.DisposeAsync();
+        await UntilRetriedAsync(one);
+
+        Assert.Equal(leaseReads ? [] : [two.Id], one.Received.Gone.Distinct());
+    }
+
+    [Fact]
+    public async Task A_refused_connection_is_no_evidence_while_the_peers_own_is_open()
+    {
+        using ReservedPort closed = new();
+        await using TcpMember one = new(1);
+        await using TcpMember two = new(2);
+
+        await ConnectAsync(one, two, closed.Address);
+        await UntilRetriedAsync(one);
+
+        Assert.Empty(one.Received.Gone);
+    }
+
+    [Fact]
+    public async Task A_proxy_that_accepts_and_closes_gives_no_evidence()
+    {
+        using ReservedPort port = new();
+        await using TcpMember one = new(1);
+        await using TcpMember two = new(2, port);
+        await using FaultProxy proxy = new(two.Address, seed: 1);
+        await ConnectAsync(one, two, proxy.EndPoint);
+
+        await two.DisposeAsync();
+        await UntilRetriedAsync(one);
+
+        Assert.Empty(one.Received.Gone);
+    }
+
+    [Theory]
+    [InlineData(true, true, false)]
+    [InlineData(true, false, true)]
+    [InlineData(false, false, false)]
+    public async Task A_member_with_lease_reads_knows_of_a_peer_without(bool own, bool others, bool differs)
+    {
+        await using TcpMember one = new(1) { LeaseReads = own };
+        await using TcpMember two = new(2) { LeaseReads = others };
+
+        await ConnectAsync(one, two, two.Address);
+
+        Assert.Equal(differs, one.Transport.HasPeerWithoutLeaseReads);
+    }
+
+    private static async Task ConnectAsync(TcpMember one, TcpMember two, EndPoint twoAt)
+    {
+        one.Start((2, twoAt));
+        two.Start((1, one.Address));
+        await Until.True(
+            () =>
+            {
+                two.Transport.Announce(default, new LogIndex(1));
+                two.Transport.Flush();
+                return one.Received.Applied > 0;
+            },
+            "the peer has connected");
+    }
+
+    private static Task UntilRetriedAsync(TcpMember member)
+    {
+        int before = member.Received.Unreachable;
+        return Until.True(() => member.Received.Unreachable >= before + 5, "the member has tried to connect several times");
+    }
+}
