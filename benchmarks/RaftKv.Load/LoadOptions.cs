@@ -6,6 +6,8 @@ namespace RaftKv.Load;
 /// <summary>What to measure, from the command line. Where a value is null, each measurement has its own.</summary>
 internal sealed class LoadOptions(ParseResult parsed)
 {
+    private const int PublishedSecondsMin = 20;
+
     private static readonly Argument<string[]> NamesArgument = new Argument<string[]>("names")
     {
         Description = $"What to measure: {string.Join(", ", Measurements.Names)}",
@@ -15,7 +17,7 @@ internal sealed class LoadOptions(ParseResult parsed)
 
     public string[] Names => parsed.GetRequiredValue(NamesArgument);
 
-    public int Seconds => SecondsOr(2);
+    public int Seconds => SecondsOr(PublishedSecondsMin);
 
     public int Runs => RunsOr(3);
 
@@ -46,6 +48,9 @@ internal sealed class LoadOptions(ParseResult parsed)
     public ServerProgram Server =>
         Only == ServerProgram.EtcdName ? Etcd ?? throw new FileNotFoundException("etcd is not on the PATH: name it with --etcd.") : RaftKv;
 
+    /// <summary>The servers to compare: raftkv, and etcd if it is installed, unless only one is to be measured.</summary>
+    public ServerProgram[] Servers => Only is null && Etcd is { } etcd ? [RaftKv, etcd] : [Server];
+
     public string? Only => Text("--only");
 
     public string[]? Stores => Text("--stores")?.Split(',');
@@ -68,15 +73,15 @@ internal sealed class LoadOptions(ParseResult parsed)
         RootCommand command = new("Measures RaftKv beside its peers, and prints each figure with its target.")
         {
             NamesArgument,
-            Count("--seconds", "Length of a run (2; steady: 3)"),
-            Count("--runs", "How often a comparison is repeated (3; steady at 500 a second: 5)"),
+            Count("--seconds", "Length of a run (20; steady: 30)"),
+            Count("--runs", "How often a comparison is repeated (3)"),
             Count("--warm-up", "Seconds of load on a server before it is measured (2); one that is not native needs about 15"),
-            Counts("--rates", "Requests a second of the steady load (200,500,1000,2000; with TLS: 500)"),
+            Counts("--rates", "Requests a second of the steady load (500)"),
             Counts("--clients", "Callers, each with one request in flight"),
             Count("--size", "Bytes of a value or a proposal (256)"),
             Count("--keys", "How many keys are stored"),
             Count("--minutes", "Length of endurance (10, at least 2) and of limits (20)"),
-            Count("--megabytes", "Of values in limits (2048) and in backups (1024)"),
+            Count("--megabytes", "Of values in limits (2048) and in full-backup (1024)"),
             Count("--groups", "Groups of three members (1000)"),
             Count("--replicas", "Processes that find each other (20, at least 5)"),
             new Option<string>("--raftkv") { Description = "The raftkv program, native or not (that of this build)" },
@@ -95,6 +100,8 @@ internal sealed class LoadOptions(ParseResult parsed)
         {
             if (result.GetValue<bool>("--write") && (result.GetResult("--keys") ?? result.GetResult("--size")) is not null)
                 result.AddError("The pages state how many keys there are, and how large: use --write without --keys and --size.");
+            if (result.GetValue<bool>("--write") && result.GetValue<int?>("--seconds") < PublishedSecondsMin)
+                result.AddError($"Shorter runs than {PublishedSecondsMin} s are too noisy to publish: raise --seconds, or leave out --write.");
         });
         return command;
     }

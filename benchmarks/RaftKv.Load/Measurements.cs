@@ -7,8 +7,8 @@ internal static class Measurements
         .Where(type => !type.IsAbstract && type.IsAssignableTo(typeof(IMeasurement)))
         .Select(type => (IMeasurement)Activator.CreateInstance(type)!).ToDictionary(measurement => measurement.Name);
 
-    /// <summary>What is measured if nothing is named. It takes under eight minutes.</summary>
-    public static string[] Usual { get; } = ["steady", "lone", "lists", "throughput", "embedded", "client", "h2load", "steady-tls", "throughput-tls"];
+    /// <summary>What is measured if nothing is named. It takes about half an hour.</summary>
+    public static string[] Usual { get; } = ["failover", "puts", "restart", "steady", "h2load", "full-backup"];
 
     public static string[] Names => [.. All.Keys.Order(StringComparer.Ordinal)];
 

@@ -76,7 +76,7 @@ internal static class Runner
     {
         string name = Directory.CreateDirectory(folder).Name;
         ProcessStartInfo start = ChildProcess.StartInfo([.. arguments, "--task", folder]);
-        foreach ((string variable, string value) in ClientRuntime.Variables.Where(_ => Measurements.Named(name) is ServerComparison))
+        foreach ((string variable, string value) in ClientRuntime.Variables.Where(_ => Measurements.Named(name).IsOnlyClient))
             start.Environment[variable] = value;
         using Process process = Process.Start(start)!;
         try
@@ -100,7 +100,7 @@ internal static class Runner
 
     // Several times what a measurement takes. The others take as long as their sizes make them, and can be interrupted.
     private static TimeSpan Patience(LoadOptions options, string name) => Measurements.Usual.Contains(name)
-        ? TimeSpan.FromSeconds(120 + 8 * options.WarmUpSeconds + 4 * options.SecondsOr(3) * options.RunsOr(3) * (options.Rates?.Length ?? 4))
+        ? TimeSpan.FromSeconds(600 + (20 * (options.WarmUpSeconds + options.Seconds) * options.Runs * (options.Rates?.Length ?? 1)))
         : Timeout.InfiniteTimeSpan;
 
     private static void Write(Manual manual, string name, Figure[] figures, string method)
@@ -115,6 +115,6 @@ internal static class Runner
     private static string Method(LoadOptions options, string directory) =>
         $"{Environment.ProcessorCount} processors, {RuntimeInformation.OSDescription}, {new DriveInfo(directory).DriveFormat}, "
         + $"{RuntimeInformation.FrameworkDescription}; {(options.RaftKv.IsNative ? "native raftkv" : "raftkv, not native")}, "
-        + $"{options.Etcd?.Version() ?? "no etcd"}. {options.Runs} runs of {options.Seconds} s; "
-        + $"at 500 requests/s, {options.RunsOr(Steady.RunsAtUsualRate)} of {options.SecondsOr(Steady.UsualSeconds)} s.";
+        + $"{options.Etcd?.Version() ?? "no etcd"}. "
+        + $"{options.Runs} runs of {options.Seconds} s, or {options.SecondsOr(Steady.UsualSeconds)} s under a steady load.";
 }

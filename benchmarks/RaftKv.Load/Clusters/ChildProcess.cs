@@ -13,6 +13,8 @@ internal static class ChildProcess
     public static Process Start(params string[] arguments)
     {
         ProcessStartInfo start = StartInfo(arguments);
+        foreach (string name in ClientRuntime.Variables.Keys)
+            start.Environment.Remove(name);
         start.RedirectStandardInput = start.RedirectStandardOutput = true;
         return Process.Start(start)!;
     }

@@ -6,7 +6,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Load.Clusters;
 
-/// <summary>A member that runs in a process of its own, to be killed or to allocate apart.</summary>
+/// <summary>A member that runs in a process of its own, so that it allocates apart.</summary>
 internal static class MemberProcess
 {
     private const string Command = "as-member";

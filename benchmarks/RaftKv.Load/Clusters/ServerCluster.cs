@@ -2,6 +2,7 @@ using System.Diagnostics;
 using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;
+using RaftKv.Client;
 
 namespace RaftKv.Load.Clusters;
 
@@ -43,7 +44,7 @@ internal sealed class ServerCluster : IDisposable
 
     public IReadOnlyList<ServerProcess> Members { get; }
 
-    /// <summary>The member that led when all had started.</summary>
+    /// <summary>The member that led when all had started, or at the last <see cref="FindLeaderAsync"/>.</summary>
     public ServerProcess Leader { get; private set; }
 
     /// <summary>What calls name their user by, if the cluster is secured.</summary>
@@ -57,14 +58,7 @@ internal sealed class ServerCluster : IDisposable
         {
             foreach (ServerProcess member in cluster.Members)
                 member.Start();
-            foreach (ServerProcess member in cluster.Members)
-            {
-                await cluster.WaitForAsync(member);
-                using ApiConnection connection = cluster.Connect(member);
-                StatusResponse status = await connection.StatusAsync();
-                if (status.Leader == status.Header.MemberId)
-                    cluster.Leader = member;
-            }
+            await cluster.FindLeaderAsync();
             if (setup is { IsSecured: true })
                 await cluster.AddUsersAsync();
             return cluster;
@@ -75,6 +69,22 @@ internal sealed class ServerCluster : IDisposable
             throw;
         }
     }
+
+    /// <summary>Waits until each member has answered a linearizable read, and sets <see cref="Leader"/>.</summary>
+    public async Task FindLeaderAsync()
+    {
+        foreach (ServerProcess member in Members)
+        {
+            await WaitForAsync(member);
+            using ApiConnection connection = Connect(member);
+            StatusResponse status = await connection.StatusAsync();
+            if (status.Leader == status.Header.MemberId)
+                Leader = member;
+        }
+    }
+
+    /// <summary>A client of all members, with default options.</summary>
+    public RaftKvClient OpenClient() => new(new RaftKvClientOptions { EndPoints = string.Join(',', Members.Select(member => member.Address)) });
 
     public string DataDirectory(int member) => Path.Combine(Directory, $"m{member}");
 

@@ -1,11 +1,13 @@
 using System.Diagnostics;
+using System.Runtime.InteropServices;
 
 namespace RaftKv.Load.Clusters;
 
 /// <summary>A program that serves at an address, in a process of its own. It can be killed and started again.</summary>
-internal sealed class ServerProcess(string[] command, string address, IReadOnlyDictionary<string, string>? environment = null) : IDisposable
+internal sealed partial class ServerProcess(string[] command, string address, IReadOnlyDictionary<string, string>? environment = null) : IDisposable
 {
     private const int LinesKept = 5;
+    private const int Terminate = 15;
 
     private readonly Queue<string> _lastLines = new();
     private Process? _process;
@@ -67,6 +69,15 @@ internal sealed class ServerProcess(string[] command, string address, IReadOnlyD
         throw new InvalidOperationException($"{command[0]} at {address} has ended: {LastLines}");
     }
 
+    /// <summary>Ends it with SIGTERM, and waits until it has exited.</summary>
+    public async Task StopAsync()
+    {
+        if (Signal(Id, Terminate) != 0)
+            throw new InvalidOperationException($"{command[0]} at {address} cannot be signalled.");
+        await _process!.WaitForExitAsync();
+        Kill();
+    }
+
     /// <summary>Ends it as kill -9 does.</summary>
     public void Kill()
     {
@@ -77,6 +88,9 @@ internal sealed class ServerProcess(string[] command, string address, IReadOnlyD
     }
 
     public void Dispose() => Kill();
+
+    [LibraryImport("libc", EntryPoint = "kill")]
+    private static partial int Signal(int process, int signal);
 
     private void Keep(object sender, DataReceivedEventArgs line)
     {

@@ -28,7 +28,7 @@ internal sealed class EmbeddedPuts : IMeasurement
         await using LoadCluster nodes = await LoadCluster.StartAsync(3, Path.Combine(directory, "nodes"));
         RaftNode leader = nodes.Leader;
         await MeasureAsync(raw, "puts", null, _ => leader.ProposeAsync(value));
-        return [.. own.Beside(raw), .. raw.Beside(null).Select(figure => figure with { What = figure.What.Replace("puts", raw.Name, default) })];
+        return [.. own.Beside(raw), .. raw.Beside().Select(figure => figure with { What = figure.What.Replace("puts", raw.Name, default) })];
 
         async Task MeasureAsync<T>(Readings readings, string kind, Target? target, Func<int, ValueTask<T>> request)
         {

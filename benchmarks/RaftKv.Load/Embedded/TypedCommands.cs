@@ -39,7 +39,7 @@ internal sealed partial class TypedCommands : IMeasurement
         }
         await using (DotNextCluster cluster = await DotNextCluster.StartAsync(Path.Combine(directory, "dotnext"), NewReplica))
             await MeasureAsync(peer, caller => cluster.ReplicateAsync(Write(TransferOf(caller))));
-        return [.. own.Beside(raw).Zip(own.Beside(peer), (row, other) => row with { Peers = [.. row.Peers, .. other.Peers] })];
+        return own.Beside(raw, peer);
 
         async Task MeasureAsync<T>(Readings readings, Func<int, ValueTask<T>> request)
         {

@@ -14,18 +14,18 @@ internal sealed class Readings(string name)
         _readings[what].Runs.Add(value);
     }
 
-    /// <summary>Each figure as the median of its runs with their range, beside the peer's of the same name.</summary>
-    public IReadOnlyList<Figure> Beside(Readings? peer) => [.. _readings.Select(reading => Compare(reading.Key, reading.Value, peer))];
+    /// <summary>Each figure as the median of its runs with their range, beside those of the peers that have the same name.</summary>
+    public IReadOnlyList<Figure> Beside(params Readings[] peers) => [.. _readings.Select(reading => Compare(reading.Key, reading.Value, peers))];
 
     /// <summary>The figures of a peer that was measured alone.</summary>
     public IReadOnlyList<Figure> AsPeer() => [.. _readings.Select(reading => reading.Value.ToFigure($"{name}: {reading.Key}"))];
 
-    private static Figure Compare(string what, Reading own, Readings? peer)
+    private static Figure Compare(string what, Reading own, Readings[] peers)
     {
-        Figure figure = own.ToFigure(what);
-        Reading? other = peer?._readings.GetValueOrDefault(what);
-        if (other is not null)
-            figure = figure with { Peers = [new PeerFigure(peer!.Name, other.Median, other.Text)] };
+        (string Name, Reading Reading)[] others =
+            [.. peers.Where(peer => peer._readings.ContainsKey(what)).Select(peer => (peer.Name, peer._readings[what]))];
+        Figure figure = own.ToFigure(what) with { Peers = [.. others.Select(peer => new PeerFigure(peer.Name, peer.Reading.Median, peer.Reading.Text))] };
+        Reading? other = others.Where(peer => peer.Name == (own.Target?.Peer ?? peer.Name)).Select(peer => peer.Reading).FirstOrDefault();
         if (own.Target is not { } target || (target.IsRatio && other is null))
             return figure;
         bool passes = target.IsForEachRun && other is not null

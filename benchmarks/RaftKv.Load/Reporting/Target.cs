@@ -9,6 +9,9 @@ internal sealed record Target(double Bound, bool IsUpper, bool IsRatio)
     /// <summary>Whether every run has to reach it, and not only the median.</summary>
     public bool IsForEachRun { get; init; }
 
+    /// <summary>The peer that a ratio refers to; null for the first.</summary>
+    public string? Peer { get; init; }
+
     public static Target AtMost(double bound) => new(bound, IsUpper: true, IsRatio: false);
 
     public static Target AtLeast(double bound) => new(bound, IsUpper: false, IsRatio: false);
@@ -21,5 +24,5 @@ internal sealed record Target(double Bound, bool IsUpper, bool IsRatio)
         (IsRatio ? measured / peer : measured) is var value && IsUpper ? value <= Bound : value >= Bound;
 
     public string Text(string unit) =>
-        $"{(IsUpper ? "at most" : "at least")} {Figure.Text(Bound, IsRatio ? "x" : unit)}{(IsForEachRun ? " in each run" : "")}";
+        $"{(IsUpper ? "at most" : "at least")} {Figure.Text(Bound, IsRatio ? $"x {Peer}" : unit)}{(IsForEachRun ? " in each run" : "")}";
 }

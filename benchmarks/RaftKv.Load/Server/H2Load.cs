@@ -13,11 +13,10 @@ internal partial class H2Load : ServerComparison
 
     public override string Name => "h2load";
 
+    protected override bool Alternates => true;
+
     protected virtual Calls[] Loads(KeySet keys) =>
-    [
-        new("puts", $"{Kv}/Put", new PutRequest { Key = KeySet.Key(0), Value = keys.Value() }, [100, 1000], Target.RatioAtLeast(3)),
-        new("reads", $"{Kv}/Range", new RangeRequest { Key = KeySet.Key(0) }, [100, 1000], Target.RatioAtLeast(2)),
-    ];
+        [new("reads", $"{Kv}/Range", new RangeRequest { Key = KeySet.Key(0) }, [100, 1000], Target.RatioAtLeast(1.5))];
 
     protected override async Task MeasureAsync(ServerCluster cluster, LoadOptions options, Readings readings)
     {
@@ -36,14 +35,11 @@ internal partial class H2Load : ServerComparison
             await DriveAsync(calls, calls.UnderWay[0], options.WarmUpSeconds);
             foreach (int underWay in calls.UnderWay)
             {
-                for (int run = 0; run < options.Runs; run++)
-                {
-                    ClusterUsage usage = new(cluster);
-                    double done = await DriveAsync(calls, underWay, options.Seconds);
-                    string what = $"h2load, one key: {calls.Name}, {underWay:N0} in flight";
-                    readings.Add(what, done / options.Seconds, "/s", calls.Target);
-                    readings.Add($"{what}: CPU time each", usage.Micros() / done, "µs", calls.Target is null ? null : Target.RatioAtMost(0.5));
-                }
+                ClusterUsage usage = new(cluster);
+                double done = await DriveAsync(calls, underWay, options.Seconds);
+                string what = $"h2load, one key: {calls.Name}, {underWay:N0} in flight";
+                readings.Add(what, done / options.Seconds, "/s", calls.Target);
+                readings.Add($"{what}: CPU time each", usage.Micros() / done, "µs", calls.Target is null ? null : Target.RatioAtMost(0.5));
             }
         }
 

@@ -10,6 +10,7 @@ internal sealed class H2LoadOtherCalls : H2Load
 
     protected override Calls[] Loads(KeySet keys) =>
     [
+        new("puts", $"{Kv}/Put", new PutRequest { Key = KeySet.Key(0), Value = keys.Value() }, [100, 1000], Target.RatioAtLeast(3)),
         new("serializable reads", $"{Kv}/Range", new RangeRequest { Key = KeySet.Key(0), Serializable = true }, [1000], Target.RatioAtLeast(2.5)),
         new("transactions of it and 63 others", $"{Kv}/Txn", keys.Puts(Enumerable.Range(0, 64)), [100], Target.RatioAtLeast(4)),
         new("empty calls", "grpc.health.v1.Health/Check", new Empty(), [1000], null),

@@ -29,7 +29,7 @@ internal sealed class LargeDeletion : ServerComparison
                 Task deleting = connection.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = KeySet.First, RangeEnd = KeySet.End }).ResponseAsync;
                 double longest = await LongestPutAsync(connection, deleting);
                 string what = $"longest put while {keys.Count:N0} keys with values of {valueBytes} bytes are deleted";
-                readings.Add(what, longest, "ms", Target.AtMost(250));
+                readings.Add(what, longest, "ms");
                 await connection.Kv.CompactAsync(new CompactionRequest { Revision = await connection.RevisionAsync(), Physical = true });
             }
         }

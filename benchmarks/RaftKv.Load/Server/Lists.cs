@@ -14,6 +14,8 @@ internal sealed class Lists : ServerComparison
 
     public override string Name => "lists";
 
+    protected override bool Alternates => true;
+
     protected override async Task MeasureAsync(ServerCluster cluster, LoadOptions options, Readings readings)
     {
         KeySet keys = new(1250, ValueBytes);
@@ -26,12 +28,9 @@ internal sealed class Lists : ServerComparison
             new WatchCreateRequest { Key = watched },
             change => worst = Math.Max(worst, Stopwatch.GetElapsedTime(BitConverter.ToInt64(change.Kv.Value.Span)).TotalMilliseconds));
         await RunAsync(options.WarmUpSeconds);
-        for (int run = 0; run < options.Runs; run++)
-        {
-            worst = 0;
-            readings.Add(What, await RunAsync(options.Seconds) / 1e6, "MB/s", Target.RatioAtLeast(1.5));
-            readings.Add($"{What}: worst delay of a watch", worst, "ms", Target.RatioAtMost(1));
-        }
+        worst = 0;
+        readings.Add(What, await RunAsync(options.Seconds) / 1e6, "MB/s", Target.RatioAtLeast(1.5));
+        readings.Add($"{What}: worst delay of a watch", worst, "ms", Target.RatioAtMost(1));
 
         async Task<double> RunAsync(int seconds)
         {

@@ -9,24 +9,23 @@ internal sealed class LonePut : ServerComparison
 
     public override string Name => "lone";
 
+    protected override bool Alternates => true;
+
     protected override async Task MeasureAsync(ServerCluster cluster, LoadOptions options, Readings readings)
     {
         using ApiConnection connection = cluster.Connect();
         KeySet keys = new(options.Keys ?? 20_000, options.Size);
         await keys.FillAsync(connection);
         await PutAsync(options.WarmUpSeconds);
-        for (int run = 0; run < options.Runs; run++)
-        {
-            ClusterUsage usage = new(cluster);
-            Sample sample = await PutAsync(options.Seconds);
-            readings.Add($"{What}: CPU time each", usage.Micros() / sample.Count, "µs");
-            readings.Add(What, sample.PerSecond, "/s", Target.RatioAtLeast(1.5));
-            readings.Add($"{What}: p50", sample.Millis(0.5), "ms");
-            readings.Add($"{What}: p99", sample.Millis(0.99), "ms");
-            readings.Add($"{What}: context switches each", (double)usage.Switches() / sample.Count, "", Target.AtMost(18));
-            if (options.PrintsThreads && run == options.Runs - 1)
-                usage.Print(sample.Count);
-        }
+        ClusterUsage usage = new(cluster);
+        Sample sample = await PutAsync(options.Seconds);
+        readings.Add($"{What}: CPU time each", usage.Micros() / sample.Count, "µs");
+        readings.Add(What, sample.PerSecond, "/s", Target.RatioAtLeast(1.5));
+        readings.Add($"{What}: p50", sample.Millis(0.5), "ms");
+        readings.Add($"{What}: p99", sample.Millis(0.99), "ms");
+        readings.Add($"{What}: context switches each", (double)usage.Switches() / sample.Count, "", Target.AtMost(18));
+        if (options.PrintsThreads)
+            usage.Print(sample.Count);
 
         async Task<Sample> PutAsync(int seconds)
         {

@@ -8,20 +8,27 @@ internal abstract class ServerComparison : IMeasurement
 {
     public abstract string Name { get; }
 
+    public bool IsOnlyClient => true;
+
     protected virtual ClusterSetup Setup => new();
+
+    /// <summary>Whether <see cref="MeasureAsync"/> makes one run. The servers then take turns, each time with a new cluster.</summary>
+    protected virtual bool Alternates => false;
 
     public async Task<IReadOnlyList<Figure>> RunAsync(LoadOptions options, string directory)
     {
         List<Figure> failures = [];
-        Readings? own = await TryAsync(options.RaftKv);
-        Readings? peer = await TryAsync(own is null ? options.Server : options.Etcd);
-        return [.. own?.Beside(peer) ?? peer!.AsPeer(), .. failures];
-
-        async Task<Readings?> TryAsync(ServerProgram? program)
+        Dictionary<ServerProgram, Readings> servers = options.Servers.ToDictionary(program => program, program => new Readings(program.Name));
+        for (int run = 0; run < (Alternates ? options.Runs : 1); run++)
         {
-            if (program is null || (options.Only ?? program.Name) != program.Name)
-                return null;
-            Readings readings = new(program.Name);
+            foreach ((ServerProgram program, Readings readings) in servers)
+                await TryAsync(program, readings);
+        }
+        Readings[] all = [.. servers.Values];
+        return [.. options.Only == ServerProgram.EtcdName ? all[0].AsPeer() : all[0].Beside(all[1..]), .. failures];
+
+        async Task TryAsync(ServerProgram program, Readings readings)
+        {
             try
             {
                 using ServerCluster cluster = await ServerCluster.StartAsync(program, Path.Combine(directory, program.Name), Setup);
@@ -35,7 +42,6 @@ internal abstract class ServerComparison : IMeasurement
                 Console.Error.WriteLine(e);
                 failures.Add(Figure.Failure($"{Name} with {program.Name}", e.Message));
             }
-            return readings;
         }
     }
 

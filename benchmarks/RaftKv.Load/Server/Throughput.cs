@@ -12,6 +12,8 @@ internal class Throughput : ServerComparison
 
     public override string Name => "throughput";
 
+    protected override bool Alternates => true;
+
     protected override async Task MeasureAsync(ServerCluster cluster, LoadOptions options, Readings readings)
     {
         int[] loads = options.ClientsOr(1000);
@@ -39,15 +41,12 @@ internal class Throughput : ServerComparison
             foreach (int callers in loads)
             {
                 string what = $"{kind}, {callers:N0} in flight{(Setup.IsSecured ? ", TLS and users" : "")}";
-                for (int run = 0; run < options.Runs; run++)
-                {
-                    (ClusterUsage usage, requests) = (new ClusterUsage(cluster), 0);
-                    Sample sample = await ClosedLoop.RunAsync(callers, options.Seconds, Call, isWarm: true);
-                    readings.Add(what, sample.PerSecond, "/s");
-                    readings.Add($"{what}: CPU time each", usage.Micros() / requests, "µs");
-                    readings.Add($"{what}: the client's time each", sample.Cores * 1e6 / sample.PerSecond, "µs");
-                    readings.Add($"{what}: p99", sample.Millis(0.99), "ms");
-                }
+                (ClusterUsage usage, requests) = (new ClusterUsage(cluster), 0);
+                Sample sample = await ClosedLoop.RunAsync(callers, options.Seconds, Call, isWarm: true);
+                readings.Add(what, sample.PerSecond, "/s");
+                readings.Add($"{what}: CPU time each", usage.Micros() / requests, "µs");
+                readings.Add($"{what}: the client's time each", sample.Cores * 1e6 / sample.PerSecond, "µs");
+                readings.Add($"{what}: p99", sample.Millis(0.99), "ms");
             }
 
             ValueTask<T> Call(int caller)
