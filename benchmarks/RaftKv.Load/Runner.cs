@@ -108,8 +108,6 @@ internal static class Runner
         manual.WriteFigures(figures);
         if (Measurements.Usual.Contains(name) && !figures.All(figure => figure.IsFailure))
             manual.WriteMethod(method);
-        if (Steady.Curve(figures) is { Count: > 1 } curve)
-            manual.WritePlot(LatencyPlot.Draw(curve));
     }
 
     private static string Method(LoadOptions options, string directory) =>

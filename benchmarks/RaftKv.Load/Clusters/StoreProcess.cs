@@ -128,6 +128,7 @@ internal sealed class StoreProcess(int id, string members, string directory, boo
     private async Task<double[]> AskAsync(string line)
     {
         await _process.StandardInput.WriteLineAsync(line);
-        return JsonSerializer.Deserialize<double[]>(await _process.StandardOutput.ReadLineAsync() ?? throw new IOException($"Member {id} has ended."))!;
+        string answer = await _process.StandardOutput.ReadLineAsync() ?? throw new IOException($"Member {id} has ended.");
+        return JsonSerializer.Deserialize<double[]>(answer)!;
     }
 }

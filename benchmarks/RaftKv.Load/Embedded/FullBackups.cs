@@ -3,7 +3,7 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Load.Embedded;
 
-/// <summary>One member with a large store: how long a full backup takes beside a light load, what it costs writers, and how long a restore takes.</summary>
+/// <summary>One member with a large store: the time of a full backup beside a light load, its cost to writers, and the time of a restore.</summary>
 internal sealed class FullBackups : IMeasurement
 {
     private const int ValueBytes = 1000;

@@ -6,7 +6,7 @@ using RaftKv.Node;
 
 namespace RaftKv.Load.Overview;
 
-/// <summary>The time from <c>kill -9</c> of the leader until a put succeeds on a follower. Three members, each a process, with default options.</summary>
+/// <summary>The time from <c>kill -9</c> of the leader until a put succeeds on a follower. Three processes with default options.</summary>
 internal sealed class Failover : IMeasurement
 {
     private const string AtFollower = "failover after `kill -9` of the leader";

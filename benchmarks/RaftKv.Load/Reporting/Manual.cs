@@ -7,7 +7,6 @@ namespace RaftKv.Load.Reporting;
 internal sealed class Manual
 {
     private const string Benchmarks = "docs/benchmarks.md";
-    private const string Plot = "docs/images/latency.svg";
     private const string MethodMark = "<!-- method -->";
     private const string NotCompared = "–";
 
@@ -46,8 +45,6 @@ internal sealed class Manual
     public void WriteMethod(string method) => Edit(Benchmarks, lines => lines[Array.IndexOf(lines, MethodMark) is >= 0 and var mark
         ? mark + 1
         : throw new InvalidDataException($"{Benchmarks} has no line {MethodMark}.")] = method);
-
-    public void WritePlot(string svg) => File.WriteAllText(Path.Combine(_root, Plot), svg);
 
     // Null if a peer was not measured: a row never mixes runs.
     private static string? Row(Figure figure, string[] heads, string[] cells)

@@ -24,7 +24,8 @@ internal sealed class Readings(string name)
     {
         (string Name, Reading Reading)[] others =
             [.. peers.Where(peer => peer._readings.ContainsKey(what)).Select(peer => (peer.Name, peer._readings[what]))];
-        Figure figure = own.ToFigure(what) with { Peers = [.. others.Select(peer => new PeerFigure(peer.Name, peer.Reading.Median, peer.Reading.Text))] };
+        PeerFigure[] beside = [.. others.Select(peer => new PeerFigure(peer.Name, peer.Reading.Median, peer.Reading.Text))];
+        Figure figure = own.ToFigure(what) with { Peers = beside };
         Reading? other = others.Where(peer => peer.Name == (own.Target?.Peer ?? peer.Name)).Select(peer => peer.Reading).FirstOrDefault();
         if (own.Target is not { } target || (target.IsRatio && other is null))
             return figure;

@@ -1,31 +1,17 @@
-using System.Globalization;
-using System.Text.RegularExpressions;
-
 namespace RaftKv.Load.Server;
 
 /// <summary>The <see cref="SteadyWorkload"/> at fixed rates: what a request costs all three members, and how long it takes.</summary>
-internal partial class Steady : ServerComparison
+internal class Steady : ServerComparison
 {
     public const int UsualSeconds = 30;
 
     private const int UsualRate = 500;
 
-    // Higher rates are there for the plot.
     private const int RateWithTargetsMax = 1000;
 
     public override string Name => "steady";
 
     protected override bool Alternates => true;
-
-    /// <summary>The latencies among these figures that were measured of both servers, by rate.</summary>
-    public static List<(int Rate, Figure P50, Figure P99)> Curve(IReadOnlyList<Figure> figures) =>
-    [
-        .. from p50 in figures
-           let match = Median().Match(p50.What)
-           where match.Success && p50.Peers.Count > 0
-           let rate = int.Parse(match.Groups[1].Value, NumberStyles.AllowThousands, CultureInfo.InvariantCulture)
-           select (rate, p50, figures.Single(figure => figure.What == p50.What.Replace("p50", "p99", StringComparison.Ordinal))),
-    ];
 
     protected override async Task MeasureAsync(ServerCluster cluster, LoadOptions options, Readings readings)
     {
@@ -50,7 +36,4 @@ internal partial class Steady : ServerComparison
                 usage.Print(sample.Count);
         }
     }
-
-    [GeneratedRegex(@"^([\d,]+) requests/s: p50$")]
-    private static partial Regex Median();
 }

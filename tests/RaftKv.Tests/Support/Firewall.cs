@@ -4,7 +4,7 @@ using RaftKv.Node.Transport;
 
 namespace RaftKv.Tests.Support;
 
-/// <summary>Connects members over loopback sockets, and can reset and reject all connections of one member. An address's port is a member's ID.</summary>
+/// <summary>Connects members over loopback sockets, and can reset and reject all connections of one member. A member's port is its ID.</summary>
 internal sealed class Firewall : IDisposable
 {
     private readonly Lock _lock = new();

@@ -81,7 +81,7 @@ public sealed class SimulatedNetwork
         _clogged.Clear();
     }
 
-    /// <summary>A process has ended on a machine that runs on: its connection to a member closes, and new ones are refused while it is down.</summary>
+    /// <summary>A process has ended, but not its machine: its connection to a member closes, and new ones are refused while it is down.</summary>
     /// <remarks>As with TCP, the end of the connection follows its last message. Only a message that is late may come after it.</remarks>
     internal void Close(NodeId ended, NodeId other, Func<bool> isDown) => _events.After(
         Faults.DelayMicrosMax,
