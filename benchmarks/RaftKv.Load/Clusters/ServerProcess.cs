@@ -78,6 +78,9 @@ internal sealed partial class ServerProcess(string[] command, string address, IR
         Kill();
     }
 
+    /// <summary>Sends SIGKILL without waiting for the exit. <see cref="Kill"/> must follow.</summary>
+    public void BeginKill() => _process?.Kill();
+
     /// <summary>Ends it as kill -9 does.</summary>
     public void Kill()
     {

@@ -72,10 +72,11 @@ internal sealed class Failover : IMeasurement
                 await put();
 
             long start = Stopwatch.GetTimestamp();
-            leader.Kill();
+            leader.BeginKill();
             double[] millis = await Task.WhenAll(puts.Select(put => UntilWrittenAsync(put, start)));
             readings.Add(AtFollower, millis[0], "ms", Tenth);
             readings.Add(ByClient, millis[1], "ms", Tenth);
+            leader.Kill();
             leader.Start();
             await cluster.FindLeaderAsync();
         }
