@@ -93,6 +93,9 @@ public sealed class KeyValueStoreOptions
     /// <value>Default 0, for no preference; at most 10,000. Use 20 for a member that should be the leader only if no other member can.</value>
     public int ElectionDelayTicks { get; init; }
 
+    /// <inheritdoc cref="RaftNodeOptions.LeaseReads"/>
+    public bool LeaseReads { get; init; }
+
     /// <summary>How long a request may take. Transient failures, such as a busy member or a missing leader, are retried until then.</summary>
     /// <value>Default 5 s. If it is too short, writes fail with <see cref="WriteOutcome.Unknown"/> during a failover.</value>
     [ConfigurationKeyName(ConfiguredOptions.NoKey)]
@@ -419,6 +422,7 @@ public sealed class KeyValueStoreOptions
         MayFound = MayFound,
         TickInterval = TickInterval,
         ElectionDelayTicks = ElectionDelayTicks,
+        LeaseReads = LeaseReads,
         RequestTimeout = RequestTimeout,
         StopTimeout = StopTimeout,
         JoinsExisting = JoinsExisting,

@@ -6,7 +6,7 @@ public enum LeaderChangeReason : byte
     /// <summary>This member has just started and knew no leader before.</summary>
     Started = 1,
 
-    /// <summary>No heartbeat arrived for an election timeout: the leader stopped, hangs or is unreachable.</summary>
+    /// <summary>The leader's process is gone, or the leader sent no heartbeat for an election timeout.</summary>
     LeaderSilent,
 
     /// <summary>This member was the leader and lost its quorum.</summary>

@@ -35,6 +35,9 @@ public sealed class TcpTransportOptions
     /// <value>Default all that the build knows.</value>
     internal byte Features { get; init; } = WireFormat.FeaturesKnown;
 
+    /// <summary>Whether this member serves reads under a leader lease. Its peers are told.</summary>
+    internal bool LeaseReads { get; init; }
+
     /// <summary>The certificates for mutual TLS on all connections between members.</summary>
     /// <value>Default null: no TLS. All members must agree on it.</value>
     public ICertificateSource? Certificates { get; init; }

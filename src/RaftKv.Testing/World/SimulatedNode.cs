@@ -139,11 +139,15 @@ public sealed class SimulatedNode : INetworkMember
         Disk.Crash();
     }
 
-    /// <summary>Kills the member's process without a power failure, so unflushed data is kept.</summary>
+    /// <summary>Kills the member's process without a power failure: unflushed data is kept, and its connections are closed and refused.</summary>
     public void Kill()
     {
+        bool wasUp = IsUp;
         GoDown("kill");
         Disk.Kill();
+        long boot = Boot;
+        foreach (SimulatedNode other in _cluster.Nodes.Where(other => wasUp && other != this))
+            _cluster.Network.Close(Id, other.Id, () => Boot == boot);
     }
 
     /// <summary>

@@ -105,7 +105,10 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
             token.ThrowIfCancellationRequested();
             string reason = connection?.CloseReason ?? (e is OperationCanceledException ? Silent : e.GetBaseException().Message);
             bool isLate = connection is not null && patience.IsCancellationRequested;
-            return (null, new Refusal(reason, isLate ? RefusalCode.NoResponse : RefusalCode.Other));
+            return (null, new Refusal(reason, isLate ? RefusalCode.NoResponse : RefusalCode.Other)
+            {
+                IsPortClosed = e.GetBaseException() is SocketException { SocketErrorCode: SocketError.ConnectionRefused },
+            });
         }
     }
 
@@ -143,7 +146,7 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
             From = options.Self,
             To = peer,
             Purpose = purpose,
-            Features = options.Features,
+            Features = (byte)(options.Features | (options.LeaseReads ? WireFormat.LeaseReads : 0)),
             Address = about ?? ownAddress(),
             Formats = options.Formats,
             Statement = options.Register?.StatementTo(peer),

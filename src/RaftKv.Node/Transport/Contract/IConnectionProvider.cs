@@ -17,6 +17,10 @@ public interface IConnectionProvider
     /// </summary>
     /// <param name="address">A member's address from the options or the cluster. The provider defines its meaning.</param>
     /// <param name="cancellationToken">Cancels the attempt. It does not affect a stream that was already returned.</param>
+    /// <remarks>
+    /// If no process listens at the address, throw a <see cref="System.Net.Sockets.SocketException"/> with <c>ConnectionRefused</c>, as sockets do.
+    /// The members then replace a dead leader without waiting for the election timeout.
+    /// </remarks>
     ValueTask<MemberConnection> DialAsync(EndPoint address, CancellationToken cancellationToken);
 
     /// <summary>Waits for the next stream that another member has dialed. Called again as soon as it returns.</summary>

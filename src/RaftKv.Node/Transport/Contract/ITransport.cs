@@ -30,6 +30,12 @@ public interface ITransport
     /// <value>An immutable dictionary, which is replaced on each change. Default empty.</value>
     IReadOnlyDictionary<NodeId, LogFormatRange> PeerFormats => FrozenDictionary<NodeId, LogFormatRange>.Empty;
 
+    /// <summary>
+    /// Whether this member has <c>LeaseReads</c> on, and a peer has connected that does not. A leader then confirms every read with a quorum.
+    /// </summary>
+    /// <value>Default false: all members are assumed to have the same setting.</value>
+    bool HasPeerWithoutLeaseReads => false;
+
     /// <summary>Sends everything that is queued. Called after each round of work.</summary>
     void Flush();
 
