@@ -39,6 +39,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable
     private readonly CallRunner _calls;
     private readonly SharedReads _reads;
     private readonly Writer _writer;
+    private readonly ExpiringWrites _expiring;
     private readonly WatchHub _watches;
     private readonly CacheDeclarer _caches;
     private readonly PresentRevision _present;
@@ -63,6 +64,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable
         _present = new PresentRevision(async range =>
             (await RangeAsync(KeyRange.Single(range.Start), CountOnly).ConfigureAwait(false)).Revision + 1);
         Leases = new RemoteLeases(_calls);
+        _expiring = new ExpiringWrites(_writer, new SharedLeases(Leases, Node.ContinuousClock.Instance));
         Administration = new ClusterAdministration(_connections, _calls, _login);
     }
 
@@ -87,7 +89,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable
         PutRequest request = Requests.Put(key, value, options);
         await _caches.BeforePutAsync(key, value, options, cancellationToken).ConfigureAwait(false);
         await _present.SettleAsync(cancellationToken).ConfigureAwait(false);
-        PutResponse done = (await _writer.WriteAsync(new SessionWrite { Put = request }, cancellationToken).ConfigureAwait(false)).Put;
+        PutResponse done = (await _expiring.PutAsync(request, options, cancellationToken).ConfigureAwait(false)).Put;
         return Answers.Put(done, done.Header.Revision);
     }
 
@@ -189,7 +191,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable
             TxnResponse done = transaction.IsReadOnly
                 ? await _calls.RunAsync(CallKind.Read, attempt => attempt.At.Keys.TxnAsync(request, attempt.Options).ResponseAsync, cancellationToken)
                     .ConfigureAwait(false)
-                : (await _writer.WriteAsync(new SessionWrite { Txn = request }, cancellationToken).ConfigureAwait(false)).Txn;
+                : (await _expiring.TransactAsync(request, transaction, cancellationToken).ConfigureAwait(false)).Txn;
             if (transaction.Success.Count + transaction.Failure.Count == 0)
                 done.Responses.Clear();
             return Answers.Transact(done);

@@ -55,7 +55,7 @@ internal static class OptionsCheck
         if (string.IsNullOrWhiteSpace(log) || log.Contains('\0', StringComparison.Ordinal))
             return false;
         return string.IsNullOrWhiteSpace(data) || data.Contains('\0', StringComparison.Ordinal)
-            || Path.GetRelativePath(data, log).Split(Path.DirectorySeparatorChar)[0] is not ("." or "store" or "groups");
+            || Path.GetRelativePath(data, log).Split(Path.DirectorySeparatorChar)[0] is not ("." or DirectoryEntries.Store or "groups");
     }
 
     private static IEnumerable<string> Identity(RaftNodeOptions options)

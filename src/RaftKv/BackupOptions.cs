@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using Microsoft.Extensions.Configuration;
+using RaftKv.Backups;
 
 namespace RaftKv;
 
@@ -12,7 +13,11 @@ public sealed record BackupOptions
     // A string, because records compare their fields.
     private string? _unreadable;
 
-    /// <summary>The folder; created when absent. Best one that all members share, on other disks than theirs. Or set <see cref="Target"/>.</summary>
+    /// <summary>A folder that all members share, on other disks than theirs, or the URL of a bucket. Or set <see cref="Target"/>.</summary>
+    /// <remarks>
+    /// A missing folder is created. <c>s3://bucket/prefix</c> needs the package RaftKv.Backups.S3, and
+    /// <c>https://account.blob.core.windows.net/container/prefix</c> needs RaftKv.Backups.AzureBlobs.
+    /// </remarks>
     public string? Folder { get; set; }
 
     /// <summary>Another place, in place of <see cref="Folder"/>.</summary>
@@ -51,7 +56,8 @@ public sealed record BackupOptions
 
     internal IEnumerable<string> Mistakes()
     {
-        if ((_unreadable ?? PathText.Mistake("Backup:Folder", Folder)) is { } mistake)
+        const string Setting = "Backup:Folder";
+        if ((_unreadable ?? BucketUrl.Mistake(Setting, Folder) ?? PathText.Mistake(Setting, BucketUrl.PathOrNull(Folder))) is { } mistake)
             yield return mistake;
         if (string.IsNullOrWhiteSpace(Folder) == Target is null)
             yield return "Backup needs either a Folder or a Target.";

@@ -44,6 +44,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     private readonly StoreProposer _proposer;
     private readonly CacheDeclarations _caches = new(TimeProvider.System);
     private readonly StoreLeases _leases;
+    private readonly ExpiringWrites _expiring;
     private readonly StoreKeeper _keeper;
     private readonly BackupKeeper? _backups;
     private readonly LeaderEvents _leaderEvents;
@@ -73,6 +74,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         };
         GivenLeaseTime = options.LeaseTimeProvider ?? (options.TimeProvider == TimeProvider.System || HasOneThread ? null : options.TimeProvider);
         _leases = new StoreLeases(node, machine, _reader, _proposer, options.RequestTimeout, GivenLeaseTime);
+        _expiring = new ExpiringWrites(_rules, _proposer, new SharedLeases(_leases, GivenLeaseTime ?? node.Time));
         Watches = new WatchHub(_reader, machine.Signal, Memory, node.Time, machine.Waiting);
         (machine.Signal.Restarted, machine.Signal.Closed) = (Watches.Restart, Watches.End);
         (machine.Compacting, _keeper.FoundWitness) = (Watches.ReadBeforeCompaction, Watches.Interrupt);
@@ -278,8 +280,13 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         {
             // The next entry tries again.
         }
-        return await _proposer.RunAsync(PutCommand.Of(key, value, options), token).InPlace();
+        return await ProposePutAsync(key, value, options, token).InPlace();
     }
+
+    private ValueTask<PutResult> ProposePutAsync(
+        ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options, CancellationToken token) => options?.TimeToLive is null
+        ? _proposer.RunAsync(PutCommand.Of(key, value, options), token)
+        : _expiring.RunAsync<PutResult>(Operation.Put(key, value, options), token);
 
     private async Task LimitHistoryOfObjectsAsync(long usedBytes)
     {
@@ -334,7 +341,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options = null, CancellationToken cancellationToken = default) =>
         _caches.Due(key, value, options) is { } prefix
             ? DeclareCacheAndPutAsync(prefix, key, value, options, cancellationToken)
-            : _proposer.RunAsync(PutCommand.Of(key, value, options), cancellationToken);
+            : ProposePutAsync(key, value, options, cancellationToken);
 
     /// <summary>Stores a value under a key, both in UTF-8.</summary>
     public ValueTask<PutResult> PutAsync(
@@ -473,6 +480,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     public ValueTask<TransactionResult> TransactAsync(Transaction transaction, CancellationToken cancellationToken = default) =>
         transaction is null or { IsReadOnly: true }
             ? ReadAsync(transaction!, serializable: false, cancellationToken)
+            : transaction.HasTimeToLive ? _expiring.RunAsync<TransactionResult>(Operation.Nested(transaction), cancellationToken)
             : _proposer.RunAsync<TransactionResult>(Operation.Nested(transaction), cancellationToken);
 
     /// <summary>For servers in front of the store: opens a session for a remote caller, for <see cref="WriteOnceAsync"/> at any member.</summary>

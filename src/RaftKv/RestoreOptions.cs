@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using Microsoft.Extensions.Configuration;
+using RaftKv.Backups;
 
 namespace RaftKv;
 
@@ -9,7 +10,7 @@ public sealed record RestoreOptions
     // A string, because records compare their fields.
     private string? _unreadable;
 
-    /// <summary>The folder with the backups; it is only read. Or set <see cref="Target"/>.</summary>
+    /// <summary>The folder or URL with the backups; it is only read. Or set <see cref="Target"/>.</summary>
     public string? Folder { get; set; }
 
     /// <summary>Another place, in place of <see cref="Folder"/>.</summary>
@@ -43,7 +44,8 @@ public sealed record RestoreOptions
 
     internal IEnumerable<string> Mistakes()
     {
-        if ((_unreadable ?? PathText.MistakeUnlessPresent("Restore:Folder", Folder)) is { } mistake)
+        const string Setting = "Restore:Folder";
+        if ((_unreadable ?? BucketUrl.Mistake(Setting, Folder) ?? PathText.MistakeUnlessPresent(Setting, BucketUrl.PathOrNull(Folder))) is { } mistake)
             yield return mistake;
         if (string.IsNullOrWhiteSpace(Folder) == Target is null)
             yield return "Restore needs either a Folder or a Target.";

@@ -18,7 +18,9 @@ public sealed class ArrowTests
         ["RaftKv.Client"] = ["RaftKv"],
         ["RaftKv.Console"] = ["RaftKv"],
         ["RaftKv.OpenTelemetry"] = [],
-        ["RaftKv.Cli"] = ["RaftKv.Console", "RaftKv.Etcd"],
+        ["RaftKv.Backups.S3"] = ["RaftKv"],
+        ["RaftKv.Backups.AzureBlobs"] = ["RaftKv"],
+        ["RaftKv.Cli"] = ["RaftKv.Console", "RaftKv.Etcd", "RaftKv.Backups.S3", "RaftKv.Backups.AzureBlobs"],
     };
 
     /// <summary>Projects that an application composes a server or a client of; they may use more than abstractions.</summary>
@@ -48,6 +50,9 @@ public sealed class ArrowTests
         List<string> wrong = [];
         foreach (string project in Repository.Files("src/", ".csproj").Where(file => !Hosts.Contains(Path.GetFileNameWithoutExtension(file))))
         {
+            // A backup target exists to carry its service's SDK.
+            if (project.StartsWith("src/RaftKv.Backups.", StringComparison.Ordinal))
+                continue;
             wrong.AddRange(Items(project, "PackageReference")
                 .Where(package => package is not ("System.IO.Pipelines" or "K4os.Compression.LZ4") && !IsAbstraction(package))
                 .Select(package => $"{project}: {package}"));
@@ -69,6 +74,8 @@ public sealed class ArrowTests
                 "RaftKv.Cli" => "RaftKv.Hosting.Tests",
                 // The simulation of object upgrades needs the internals of both the store and the simulator.
                 "RaftKv.Testing" => "RaftKv.Tests",
+                // The targets share their code and one test project.
+                "RaftKv.Backups.S3" => "RaftKv.Backups.Tests",
                 _ => $"{name}.Tests",
             };
             wrong.AddRange(Items(project, "InternalsVisibleTo").Where(friend => friend != tests && !Reaches(friend, name))

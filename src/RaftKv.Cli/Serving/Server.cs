@@ -92,6 +92,8 @@ internal sealed class Server(ServerSettings settings, JsonLog log, CancellationT
             ("name", settings.Name), ("data-dir", settings.DataDirectory));
         foreach ((string flag, int used) in settings.Lowered)
             log.Warn($"--{flag} is above this server's limit; requests beyond the limit are refused", ("limit", used));
+        if (settings.ExposedBackups is { } folder)
+            log.Warn("--backup-folder is inside the data directory, and is lost with it; use another disk or a bucket", ("backup-folder", folder));
         string[] idle = [.. settings.WithoutEffect.GroupBy(setting => setting.Reason, setting => setting.Name)
             .Select(alike => $"{string.Join(", ", alike)}: {alike.Key}")];
         if (idle.Length > 0)

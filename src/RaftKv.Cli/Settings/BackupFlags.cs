@@ -1,3 +1,5 @@
+using RaftKv.Backups;
+
 namespace RaftKv.Cli.Settings;
 
 /// <summary>What the flags say of backups, and of the one that a new cluster begins with.</summary>
@@ -24,6 +26,14 @@ internal static class BackupFlags
             History = values.Path("restore-history"),
         }
         : null;
+
+    /// <summary>What is wrong with the folders or URLs; null if nothing is.</summary>
+    public static string? Mistake(FlagValues values)
+    {
+        (string? backup, string? restore) = (values.Path("backup-folder"), values.Path("restore-folder"));
+        return BucketUrl.Mistake("--backup-folder", backup) ?? PathText.Mistake("--backup-folder", BucketUrl.PathOrNull(backup))
+            ?? BucketUrl.Mistake("--restore-folder", restore) ?? PathText.MistakeUnlessPresent("--restore-folder", BucketUrl.PathOrNull(restore));
+    }
 
     /// <exception cref="SettingsException">The text is no time.</exception>
     public static DateTimeOffset? Time(string flag, string? text) =>

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using RaftKv.Backups;
 using RaftKv.Etcd;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
@@ -16,7 +17,7 @@ internal sealed class ServerSettings
         ["max-request-bytes"] = (StoreLimits.RequestBytesMin, StoreLimits.RequestBytesMax),
     };
 
-    private static readonly string[] Folders = ["data-dir", "wal-dir", "restore-folder"];
+    private static readonly string[] Folders = ["data-dir", "wal-dir"];
 
     private readonly FlagValues _values;
     private readonly HistorySettings _history;
@@ -89,6 +90,9 @@ internal sealed class ServerSettings
         .. Tls.Unenforced,
         .. Overridden(),
     ];
+
+    /// <summary>The backup folder if it is inside the data directory, and so is lost with it; else null.</summary>
+    public string? ExposedBackups => BucketUrl.PathOrNull(_backup?.Folder) is { } folder && PathText.IsInside(folder, DataDirectory) ? folder : null;
 
     /// <summary>Where the store is, within the data directory.</summary>
     public string StoreDirectory => Directories.DataLayout.Store(DataDirectory);
@@ -234,7 +238,7 @@ internal sealed class ServerSettings
             if (_values.Number(flag) < min)
                 throw new SettingsException($"--{flag} must be at least {min} (set to {_values.Number(flag)})");
         }
-        if ((PathText.Mistake("--backup-folder", _values.Path("backup-folder"))
+        if ((BackupFlags.Mistake(_values)
             ?? Folders.Select(flag => PathText.MistakeUnlessPresent($"--{flag}", _values.Path(flag))).FirstOrDefault(found => found is not null))
             is { } mistake)
         {

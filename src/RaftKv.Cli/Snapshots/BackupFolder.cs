@@ -22,9 +22,10 @@ internal sealed class BackupFolder
 
     /// <summary>Reads every file, and says what can be restored.</summary>
     /// <exception cref="IOException">There is no backup, or a file is damaged or missing.</exception>
-    public static void Examine(string folder, string format, ToolOutput output)
+    public static void Examine(string folder, string format, ToolOutput output, CancellationToken cancellationToken)
     {
-        BackupReport report = BackupReport.Examine(new RestoreOptions { Folder = folder }, (done, total) => output.Progress("checking", done, total));
+        BackupReport report = BackupReport.Examine(
+            new RestoreOptions { Folder = folder }, (done, total) => output.Progress("checking", done, total), cancellationToken);
         JsonObject found = new()
         {
             ["restorable"] = new JsonArray([.. report.Ranges.Select(range => new JsonObject
@@ -40,16 +41,9 @@ internal sealed class BackupFolder
         output.Report(format, found, report.Ranges.Select(range => $"History {range.History}: revisions {range.FirstRevision} to "
             + $"{range.LastRevision}, saved from {Text(range.FirstTime)} to {Text(range.LastTime)}").Concat(report.Defects));
         if (report.Ranges.Count == 0)
-            throw new IOException($"{folder} is a directory, and holds no backup that can be restored.");
+            throw new IOException($"{UrlText.Redact(folder)} is a directory, and holds no backup that can be restored.");
         if (report.Defects.Count > 0)
-            throw new IOException($"{folder} has files that are damaged or missing. The revisions that are listed do not need them.");
-    }
-
-    /// <exception cref="SettingsException">The file is one of a backup chain, which cannot be used alone.</exception>
-    public static void RequireNoPartOfChain(string file)
-    {
-        if (Path.GetExtension(file) is ".full" or ".changes" && Path.GetFileName(file).Split('-') is [{ Length: 16 }, [.., 'Z'], _, _, ..])
-            throw new SettingsException($"{file} is one file of a backup chain; name its folder, {Path.GetDirectoryName(Path.GetFullPath(file))}");
+            throw new IOException($"{UrlText.Redact(folder)} has files that are damaged or missing. The revisions that are listed do not need them.");
     }
 
     public static string? Describe(RestorePoint? point) =>
@@ -102,13 +96,12 @@ internal sealed class BackupFolder
     }
 
     /// <summary>The state that was asked for; null when the source is a file.</summary>
-    public RestorePoint? Find(ParseResult parsed, string source, CancellationToken cancellationToken)
+    public RestorePoint? Find(ParseResult parsed, BackupSource source, CancellationToken cancellationToken)
     {
-        if (!Directory.Exists(source))
+        if (!source.IsFolder)
         {
-            RequireNoPartOfChain(source);
             return Array.Find<Option>([_revision, _time, _history], option => parsed.GetResult(option) is not null) is { } given
-                ? throw new SettingsException($"{given.Name} is for a folder with backups, and {source} is none")
+                ? throw new SettingsException($"{given.Name} is for a folder with backups, and {source.Place} is none")
                 : null;
         }
         if (parsed.GetValue(_revision) <= 0)
@@ -117,7 +110,7 @@ internal sealed class BackupFolder
             throw new SettingsException("give either --revision or --time");
         RestoreOptions options = new()
         {
-            Folder = source,
+            Folder = source.Place,
             Revision = parsed.GetValue(_revision) ?? 0,
             Time = BackupFlags.Time(_time.Name, parsed.GetValue(_time)),
             History = parsed.GetValue(_history),

@@ -20,7 +20,7 @@ internal sealed class RestoreCommand(ToolOutput output)
     // Leaves room for the revisions before and after.
     private const long BumpMax = long.MaxValue / 2;
 
-    private readonly Argument<string> _file = new("file") { Description = "a snapshot in etcd's form, a store's backup, or a backup folder" };
+    private readonly Argument<string> _file = new("file") { Description = "path or URL of etcd's snapshot, a store's backup, or a backup folder" };
     private readonly BackupFolder _backups = new();
 
     private readonly Option<string> _folder = new("--data-dir")
@@ -75,10 +75,13 @@ internal sealed class RestoreCommand(ToolOutput output)
         command.SetAction(async (parsed, cancellationToken) =>
         {
             RequireFittingFlags(parsed);
-            RestorePoint? point = _backups.Find(parsed, parsed.GetValue(_file)!, cancellationToken);
-            (IReadOnlyList<string> directories, long? revision) = parsed.GetValue(_isEmbedded) ? ForApplications(parsed, point)
+            using BackupSource source = await BackupSource.OpenAsync(parsed.GetValue(_file)!, cancellationToken);
+            if (!parsed.GetValue(_isEmbedded) && !source.IsFolder && parsed.GetValue(_bump) > 0 != parsed.GetValue(_mark))
+                throw new SettingsException("--bump-revision and --mark-compacted go together");
+            RestorePoint? point = _backups.Find(parsed, source, cancellationToken);
+            (IReadOnlyList<string> directories, long? revision) = parsed.GetValue(_isEmbedded) ? ForApplications(parsed, source.Place, point)
                 : point is not null ? ForServers(parsed, point)
-                : (await ForServersAsync(parsed, cancellationToken), null);
+                : (await ForServersAsync(parsed, source.Place, cancellationToken), null);
             output.ReportDirectories(parsed.GetValue(_format)!, "Restored", directories, revision, BackupFolder.Describe(point));
         });
         return command;
@@ -98,8 +101,6 @@ internal sealed class RestoreCommand(ToolOutput output)
             throw new SettingsException($"--bump-revision must be 0 to {BumpMax}");
         if (parsed.GetValue(_nodeId) <= 0)
             throw new SettingsException("--node-id must be 1 or more");
-        if (!isEmbedded && !Directory.Exists(parsed.GetValue(_file)) && parsed.GetValue(_bump) > 0 != parsed.GetValue(_mark))
-            throw new SettingsException("--bump-revision and --mark-compacted go together");
     }
 
     private (EtcdMemberInfo[] All, EtcdMemberInfo? Self) ReadServers(ParseResult parsed)
@@ -140,9 +141,9 @@ internal sealed class RestoreCommand(ToolOutput output)
     private long Restore(ParseResult parsed, RestorePoint point, KeyValueStoreOptions options) =>
         point.Restore(options, parsed.GetValue(_bump) ?? StoreRecovery.RevisionBump, (done, total) => output.Progress("restoring", done, total));
 
-    private async Task<IReadOnlyList<string>> ForServersAsync(ParseResult parsed, CancellationToken cancellationToken)
+    private async Task<IReadOnlyList<string>> ForServersAsync(ParseResult parsed, string file, CancellationToken cancellationToken)
     {
-        (string file, string folder) = (parsed.GetValue(_file)!, parsed.GetValue(_folder)!);
+        string folder = parsed.GetValue(_folder)!;
         (EtcdMemberInfo[] members, EtcdMemberInfo? self) = ReadServers(parsed);
         RestoredLog? log = parsed.GetValue(_log) is { } place ? RestoredLog.Plan(place, self is null ? members.Length : 1) : null;
         ulong clusterId = EtcdIds.Cluster(members.Select(member => member.Id));
@@ -158,9 +159,9 @@ internal sealed class RestoreCommand(ToolOutput output)
         return directories;
     }
 
-    private (IReadOnlyList<string> Directories, long? Revision) ForApplications(ParseResult parsed, RestorePoint? point)
+    private (IReadOnlyList<string> Directories, long? Revision) ForApplications(ParseResult parsed, string file, RestorePoint? point)
     {
-        (string file, string folder) = (parsed.GetValue(_file)!, parsed.GetValue(_folder)!);
+        string folder = parsed.GetValue(_folder)!;
         long bump = parsed.GetValue(_bump) ?? StoreRecovery.RevisionBump;
         IReadOnlyDictionary<NodeId, EndPoint> members = ReadMembers(parsed.GetValue(_members) ?? "");
         NodeId[] made = parsed.GetValue(_nodeId) is { } one ? [new NodeId(one)] : members.Count > 0 ? [.. members.Keys.Order()] : [new NodeId(1)];
@@ -170,7 +171,7 @@ internal sealed class RestoreCommand(ToolOutput output)
         if (Array.Find(directories, DataLayout.HoldsMember) is { } taken)
             throw new IOException($"{taken} holds the data of a server; name a directory that is not there yet.");
         BackupFolder.RequireAllAtOnce(_nodeId, point is not null && made.Length < members.Count);
-        bool isBackup = StoreBackupFile.IsOne(file);
+        bool isBackup = point is null && StoreBackupFile.IsOne(file);
         using EtcdSnapshotFile? snapshot = isBackup || point is not null
             ? null
             : EtcdSnapshotFile.Open(file, !parsed.GetValue(_skipsDigest), 0, (done, total) => output.Progress("checking", done, total));

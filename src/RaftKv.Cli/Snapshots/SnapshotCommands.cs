@@ -1,8 +1,10 @@
 using System.CommandLine;
 using System.Globalization;
 using System.Text.Json.Nodes;
+using RaftKv.Backups;
 using RaftKv.Cli.Clusters;
 using RaftKv.Cli.Directories;
+using RaftKv.Cli.Settings;
 using RaftKv.Cli.Tools;
 using RaftKv.EtcdFiles.Snapshots;
 using RaftKv.Storage.Mvcc;
@@ -21,45 +23,58 @@ internal static class SnapshotCommands
 
     private static Command Save(ToolOutput output, ClusterOptions options)
     {
-        Argument<string> file = new("file") { Description = "the file to write; it is there whole or not at all" };
+        Argument<string> file = new("file") { Description = "the path or URL of the file to write; it is there whole or not at all" };
         Option<bool> isStale = new("--serializable") { Description = "applications: take what the member has, even without a leader" };
         Command command = new("save", "write what a running member has into a file") { file, isStale };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
             string path = parsed.GetValue(file)!;
             void Tell(long done, long total) => output.Progress("saving", done, total);
+            Task FillAsync(FileStream part) => cluster.BackupAsync(part, parsed.GetValue(isStale), Tell, cancellationToken);
+            long bytes;
             try
             {
-                await WholeFile.WriteAsync(path, part => cluster.BackupAsync(part, parsed.GetValue(isStale), Tell, cancellationToken))
-                    .ConfigureAwait(false);
+                (path, bytes) = await WriteAsync(path, FillAsync, cancellationToken).ConfigureAwait(false);
             }
             catch (RaftKvException busy) when (busy.Error == RaftKvError.Busy)
             {
                 throw new IOException($"{busy.Message}. A member with little memory makes one snapshot or hash at a time: ask later, or another.");
             }
-            output.Report(format, new JsonObject { ["file"] = path, ["bytes"] = new FileInfo(path).Length }, $"Snapshot saved at {path}");
+            output.Report(format, new JsonObject { ["file"] = path, ["bytes"] = bytes }, $"Snapshot saved at {path}");
         });
+    }
+
+    private static async Task<(string Place, long Bytes)> WriteAsync(string place, Func<FileStream, Task> fill, CancellationToken cancellationToken)
+    {
+        if (BucketUrl.Is(place))
+        {
+            BucketFile file = BucketFile.Of(place)
+                ?? throw new SettingsException($"{UrlText.Redact(place)} names no file; end its path with a name, such as a.db");
+            return (file.ToString(), await file.UploadAsync(fill, cancellationToken).ConfigureAwait(false));
+        }
+        await WholeFile.WriteAsync(place, fill).ConfigureAwait(false);
+        return (place, new FileInfo(place).Length);
     }
 
     private static Command Status(ToolOutput output)
     {
-        Argument<string> file = new("file") { Description = "a snapshot in etcd's form, an etcd's database, a store's backup, or a backup folder" };
+        Argument<string> file = new("file") { Description = "path or URL of etcd's snapshot or database, a store's backup, or a backup folder" };
         Option<string> format = ToolOutput.Format();
         Command command = new("status", "tell what a snapshot holds") { file, format };
-        command.SetAction(parsed =>
+        command.SetAction(async (parsed, cancellationToken) =>
         {
-            if (Directory.Exists(parsed.GetValue(file)))
+            using BackupSource source = await BackupSource.OpenAsync(parsed.GetValue(file)!, cancellationToken).ConfigureAwait(false);
+            if (source.IsFolder)
             {
-                BackupFolder.Examine(parsed.GetValue(file)!, parsed.GetValue(format)!, output);
+                BackupFolder.Examine(source.Place, parsed.GetValue(format)!, output, cancellationToken);
                 return;
             }
-            BackupFolder.RequireNoPartOfChain(parsed.GetValue(file)!);
-            if (StoreBackupFile.IsOne(parsed.GetValue(file)!))
+            if (StoreBackupFile.IsOne(source.Place))
             {
-                output.Write(parsed.GetValue(format)!, Examine(parsed.GetValue(file)!, output));
+                output.Write(parsed.GetValue(format)!, Examine(source.Place, output));
                 return;
             }
-            using EtcdSnapshotFile snapshot = EtcdSnapshotFile.Open(parsed.GetValue(file)!, requiresDigest: false);
+            using EtcdSnapshotFile snapshot = EtcdSnapshotFile.Open(source.Place, requiresDigest: false);
             EtcdSnapshotStatus status = snapshot.Examine();
             if (parsed.GetValue(format) == "json")
             {

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Text.RegularExpressions;
+using RaftKv.Backups;
 
 namespace RaftKv.Cli.Tools;
 
@@ -34,13 +35,16 @@ internal static class ArgumentCheck
         return null;
     }
 
-    /// <summary>A shell does not expand <c>--data-dir=~/data</c>, and no command writes to a URL.</summary>
+    /// <summary>A shell does not expand <c>--data-dir=~/data</c>, and only the snapshot commands take the URL of a bucket.</summary>
     /// <returns>The message, or null if all paths mean what they say.</returns>
     public static string? MisleadingPath(ParseResult parsed)
     {
         Command command = parsed.CommandResult.Command;
+        bool isSnapshot = parsed.CommandResult.Parent is CommandResult { Command.Name: "snapshot" };
+        string? Mistake(string name, string path) =>
+            isSnapshot && name == "file" && BucketUrl.Is(path) ? BucketUrl.Mistake(name, path) : PathText.MistakeUnlessPresent(name, path);
         return command.Options.Concat<Symbol>(command.Arguments).Where(symbol => Paths.Contains(symbol.Name))
-            .Select(symbol => parsed.GetResult(symbol) is { Tokens: [.., var path] } ? PathText.MistakeUnlessPresent(symbol.Name, path.Value) : null)
+            .Select(symbol => parsed.GetResult(symbol) is { Tokens: [.., var path] } ? Mistake(symbol.Name, path.Value) : null)
             .FirstOrDefault(mistake => mistake is not null);
     }
 

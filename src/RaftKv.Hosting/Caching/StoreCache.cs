@@ -1,5 +1,7 @@
+using System.Numerics;
 using System.Text;
 using Microsoft.Extensions.Caching.Distributed;
+using RaftKv.Leases;
 using RaftKv.Transactions;
 
 namespace RaftKv.Hosting.Caching;
@@ -88,8 +90,10 @@ internal sealed class StoreCache(IKeyValueStore store, string prefix, TimeProvid
     {
         if (entry.Sliding == TimeSpan.Zero)
         {
+            // Reads check the entry's own time, so its lease may be coarse, and serve many lifetimes.
             TimeSpan life = DateTimeOffset.FromUnixTimeMilliseconds(entry.EndsAt) - time.GetUtcNow();
-            return entry.EndsAt == 0 ? 0 : await _leases.TakeAsync(life, isNew, token).InPlace();
+            TimeSpan coarse = TimeSpan.FromSeconds((long)BitOperations.RoundUpToPowerOf2((ulong)Math.Max(1, Math.Ceiling(life.TotalSeconds))));
+            return entry.EndsAt == 0 || coarse > ILeases.TimeToLiveMax ? 0 : await _leases.TakeAsync(coarse, isNew, token).InPlace();
         }
         // A session is stored again and again: its lease is used on.
         if (!isNew && await store.GetAsync(place, cancellationToken: token).InPlace() is { } before

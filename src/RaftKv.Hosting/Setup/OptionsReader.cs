@@ -57,7 +57,7 @@ internal static class OptionsReader
     {
         Dictionary<string, PropertyInfo> known = Settable(typeof(T));
         if (!string.IsNullOrEmpty(section.Value))
-            options.Unreadable.Add($"{section.Path} is '{section.Value}', but must be a section; write {section.Path}:Folder.");
+            options.Unreadable.Add($"{section.Path} is '{UrlText.Redact(section.Value)}', but must be a section; write {section.Path}:Folder.");
         foreach (IConfigurationSection setting in section.GetChildren())
         {
             if (!known.TryGetValue(setting.Key, out PropertyInfo? option))

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Text.RegularExpressions;
 using Microsoft.Extensions.Logging;
+using RaftKv.Backups;
 using RaftKv.Node;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
@@ -84,8 +85,8 @@ internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, stri
             ReplaceVoterAfter = options.ReplaceVoterAfter,
             RemoveMemberAfter = options.RemoveMemberAfter,
             AttestationInterval = options.AttestationInterval,
-            Backup = options.Backup is { } backup ? backup with { Folder = PlaceOrNone(backup.Folder) } : null,
-            Restore = options.Restore is { } restore ? restore with { Folder = PlaceOrNone(restore.Folder) } : null,
+            Backup = options.Backup is { } backup ? backup with { Folder = PlaceOrUrl(backup.Folder) } : null,
+            Restore = options.Restore is { } restore ? restore with { Folder = PlaceOrUrl(restore.Folder) } : null,
             TimeProvider = options.TimeProvider,
             LeaseTimeProvider = options.LeaseTimeProvider,
             LoggerFactory = logs,
@@ -105,13 +106,17 @@ internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, stri
     {
         PathText.MistakeUnlessPresent(Key(nameof(options.DataDirectory)), options.Storage is null ? options.DataDirectory : null, contentRoot),
         PathText.MistakeUnlessPresent(Key(nameof(options.LogDirectory)), options.LogDirectory, contentRoot),
-        PathText.Mistake(Key("Backup:Folder"), options.Backup?.Folder),
-        PathText.MistakeUnlessPresent(Key("Restore:Folder"), options.Restore?.Folder, contentRoot),
+        PathText.Mistake(Key("Backup:Folder"), BucketUrl.PathOrNull(options.Backup?.Folder)),
+        PathText.MistakeUnlessPresent(Key("Restore:Folder"), BucketUrl.PathOrNull(options.Restore?.Folder), contentRoot),
+        BucketUrl.Mistake(Key("Backup:Folder"), options.Backup?.Folder),
+        BucketUrl.Mistake(Key("Restore:Folder"), options.Restore?.Folder),
     }.OfType<string>();
 
     private string Place(string path) => Path.GetFullPath(path, contentRoot);
 
     private string? PlaceOrNone(string? path) => string.IsNullOrWhiteSpace(path) ? null : Place(path);
+
+    private string? PlaceOrUrl(string? folder) => BucketUrl.Is(folder) ? folder : PlaceOrNone(folder);
 
     // The name may have characters that no file's name has, or that lead elsewhere.
     private static string DefaultDirectory(string cluster, NodeId self) =>

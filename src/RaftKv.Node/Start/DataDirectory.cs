@@ -122,7 +122,7 @@ internal sealed class DataDirectory : IDisposable
     public IStorageDirectory OpenStore(GroupId group)
     {
         if (group == default)
-            return _root.OpenDirectory("store");
+            return _root.OpenDirectory(DirectoryEntries.Store);
         using IStorageDirectory groups = _root.OpenDirectory("groups");
         return groups.OpenDirectory(group.ToString());
     }

@@ -15,9 +15,9 @@ namespace RaftKv.Node.Start;
 internal static class FoundedDirectory
 {
     // Says that what lies here without an identity is the rest of an interrupted call, and whose state that may be: a group's number a line.
-    private const string MarkName = "founding";
+    private const string MarkName = DirectoryEntries.BootstrapMark;
 
-    private static readonly string[] Harmless = ["LOCK", MarkName, IdentityFile.TemporaryName];
+    private static readonly string[] Harmless = [DirectoryEntries.Lock, MarkName, IdentityFile.TemporaryName];
 
     /// <summary>Makes the directory.</summary>
     /// <param name="directory">The directory, locked.</param>

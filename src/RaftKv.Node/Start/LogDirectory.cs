@@ -12,7 +12,7 @@ namespace RaftKv.Node.Start;
 internal sealed class LogDirectory : IDisposable
 {
     /// <summary>The log's folder within a data directory.</summary>
-    public const string InnerName = "wal";
+    public const string InnerName = DirectoryEntries.Log;
 
     private const int CopyBytes = 1024 * 1024;
 

@@ -14,7 +14,7 @@ namespace RaftKv.Storage.Disk;
 /// </remarks>
 internal sealed class DirectoryLock : IDisposable
 {
-    private const string FileName = "LOCK";
+    private const string FileName = DirectoryEntries.Lock;
 
     // On Windows a virus scanner that reads the file looks like a holder of the lock, but only for a moment.
     private static readonly TimeSpan ScannerWaitMax = TimeSpan.FromSeconds(1);

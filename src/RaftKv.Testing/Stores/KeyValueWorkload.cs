@@ -119,6 +119,7 @@ public sealed class KeyValueWorkload : Workload
             ["transfer", var from, var to, var amount] => TransferAsync(client, node, from, to, Number(amount)),
             ["count", var counter] => CountAsync(client, node, counter),
             ["lease", var id, var millis] => new LeaseHolder(this, Number(id), Number(millis)).HoldAsync(node, random),
+            ["expire", var name, var millis] => new ExpiringKey(this, name, Number(millis)).PutAsync(node, random),
             ["mutex", var name, var id, var millis] => new LeaseLock(this, name, Number(id), Number(millis)).HoldAsync(node, random),
             ["handle", var name, var millis] => HandleLock.ContendAsync(this, name, [node, After(node), After(After(node))], Number(millis), random),
             ["lock", var name, var token] => LockAsync(client, node, name, token, random),
@@ -164,7 +165,7 @@ public sealed class KeyValueWorkload : Workload
         foreach (SimulatedNode node in Nodes.Where(node => node.IsWorking && !IsDamaged(node)))
         {
             Record(State(node));
-            breaches.AddRange(KeysLeft(node));
+            breaches.AddRange([.. KeysLeft(node, LeaseLock.Prefix), .. KeysLeft(node, ExpiringKey.Prefix)]);
             breaches.AddRange(Outcomes.Judge(Machine(node).Store));
             if (!WasDistorted)
                 breaches.AddRange(StoreLayers.JudgeHistory(Machine(node).Store, _compacted));
@@ -189,7 +190,7 @@ public sealed class KeyValueWorkload : Workload
         _backups?.Look();
     }
 
-    internal override Scenario Extend(Scenario scenario) => OutcomeSteps.Extend(BackupRun.Extend(scenario));
+    internal override Scenario Extend(Scenario scenario) => ExpiringKey.Extend(OutcomeSteps.Extend(BackupRun.Extend(scenario)));
 
     internal void Record(Func<long, HistoryEvent> happened) => History.Add(happened(NowMicros));
 
@@ -284,11 +285,11 @@ public sealed class KeyValueWorkload : Workload
     }
 
     // All leases have ended by now, and what hung on them went with them.
-    private static string[] KeysLeft(SimulatedNode node)
+    private static string[] KeysLeft(SimulatedNode node, string prefix)
     {
         using MvccReadTransaction snapshot = Machine(node).Store.BeginRead();
-        KeyRange locks = KeyRange.Prefix(LeaseLock.Prefix);
-        Storage.Mvcc.RangeResult left = snapshot.Range(new RangeQuery { Key = locks.Start, RangeEnd = locks.End!.Value });
+        KeyRange keys = KeyRange.Prefix(prefix);
+        Storage.Mvcc.RangeResult left = snapshot.Range(new RangeQuery { Key = keys.Start, RangeEnd = keys.End!.Value });
         return [.. left.Items.Select(pair => $"member {node.Id}: {Text(pair.Key)} outlived its lease")];
     }
 

@@ -28,4 +28,8 @@ internal static partial class BackupLog
     [LoggerMessage(236, LogLevel.Warning, "Node {Node} ignores the setting Restore, because its store has been written to (revision {Revision}). "
         + "To restore the backup, stop all members and start them with empty data directories")]
     public static partial void RestoreIgnored(ILogger logger, NodeId node, long revision);
+
+    [LoggerMessage(237, LogLevel.Warning, "Backup:Folder {Folder} is inside the data directory {Directory}, so the backups are lost together with "
+        + "the data. Use a folder on another disk, or a bucket")]
+    public static partial void InsideDataDirectory(ILogger logger, string folder, string directory);
 }

@@ -64,6 +64,8 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
         ArgumentNullException.ThrowIfNull(operation);
         if (id is not { Session: not 0, Slot: >= 0 and < SessionStamp.SlotsMax - 1, Sequence: > 0 })
             throw new ArgumentOutOfRangeException(nameof(id), id, "It needs a session, a slot from 0 to 131,070 and a sequence from 1.");
+        if (operation.HasTimeToLive)
+            throw new InvalidRequestException(RequestError.Contradiction, "WriteOnceAsync does not support TimeToLive. Attach the key to a lease.");
         // The first slot has opened the session.
         SessionStamp stamp = new(id.Session, id.Slot + 1, id.Sequence, IsNew: false);
         return AskAsync(
@@ -276,7 +278,7 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
         failure.Error is RaftKvError.Busy or RaftKvError.NoLeader or RaftKvError.Timeout
         && (isOnce || failure.Outcome == WriteOutcome.NotApplied);
 
-    private static StoreCommand Decode(ReadOnlyMemory<byte> payload)
+    public static StoreCommand Decode(ReadOnlyMemory<byte> payload)
     {
         Invariant.Check(CommandCodec.TryRead(payload, MachineFormat.Newest, out StoreCommand? command) == OperationStatus.Done);
         return command!;

@@ -17,7 +17,17 @@ public sealed class PutOptions
     /// </value>
     public long Lease { get; init; }
 
-    /// <summary>Whether to keep the key's current value, and change only its lease.</summary>
+    /// <summary>How long the key exists before the cluster deletes it. A later put of the key replaces this time.</summary>
+    /// <value>
+    /// Default null: the key does not expire. It must be positive, and you cannot combine it with <see cref="Lease"/> or <see cref="KeepsLease"/>.
+    /// </value>
+    /// <remarks>
+    /// The key never expires early. It may expire late by up to a fifth of this time plus two seconds, and later if the leader changes. It is
+    /// attached to a lease that other keys share, so do not revoke or renew that lease.
+    /// </remarks>
+    public TimeSpan? TimeToLive { get; init; }
+
+    /// <summary>Whether to keep the key's current value, and change only its lease or time to live.</summary>
     /// <value>Default false. If true, you must pass an empty value, and the key must exist.</value>
     public bool KeepsValue { get; init; }
 

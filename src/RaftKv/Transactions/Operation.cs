@@ -15,6 +15,9 @@ public abstract class Operation
         _ => false,
     };
 
+    /// <summary>Whether it has a put with a time to live, in whichever branch.</summary>
+    internal bool HasTimeToLive => this is PutOperation { TimeToLive: not null } or TransactionOperation { Transaction.HasTimeToLive: true };
+
     /// <summary>Stores a value under a key.</summary>
     public static Operation Put(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options = null) =>
         new PutOperation(key, value, options ?? PutOptions.Default);

@@ -12,6 +12,7 @@ public sealed class PutOperation : Operation
         Value = value;
         ReturnPrevious = options.ReturnPrevious;
         Lease = options.Lease;
+        TimeToLive = options.TimeToLive;
         KeepsValue = options.KeepsValue;
         KeepsLease = options.KeepsLease;
     }
@@ -26,7 +27,10 @@ public sealed class PutOperation : Operation
     public bool ReturnPrevious { get; private set; }
 
     /// <summary>The ID of the lease to attach the key to, or 0 for none.</summary>
-    public long Lease { get; private set; }
+    public long Lease { get; internal set; }
+
+    /// <summary>How long the key exists, or null if the put sets no time.</summary>
+    public TimeSpan? TimeToLive { get; private set; }
 
     /// <summary>Whether the key, which must exist, keeps its value.</summary>
     public bool KeepsValue { get; private set; }

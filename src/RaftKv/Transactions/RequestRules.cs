@@ -1,3 +1,5 @@
+using RaftKv.Leases;
+
 namespace RaftKv.Transactions;
 
 /// <summary>What may be sent. The limits come from the options; the rules on overlapping writes are etcd's.</summary>
@@ -50,6 +52,7 @@ internal sealed class RequestRules(int keyBytesMax, int requestBytesMax, int tra
             throw new InvalidRequestException(RequestError.Contradiction, "KeepsValue is set, so the put's value must be empty.");
         if (put.KeepsLease && put.Lease != 0)
             throw new InvalidRequestException(RequestError.Contradiction, "KeepsLease is set, so the put's Lease must be 0.");
+        SharedLeases.Check(put.TimeToLive, put.Lease, put.KeepsLease);
     }
 
     public static void CheckLimit(int limit)

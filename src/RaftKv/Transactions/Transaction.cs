@@ -20,6 +20,7 @@ public sealed class Transaction
         Failure = failure;
         // Known from the start, so that asking never descends into a nest that is too deep for the stack.
         IsReadOnly = success.All(IsRead) && failure.All(IsRead);
+        HasTimeToLive = success.Any(Expires) || failure.Any(Expires);
     }
 
     /// <summary>The conditions; with none, the first branch always runs.</summary>
@@ -33,6 +34,8 @@ public sealed class Transaction
 
     /// <summary>Whether neither branch writes. A read-only transaction is not written to the log.</summary>
     public bool IsReadOnly { get; }
+
+    internal bool HasTimeToLive { get; }
 
     /// <summary>Begins a transaction with conditions that must all be true.</summary>
     public static Transaction When(params IReadOnlyList<Compare> compares)
@@ -57,6 +60,8 @@ public sealed class Transaction
         ArgumentNullException.ThrowIfNull(operations);
         return new Transaction(Compares, Success, [.. Failure, .. operations]);
     }
+
+    private static bool Expires(Operation? operation) => operation is { HasTimeToLive: true };
 
     private static bool IsRead(Operation operation) => operation switch
     {

@@ -6,9 +6,11 @@ internal static class PathText
     /// <summary>Returns a sentence that names the setting and says what to write, or null if the path means what it says.</summary>
     public static string? Mistake(string setting, string? path)
     {
-        if (string.IsNullOrWhiteSpace(path) || Problem(path) is not { } problem)
+        if (string.IsNullOrWhiteSpace(path))
             return null;
-        return $"{setting} is '{path.ReplaceLineEndings("\\n")}', which {problem}.";
+        if (path.Contains("AccountKey=", StringComparison.Ordinal) || path.Contains("SharedAccessSignature=", StringComparison.Ordinal))
+            return $"{setting} is a connection string, not a path. For backups, set AZURE_STORAGE_CONNECTION_STRING and write azblob://container.";
+        return Problem(path) is { } problem ? UrlText.Redact($"{setting} is '{path.ReplaceLineEndings("\\n")}', which {problem}.") : null;
     }
 
     /// <summary>The same, but a path that exists is accepted: an earlier release may have stored data under that literal name.</summary>
@@ -17,6 +19,10 @@ internal static class PathText
     /// <param name="root">The folder at which a relative path begins; empty for the current directory.</param>
     public static string? MistakeUnlessPresent(string setting, string? path, string root = "") =>
         Mistake(setting, path) is { } mistake && !Path.Exists(Path.Combine(root, path!)) ? mistake : null;
+
+    /// <summary>Whether a path is a folder or lies below it. Symbolic links are not followed.</summary>
+    public static bool IsInside(string path, string folder) => Path.GetRelativePath(folder, path) is var relative
+        && !Path.IsPathRooted(relative) && relative.Split(Path.DirectorySeparatorChar)[0] != "..";
 
     private static string? Problem(string path)
     {

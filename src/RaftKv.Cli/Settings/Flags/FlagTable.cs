@@ -115,11 +115,11 @@ internal static class FlagTable
     [
         new("enable-console", FlagKind.Switch, "false", "show the cluster in browsers, at /console on the clients' port"),
         new("stated-version", FlagKind.Text, Etcd.EtcdApiOptions.EtcdVersion, "the etcd version to report to clients, such as 3.7.1"),
-        new("backup-folder", FlagKind.Text, "", "where the leader saves backups; all members should share it"),
+        new("backup-folder", FlagKind.Text, "", "the folder or bucket URL where the leader saves backups; all members should share it"),
         new("backup-interval", FlagKind.Duration, $"{new BackupOptions().Interval.TotalSeconds}s", "how often changes are saved"),
         new("backup-full-interval", FlagKind.Duration, $"{new BackupOptions().FullInterval.TotalHours}h", "how often the whole store is saved"),
         new("backup-keep", FlagKind.Number, $"{new BackupOptions().Keep}", "how many full backups are kept, with the changes since"),
-        new("restore-folder", FlagKind.Text, "", "backups to restore into a new cluster; ignored once it has held a key"),
+        new("restore-folder", FlagKind.Text, "", "a folder or bucket URL to restore into a new cluster; ignored once it has held a key"),
         new("restore-revision", FlagKind.Number, "0", "the last revision to restore; 0 for the newest"),
         new("restore-time", FlagKind.Text, "", "restore the last state that was saved by then, such as 2026-03-01T12:00:00Z"),
         new("restore-history", FlagKind.Text, "", "which cluster to restore, if the folder has backups of several"),

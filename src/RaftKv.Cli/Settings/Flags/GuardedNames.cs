@@ -19,8 +19,9 @@ internal static class GuardedNames
         string[] names = [.. flags.Where(name => !values.IsSet(name)), ClientSection, PeerSection];
         foreach ((string skipped, string reason) in values.PassedOver)
         {
-            bool isVariable = skipped.StartsWith("ETCD_", StringComparison.Ordinal);
-            string letters = Letters(isVariable ? skipped["ETCD_".Length..] : skipped);
+            bool isVariable = skipped.StartsWith("ETCD_", StringComparison.Ordinal)
+                || skipped.StartsWith("RAFTKV_", StringComparison.OrdinalIgnoreCase);
+            string letters = Letters(isVariable ? skipped.Split('_', 2)[1] : skipped);
             if (Array.Find(names, name => IsNear(letters, Letters(name))) is { } meant)
             {
                 throw new SettingsException($"{skipped} would be ignored ({reason}), but looks like a "

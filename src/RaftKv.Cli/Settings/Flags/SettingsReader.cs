@@ -12,14 +12,16 @@ internal static class SettingsReader
         FlagValues values = new();
         string[] stray = ReadCommandLine(args, values);
         if (stray.Length > 0)
-            throw new SettingsException($"'{stray[0]}' is not a valid flag");
+            throw new SettingsException($"'{UrlText.Redact(stray[0])}' is not a valid flag");
         if ((values.Path("config-file") ?? Variable(environment, "ETCD_CONFIG_FILE")) is not { Length: > 0 } file)
         {
             ReadEnvironment(environment, values);
+            PassOverMisprefixed(environment, values);
             GuardedNames.RequireNoneSkipped(values);
             return values;
         }
         FlagValues filed = ConfigFile.Read(file);
+        PassOverMisprefixed(environment, filed);
         GuardedNames.RequireNoneSkipped(filed);
         foreach (string name in FlagTable.All.Keys.Where(name => name != "config-file"))
         {
@@ -85,6 +87,20 @@ internal static class SettingsReader
             else if (values.Set(flag, value) is { } mistake)
             {
                 throw new SettingsException($"invalid value \"{value}\" for {name}: {mistake}");
+            }
+        }
+    }
+
+    // The other commands read RAFTKV_ variables, and applications RaftKv__ ones, so people try those for the server too.
+    private static void PassOverMisprefixed(IDictionary environment, FlagValues values)
+    {
+        HashSet<string> variables = [.. FlagTable.All.Keys.Select(Flag.Variable)];
+        foreach (string name in environment.Keys.OfType<string>().Where(name => Variable(environment, name).Length > 0).Order())
+        {
+            if (name.ToUpperInvariant().Split('_', StringSplitOptions.RemoveEmptyEntries) is ["RAFTKV", .. var words]
+                && variables.Contains(Flag.Variable(string.Join('-', words))))
+            {
+                values.PassedOver.Add((name, "the server's variables begin with ETCD_"));
             }
         }
     }

@@ -6,7 +6,9 @@ namespace RaftKv.Backups;
 internal sealed class BackupPlace(IBackupTarget target, CancellationToken cancellationToken)
 {
     public static IBackupTarget TargetOf(string? folder, IBackupTarget? target) =>
-        target ?? new FolderTarget(folder ?? throw new ArgumentException("Backups need a folder or a target.", nameof(folder)));
+        target ?? (BucketUrl.Is(folder)
+            ? BucketUrl.Open(folder)
+            : new FolderTarget(folder ?? throw new ArgumentException("Backups need a folder or a target.", nameof(folder))));
 
     public IReadOnlyList<string> List() => Await(target.ListAsync(cancellationToken));
 

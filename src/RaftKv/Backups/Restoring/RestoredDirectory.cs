@@ -74,10 +74,11 @@ internal static class RestoredDirectory
     {
         try
         {
-            foreach (string folder in ((string[])["store", "wal"]).Select(name => Path.Combine(root.FullName, name)).Where(Directory.Exists))
+            string[] folders = [DirectoryEntries.Store, DirectoryEntries.Log];
+            foreach (string folder in folders.Select(name => Path.Combine(root.FullName, name)).Where(Directory.Exists))
                 BusyFiles.DeleteDirectory(folder);
-            BusyFiles.Delete(Path.Combine(root.FullName, "founding"));
-            BusyFiles.Delete(Path.Combine(root.FullName, "LOCK"));
+            BusyFiles.Delete(Path.Combine(root.FullName, DirectoryEntries.BootstrapMark));
+            BusyFiles.Delete(Path.Combine(root.FullName, DirectoryEntries.Lock));
             foreach (DirectoryInfo folder in absent.TakeWhile(static folder => !Directory.EnumerateFileSystemEntries(folder.FullName).Any()))
                 folder.Delete();
         }

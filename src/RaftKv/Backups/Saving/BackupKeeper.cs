@@ -42,6 +42,7 @@ internal sealed class BackupKeeper : IDisposable
     public BackupKeeper(IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreRecords records, BackupSettings settings)
     {
         (_node, _machine, _reader, _settings, _seen) = (node, machine, reader, settings, (null, settings.Timestamp));
+        settings.WarnOfPlace();
         machine.Journal = new TableJournal(BackupState.RecordName);
         _threads = new BackupThreads(machine, node.Time);
         _beginTerm = () => new BackupWriter(node, machine, reader, records, settings, _threads);

@@ -26,5 +26,15 @@ internal sealed class BackupSettings(KeyValueStoreOptions store, BackupOptions o
     /// <summary>A reading of the monotonic clock.</summary>
     public long Timestamp => store.TimeProvider.GetTimestamp();
 
+    /// <summary>Only a warning: earlier releases accepted such a folder, and it still protects against a mistaken deletion.</summary>
+    public void WarnOfPlace()
+    {
+        if (BucketUrl.PathOrNull(options.Folder) is { } folder && options.Target is null && !string.IsNullOrWhiteSpace(store.DataDirectory)
+            && PathText.IsInside(folder, store.DataDirectory))
+        {
+            BackupLog.InsideDataDirectory(Logger, folder, store.DataDirectory);
+        }
+    }
+
     public TimeSpan Between(long start, long end) => end > start ? store.TimeProvider.GetElapsedTime(start, end) : TimeSpan.Zero;
 }

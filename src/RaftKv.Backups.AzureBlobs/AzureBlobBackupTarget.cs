@@ -1,0 +1,65 @@
+using Azure.Identity;
+using Azure.Storage.Blobs;
+
+namespace RaftKv.Backups.AzureBlobs;
+
+/// <summary>Creates backup targets in Azure Blob Storage.</summary>
+/// <remarks>
+/// Most applications only reference this package and set <see cref="BackupOptions.Folder"/> to a URL such as
+/// <c>https://account.blob.core.windows.net/container/orders</c>.
+/// </remarks>
+public static class AzureBlobBackupTarget
+{
+    private const string ConnectionVariable = "AZURE_STORAGE_CONNECTION_STRING";
+
+    /// <summary>Creates a target that uses your own client. It sends no request yet.</summary>
+    /// <param name="container">The client of an existing container.</param>
+    /// <param name="prefix">The folder in the container; empty for its root.</param>
+    public static IBackupTarget Create(BlobContainerClient container, string prefix)
+    {
+        ArgumentNullException.ThrowIfNull(container);
+        ArgumentNullException.ThrowIfNull(prefix);
+        return new BlobContainer(container, prefix);
+    }
+
+    /// <summary>Creates a target from a URL. It sends no request yet.</summary>
+    /// <param name="url">
+    /// <c>https://account.blob.core.windows.net/container/prefix</c> uses the shared access signature in its query, or else
+    /// <see cref="DefaultAzureCredential"/>. <c>azblob://container/prefix</c> uses the environment variable <c>AZURE_STORAGE_CONNECTION_STRING</c>.
+    /// </param>
+    /// <exception cref="ArgumentException">The URL has another form, or the connection string is missing or malformed.</exception>
+    public static IBackupTarget Create(Uri url)
+    {
+        ArgumentNullException.ThrowIfNull(url);
+        // The default of five retries takes about as long as Backup:Timeout, which would hide the reason for a failure.
+        BlobClientOptions options = new() { Retry = { MaxRetries = 3 } };
+        if (url is { IsAbsoluteUri: true, Scheme: "azblob", Host.Length: > 0, IsDefaultPort: true, UserInfo: "", Query: "", Fragment: "" })
+            return Create(Connect(url.Host, options), Uri.UnescapeDataString(url.AbsolutePath));
+        if (url is not { IsAbsoluteUri: true, Scheme: "https" or "http", UserInfo: "", Fragment: "" }
+            || url.AbsolutePath.Split('/', 3) is not [_, { Length: > 0 } name, .. var prefix])
+        {
+            throw new ArgumentException("Write https://account.blob.core.windows.net/container/prefix, or azblob://container/prefix.");
+        }
+        Uri address = new($"{url.GetLeftPart(UriPartial.Authority)}/{name}{url.Query}");
+        BlobContainerClient container = url switch
+        {
+            _ when url.Query.Contains("sig=", StringComparison.Ordinal) => new(address, options),
+            { Query: "", Scheme: "https" } => new(address, new DefaultAzureCredential(), options),
+            _ => throw new ArgumentException("Give the URL a complete shared access signature, or use https and no query."),
+        };
+        return Create(container, Uri.UnescapeDataString(string.Concat(prefix)));
+    }
+
+    private static BlobContainerClient Connect(string container, BlobClientOptions options)
+    {
+        try
+        {
+            return new BlobContainerClient(Environment.GetEnvironmentVariable(ConnectionVariable), container, options);
+        }
+        catch (Exception wrong) when (wrong is FormatException or ArgumentException)
+        {
+            // The SDK's message may quote a part of the secret.
+            throw new ArgumentException($"This URL needs the storage account's connection string in {ConnectionVariable}. It is missing or malformed.");
+        }
+    }
+}

@@ -1,0 +1,60 @@
+using Azure;
+using Azure.Storage;
+using Azure.Storage.Blobs;
+using Azure.Storage.Blobs.Models;
+using Azure.Storage.Blobs.Specialized;
+using RaftKv.Backups.Buckets;
+
+namespace RaftKv.Backups.AzureBlobs;
+
+/// <summary>The requests of a backup target to Azure Blob Storage.</summary>
+internal sealed class BlobContainer(BlobContainerClient container, string prefix) : BucketTarget(container.Uri.GetLeftPart(UriPartial.Path), prefix)
+{
+    private static UploadTransferValidationOptions Checksum => new() { ChecksumAlgorithm = StorageChecksumAlgorithm.MD5 };
+
+    protected override Task PutAsync(string key, ArraySegment<byte> content, CancellationToken cancellationToken) => RequestAsync(
+        "write to",
+        token => container.GetBlockBlobClient(key).UploadAsync(AsStream(content), new BlobUploadOptions { TransferValidation = Checksum }, token),
+        cancellationToken);
+
+    // Blocks that are never committed are not listed, and the service discards them after a week.
+    protected override async Task UploadAsync(string key, IEnumerable<ArraySegment<byte>> parts, CancellationToken cancellationToken)
+    {
+        BlockBlobClient blob = container.GetBlockBlobClient(key);
+        BlockBlobStageBlockOptions options = new() { TransferValidation = Checksum };
+        List<string> blocks = [];
+        foreach (ArraySegment<byte> part in parts)
+        {
+            // Two uploads of one name must not commit each other's blocks.
+            blocks.Add(Convert.ToBase64String(Guid.NewGuid().ToByteArray()));
+            await RequestAsync("write to", token => blob.StageBlockAsync(blocks[^1], AsStream(part), options, token), cancellationToken)
+                .ConfigureAwait(false);
+        }
+        await RequestAsync("write to", token => blob.CommitBlockListAsync(blocks, new CommitBlockListOptions(), token), cancellationToken)
+            .ConfigureAwait(false);
+    }
+
+    protected override Task RemoveAsync(string key, CancellationToken cancellationToken) => RequestAsync(
+        "delete from",
+        token => container.DeleteBlobIfExistsAsync(key, DeleteSnapshotsOption.IncludeSnapshots, cancellationToken: token),
+        cancellationToken);
+
+    protected override async Task<long> GetRangeAsync(string key, long offset, Memory<byte> buffer, CancellationToken cancellationToken)
+    {
+        BlobDownloadOptions range = new() { Range = new HttpRange(offset, buffer.Length) };
+        using BlobDownloadStreamingResult found =
+            await container.GetBlobClient(key).DownloadStreamingAsync(range, cancellationToken).ConfigureAwait(false);
+        return await ReceiveAsync(found.Content, found.Details.ContentRange, offset, buffer, cancellationToken).ConfigureAwait(false);
+    }
+
+    protected override async Task<(IEnumerable<string> Keys, string? Next)> ListPageAsync(string? page, CancellationToken cancellationToken)
+    {
+        Page<BlobHierarchyItem> found = await container
+            .GetBlobsByHierarchyAsync(BlobTraits.None, BlobStates.None, "/", Prefix, cancellationToken)
+            .AsPages(page).FirstAsync(cancellationToken).ConfigureAwait(false);
+        return (found.Values.Where(static item => item.IsBlob).Select(static item => item.Blob.Name), found.ContinuationToken);
+    }
+
+    protected override (int Status, string? Code)? ResponseOf(Exception failure) =>
+        failure is RequestFailedException { Status: not 0 } refused ? (refused.Status, refused.ErrorCode) : null;
+}

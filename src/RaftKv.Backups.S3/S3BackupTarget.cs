@@ -1,0 +1,77 @@
+using System.Collections.Specialized;
+using System.Diagnostics.CodeAnalysis;
+using System.Web;
+using Amazon;
+using Amazon.Runtime;
+using Amazon.S3;
+using Amazon.SecurityToken;
+
+namespace RaftKv.Backups.S3;
+
+/// <summary>Creates backup targets in Amazon S3 or a compatible service.</summary>
+/// <remarks>
+/// Most applications only reference this package and set <see cref="BackupOptions.Folder"/> to a URL such as <c>s3://bucket/orders</c>.
+/// </remarks>
+public static class S3BackupTarget
+{
+    /// <summary>Creates a target that uses your own client. It sends no request yet.</summary>
+    /// <param name="client">The client. The target does not dispose of it.</param>
+    /// <param name="bucket">The name of an existing bucket.</param>
+    /// <param name="prefix">The folder in the bucket; empty for its root.</param>
+    public static IBackupTarget Create(IAmazonS3 client, string bucket, string prefix)
+    {
+        ArgumentNullException.ThrowIfNull(client);
+        ArgumentException.ThrowIfNullOrWhiteSpace(bucket);
+        ArgumentNullException.ThrowIfNull(prefix);
+        return new S3Bucket(new Lazy<IAmazonS3>(client), bucket, prefix);
+    }
+
+    /// <summary>Creates a target from a URL. It sends no request yet.</summary>
+    /// <param name="url">
+    /// <c>s3://bucket/prefix</c>, optionally with the query parameters <c>region</c> and <c>endpoint</c>. The SDK finds the credentials as usual,
+    /// unless the URL has them: <c>s3://key:secret@bucket/prefix</c>.
+    /// </param>
+    /// <exception cref="ArgumentException">The URL has another form.</exception>
+    // The SDK creates these by reflection when it assumes a role.
+    [DynamicDependency(DynamicallyAccessedMemberTypes.PublicConstructors, typeof(AmazonSecurityTokenServiceClient))]
+    [DynamicDependency(DynamicallyAccessedMemberTypes.PublicConstructors, typeof(AmazonSecurityTokenServiceConfig))]
+    public static IBackupTarget Create(Uri url)
+    {
+        ArgumentNullException.ThrowIfNull(url);
+        if (url is not { IsAbsoluteUri: true, Scheme: "s3", Host.Length: > 0, IsDefaultPort: true, Fragment: "" })
+            throw new ArgumentException("Write s3://bucket/prefix. For another service than Amazon's, add ?endpoint=https://host:port.");
+        NameValueCollection query = HttpUtility.ParseQueryString(url.Query);
+        if (query.AllKeys.Any(key => key is not ("region" or "endpoint") || query.GetValues(key) is not [{ Length: > 0 }]))
+            throw new ArgumentException("The URL's query may only set region and endpoint, each once.");
+        (string? region, string? endpoint) = (query["region"], query["endpoint"]);
+        if (endpoint is not null && !(Uri.TryCreate(endpoint, UriKind.Absolute, out Uri? service) && service.Scheme is "http" or "https"))
+            throw new ArgumentException("The URL's endpoint must begin with https:// or http://.");
+        BasicAWSCredentials? keys = url.UserInfo.Split(':', 2) switch
+        {
+            [""] => null,
+            [{ Length: > 0 } key, { Length: > 0 } secret] => new(Uri.UnescapeDataString(key), Uri.UnescapeDataString(secret)),
+            _ => throw new ArgumentException("Write keys as s3://key:secret@bucket, or leave them out to use the SDK's credentials."),
+        };
+        // Creating a client may query the instance's metadata, and fail. That must not delay or prevent the store's start.
+        Lazy<IAmazonS3> client = new(() => Connect(region, endpoint, keys), LazyThreadSafetyMode.PublicationOnly);
+        return new S3Bucket(client, url.Host, Uri.UnescapeDataString(url.AbsolutePath));
+    }
+
+    private static AmazonS3Client Connect(string? region, string? endpoint, AWSCredentials? keys)
+    {
+        // Uploads carry Content-MD5, which compatible services understand too, unlike the SDK's trailing checksums.
+        AmazonS3Config config = new()
+        {
+            RequestChecksumCalculation = RequestChecksumCalculation.WHEN_REQUIRED,
+            ResponseChecksumValidation = ResponseChecksumValidation.WHEN_REQUIRED,
+        };
+        // The SDK's own settings, such as AWS_ENDPOINT_URL_S3, may name an endpoint too.
+        if ((endpoint ?? config.ServiceURL) is { Length: > 0 } service)
+            (config.ServiceURL, config.ForcePathStyle, config.AuthenticationRegion) = (service, true, region);
+        else if (region is not null)
+            config.RegionEndpoint = RegionEndpoint.GetBySystemName(region);
+        else if (config.RegionEndpoint is null)
+            throw new InvalidOperationException("no region is configured. Set AWS_REGION, or add the parameter region to the URL.");
+        return keys is null ? new AmazonS3Client(config) : new AmazonS3Client(keys, config);
+    }
+}

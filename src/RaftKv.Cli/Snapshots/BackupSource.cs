@@ -1,0 +1,49 @@
+using RaftKv.Backups;
+using RaftKv.Cli.Settings;
+
+namespace RaftKv.Cli.Snapshots;
+
+/// <summary>What a command reads: a folder of backups or one file, on a disk or in a bucket. A file in a bucket is downloaded first.</summary>
+internal sealed class BackupSource(string place, bool isFolder, DirectoryInfo? download = null) : IDisposable
+{
+    /// <summary>A local path, or the URL of a folder.</summary>
+    public string Place => place;
+
+    public bool IsFolder => isFolder;
+
+    /// <exception cref="SettingsException">It is one file of a backup chain, which cannot be used alone.</exception>
+    public static async Task<BackupSource> OpenAsync(string given, CancellationToken cancellationToken)
+    {
+        if (!BucketUrl.Is(given))
+        {
+            if (Directory.Exists(given))
+                return new BackupSource(given, isFolder: true);
+            RequireNoPartOfChain(given, Path.GetFileName(given), () => Path.GetDirectoryName(Path.GetFullPath(given)));
+            return new BackupSource(given, isFolder: false);
+        }
+        // Buckets have no directories, so a URL is a folder unless nothing is below it.
+        if (BucketFile.Of(given) is not { } file || (await BucketUrl.Open(given).ListAsync(cancellationToken)).Count > 0)
+            return new BackupSource(given, isFolder: true);
+        RequireNoPartOfChain(file.ToString(), file.Name, file.Folder.ToString);
+        DirectoryInfo download = Directory.CreateTempSubdirectory("raftkv-download-");
+        try
+        {
+            string path = Path.Combine(download.FullName, "snapshot");
+            await file.DownloadAsync(path, cancellationToken);
+            return new BackupSource(path, isFolder: false, download);
+        }
+        catch
+        {
+            download.Delete(recursive: true);
+            throw;
+        }
+    }
+
+    public void Dispose() => download?.Delete(recursive: true);
+
+    private static void RequireNoPartOfChain(string file, string name, Func<string?> folder)
+    {
+        if (BackupName.Parse(name) is not null)
+            throw new SettingsException($"{file} is one file of a backup chain; name its folder, {folder()}");
+    }
+}

@@ -1,0 +1,55 @@
+using RaftKv.Backups;
+
+namespace RaftKv.Cli.Snapshots;
+
+/// <summary>A single snapshot in a bucket. It passes through a temporary file, because snapshots are written and examined with seeks.</summary>
+internal sealed record BucketFile(IBackupTarget Folder, string Name)
+{
+    /// <summary>The file that a URL ends in; null if it ends in a bucket or a slash.</summary>
+    public static BucketFile? Of(string url)
+    {
+        Uri parsed = new(url);
+        // An http URL begins its path with the container.
+        if (parsed.AbsolutePath.EndsWith('/') || parsed.Segments.Length < (parsed.Scheme is "http" or "https" ? 3 : 2))
+            return null;
+        return new BucketFile(
+            BucketUrl.Open(parsed.GetLeftPart(UriPartial.Authority) + string.Concat(parsed.Segments[..^1]) + parsed.Query),
+            Uri.UnescapeDataString(parsed.Segments[^1]));
+    }
+
+    /// <summary>Stores what a function writes, whole or not at all, and returns its length.</summary>
+    public async Task<long> UploadAsync(Func<FileStream, Task> fill, CancellationToken cancellationToken)
+    {
+        DirectoryInfo scratch = Directory.CreateTempSubdirectory("raftkv-upload-");
+        try
+        {
+            string path = Path.Combine(scratch.FullName, "snapshot");
+            await using (FileStream written = PrivateFiles.Create(path))
+                await fill(written);
+            await using FileStream content = File.OpenRead(path);
+            await Folder.WriteAsync(Name, content, cancellationToken);
+            return content.Length;
+        }
+        finally
+        {
+            scratch.Delete(recursive: true);
+        }
+    }
+
+    /// <exception cref="IOException">There is no such file, or it cannot be read.</exception>
+    public async Task DownloadAsync(string path, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await using Stream content = await Folder.OpenAsync(Name, cancellationToken);
+            await using FileStream copy = PrivateFiles.Create(path);
+            await content.CopyToAsync(copy, cancellationToken);
+        }
+        catch (FileNotFoundException)
+        {
+            throw new IOException($"{this} is neither a file nor a folder with backups. Check the URL.");
+        }
+    }
+
+    public override string ToString() => $"{Folder}/{Name}";
+}

@@ -1,0 +1,102 @@
+using RaftKv.Raft;
+using RaftKv.Storage.Mvcc;
+using RaftKv.Testing.Scenarios;
+using RaftKv.Testing.World;
+using RaftKv.Transactions;
+
+namespace RaftKv.Testing.Stores;
+
+/// <summary>
+/// A client that puts a key with a <see cref="PutOptions.TimeToLive"/>. No member may delete the key before that time has passed since the write,
+/// however long the call took to get there. At the end of the run the key must be gone.
+/// </summary>
+internal sealed class ExpiringKey(KeyValueWorkload workload, string name, long millis)
+{
+    /// <summary>What these keys begin with.</summary>
+    public const string Prefix = "~expiring/";
+
+    private const long LookMicros = 20_000;
+
+    // Less than any request timeout. A call that returns later after its write may have failed to renew the lease.
+    private const long RenewalMicrosMax = 400_000;
+
+    private readonly byte[] _key = KeyRange.Bytes(Prefix + name);
+
+    // The last time at which no member had the key, and the revision that wrote it.
+    private long _absentAt = workload.Now;
+    private long? _revision;
+
+    // Leases run by the leader's clock, so the fastest clock counts. A leader with a distorted state may end any lease.
+    private double _share = 1;
+    private bool _isMisjudged;
+
+    /// <summary>Adds such clients to half of the random scenarios. They come in bursts, so that they share leases.</summary>
+    public static Scenario Extend(Scenario scenario)
+    {
+        SplittableRandom random = new SplittableRandom(scenario.Seed).Fork("expiring");
+        if (random.Chance(0.5))
+            return scenario;
+        List<ScenarioStep> steps = [.. scenario.Steps];
+        for (long at = random.Next(1_000_000L); at < scenario.RunMicros; at += 1 + random.Next(1_500_000L))
+        {
+            (int member, int millis) = (1 + random.Next(scenario.Members), 1 + random.Next(3000));
+            for (int left = random.Next(3); left >= 0 && at < scenario.RunMicros; left--, at += 1 + random.Next(200_000L))
+            {
+                millis = random.Chance(0.3) ? 1 + random.Next(3000) : millis;
+                steps.Add(new ScenarioStep(at, FormattableString.Invariant($"do e{steps.Count} {member} expire {steps.Count} {millis}")));
+            }
+        }
+        return scenario.With([.. steps.OrderBy(step => step.AtMicros)]);
+    }
+
+    public async Task PutAsync(SimulatedNode node, SplittableRandom random)
+    {
+        if (!node.IsWorking)
+            return;
+        (KeyValueStore store, long start) = (workload.Store(node), workload.Now);
+        PutOptions options = new() { TimeToLive = TimeSpan.FromMilliseconds(millis) };
+        Transaction inner = Transaction.When(Compare.Version(Prefix + name).Greater(0)).Else(Operation.Put(Prefix + name, "", options));
+        Task written = random.Chance(0.5)
+            ? store.PutAsync(Prefix + name, "", options).AsTask()
+            : store.TransactAsync(Transaction.Always(Operation.Nested(inner))).AsTask();
+        for (Task over = KeyValueWorkload.AwaitAsync(written, node); !over.IsCompleted;)
+        {
+            _ = FindDeletion();
+            await Task.WhenAny(over, workload.PauseAsync(LookMicros)).ConfigureAwait(false);
+        }
+        _ = FindDeletion();
+        if (written.Exception?.GetBaseException() is { } refused && !_isMisjudged
+            && refused is not (ObjectDisposedException or RaftKvException { Error: not RaftKvError.LeaseNotFound }))
+        {
+            throw new SimulationException($"The put of {Prefix}{name} was refused: {refused}");
+        }
+        bool isRenewed = written.IsCompletedSuccessfully && node.IsWorking && node.Requests is not null && workload.Store(node) == store
+            && store.Status.Fault is null && workload.Now - _absentAt < RenewalMicrosMax && workload.Now < start + Lifetime;
+        while (isRenewed && !_isMisjudged && workload.Now < _absentAt + Lifetime)
+        {
+            if (FindDeletion() is { } member && !_isMisjudged && workload.Now < _absentAt + Lifetime)
+                throw new SimulationException($"Member {member} deleted {Prefix}{name} before its time to live of {millis} ms had passed.");
+            await workload.PauseAsync(LookMicros).ConfigureAwait(false);
+        }
+    }
+
+    private long Lifetime => (long)(millis * 1000 * _share);
+
+    // Returns a member that has applied the write and no longer has the key.
+    private NodeId? FindDeletion()
+    {
+        _share = Math.Min(_share, workload.FastestClock);
+        _isMisjudged |= !workload.AreAllSound;
+        foreach (SimulatedNode node in workload.SoundMembers())
+        {
+            using MvccReadTransaction view = ((KeyValueStateMachine)node.Machine!).Store.BeginRead();
+            if (view.Get(_key) is { } pair)
+                _revision ??= pair.ModRevision;
+            else if (view.Revision >= _revision)
+                return node.Id;
+        }
+        if (_revision is null)
+            _absentAt = workload.Now;
+        return null;
+    }
+}

@@ -1,0 +1,36 @@
+using RaftKv.Calls;
+using RaftKv.Commands;
+using RaftKv.Transactions;
+
+namespace RaftKv.Leases;
+
+/// <summary>Runs a member's puts and transactions that have a <see cref="PutOptions.TimeToLive"/>. The log sees only leases.</summary>
+internal sealed class ExpiringWrites(RequestRules rules, StoreProposer proposer, SharedLeases leases)
+{
+    public async ValueTask<T> RunAsync<T>(Operation operation, CancellationToken cancellationToken)
+        where T : OperationResult
+    {
+        rules.Check(operation);
+        // The caller may reuse its memory once the call has returned, and may send the same transaction again.
+        ReadOnlyMemory<byte> encoded = CommandCodec.Write(new OperationCommand(operation));
+        rules.CheckSize(encoded.Length);
+        Operation copy = ((OperationCommand)StoreProposer.Decode(encoded)).Operation;
+        (PutOperation Given, PutOperation Sent)[] puts = [.. Puts(operation).Zip(Puts(copy)).Where(static put => put.First.HasTimeToLive)];
+        return await leases.WriteAsync(
+            Array.ConvertAll(puts, static put => put.Given.TimeToLive!.Value),
+            ids =>
+            {
+                for (int i = 0; i < ids.Length; i++)
+                    puts[i].Sent.Lease = ids[i];
+                return proposer.RunAsync<T>(copy, cancellationToken);
+            },
+            cancellationToken).InPlace();
+    }
+
+    private static IEnumerable<PutOperation> Puts(Operation operation) => operation switch
+    {
+        PutOperation put => [put],
+        TransactionOperation { Transaction: var nested } => nested.Success.Concat(nested.Failure).SelectMany(Puts),
+        _ => [],
+    };
+}

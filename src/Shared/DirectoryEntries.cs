@@ -1,0 +1,12 @@
+namespace RaftKv;
+
+/// <summary>The names in a member's data directory that several projects need (docs/format.md).</summary>
+internal static class DirectoryEntries
+{
+    public const string Lock = "LOCK";
+    public const string Log = "wal";
+    public const string Store = "store";
+
+    /// <summary>Keeps a member from starting in a directory whose restore is incomplete.</summary>
+    public const string BootstrapMark = "founding";
+}

@@ -1,0 +1,22 @@
+namespace RaftKv;
+
+/// <summary>Keeps the secrets that URLs can carry out of messages.</summary>
+internal static class UrlText
+{
+    /// <summary>Removes the user, the password and the query from each URL in a text, even from one that is malformed.</summary>
+    public static string Redact(string text) => string.Join(' ', text.Split(' ').Select(RedactWord));
+
+    private static string RedactWord(string word)
+    {
+        int start = word.IndexOf(":/", StringComparison.Ordinal);
+        if (start < 0)
+            return word;
+        start += word.AsSpan(start).StartsWith("://") ? 3 : 2;
+        // A password that was not escaped may contain any character, and so may a query.
+        int at = word.LastIndexOf('@');
+        int query = word.IndexOf('?', start);
+        if (query >= 0 && query < at)
+            return $"{word[..start]}…";
+        return word[..start] + word[Math.Max(start, at + 1)..(query < 0 ? word.Length : query)];
+    }
+}

@@ -1,0 +1,154 @@
+using System.Numerics;
+
+namespace RaftKv.Leases;
+
+/// <summary>Gives keys a time to live by attaching them to leases that many keys share (docs/internals/key-value-layer.md).</summary>
+/// <remarks>
+/// A time to live is rounded up to whole steps. Its lease is one step longer and takes new keys for one step, so it outlasts each of them.
+/// </remarks>
+internal sealed class SharedLeases(ILeases leases, TimeProvider time)
+{
+    // A step is a power of two, and at most a sixteenth of the time to live.
+    private const int StepShift = 4;
+    private const long StepMillisMin = 256;
+
+    // The keys of a lease are deleted at one revision, and a server with users checks the permissions of all of them at each put.
+    private const int KeysPerLeaseMax = 1024;
+
+    private const int AttemptsMax = 3;
+
+    private readonly Lock _lock = new();
+
+    // By the rounded time to live, of which there are about 500.
+    private readonly Dictionary<long, Shared> _current = [];
+
+    /// <exception cref="InvalidRequestException">The put cannot have this time to live.</exception>
+    public static void Check(TimeSpan? timeToLive, long lease, bool keepsLease)
+    {
+        if (timeToLive is null)
+            return;
+        if (timeToLive <= TimeSpan.Zero || timeToLive > ILeases.TimeToLiveMax)
+        {
+            throw new InvalidRequestException(RequestError.TimeToLiveOutOfRange,
+                $"TimeToLive is {timeToLive}, but must be positive and at most {ILeases.TimeToLiveMax.TotalSeconds:0} s. "
+                + "Use null for a key that does not expire.");
+        }
+        if (lease != 0 || keepsLease)
+            throw new InvalidRequestException(RequestError.Contradiction, "TimeToLive is set, so the put must not set Lease or KeepsLease.");
+    }
+
+    /// <summary>Returns a lease that lasts at least the given time from now, as long as this process's clock runs at the cluster's rate.</summary>
+    /// <param name="timeToLive">The time.</param>
+    /// <param name="isNew">Whether the last lease for that time was found to be gone.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    public async ValueTask<long> TakeAsync(TimeSpan timeToLive, bool isNew, CancellationToken cancellationToken) =>
+        (await Take(timeToLive, isNew).WaitAsync(cancellationToken).InPlace()).Id;
+
+    /// <summary>Runs a write whose puts have times to live.</summary>
+    /// <param name="lifetimes">The time to live of each put that has one.</param>
+    /// <param name="write">Sends the write, given a lease for each of those puts. It is called again only if it has changed nothing.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    public async ValueTask<T> WriteAsync<T>(
+        IReadOnlyList<TimeSpan> lifetimes, Func<long[], ValueTask<T>> write, CancellationToken cancellationToken)
+    {
+        for (int attempt = 1; ; attempt++)
+        {
+            long[] ids = await TakeAllAsync(lifetimes, cancellationToken).InPlace();
+            try
+            {
+                T result = await write(ids).InPlace();
+                await RenewAsync(ids, cancellationToken).InPlace();
+                return result;
+            }
+            catch (RaftKvException responseLost) when (responseLost.Outcome == WriteOutcome.Applied)
+            {
+                await RenewAsync(ids, cancellationToken).InPlace();
+                throw;
+            }
+            catch (RaftKvException gone) when (gone is { Error: RaftKvError.LeaseNotFound, Outcome: WriteOutcome.NotApplied })
+            {
+                // Otherwise the missing lease is one that the caller named.
+                if (!await RenewAsync(ids, cancellationToken).InPlace())
+                    throw;
+                if (attempt == AttemptsMax)
+                    throw TooSlow(gone);
+            }
+        }
+    }
+
+    private static RaftKvException TooSlow(RaftKvException gone) => new(
+        $"The write took longer than its TimeToLive {AttemptsMax} times, and nothing was written. Try again, or use a longer TimeToLive.",
+        WriteOutcome.NotApplied, inner: gone)
+    {
+        Error = RaftKvError.Timeout,
+    };
+
+    private Task<LeaseGrant> Take(TimeSpan timeToLive, bool isNew)
+    {
+        long millis = (long)Math.Ceiling(timeToLive.TotalMilliseconds);
+        long step = Math.Max(StepMillisMin, (1L << BitOperations.Log2((ulong)millis)) >> StepShift);
+        long rounded = (millis + step - 1) / step * step;
+        lock (_lock)
+        {
+            if (isNew || !_current.TryGetValue(rounded, out Shared? shared) || shared.Grant.IsFaulted || shared.Keys == KeysPerLeaseMax
+                || time.GetElapsedTime(shared.SentAt) >= shared.Step)
+            {
+                TimeSpan length = TimeSpan.FromMilliseconds(Math.Min(rounded + step, (long)ILeases.TimeToLiveMax.TotalMilliseconds));
+                _current[rounded] = shared = new Shared(time.GetTimestamp(), TimeSpan.FromMilliseconds(step), leases.GrantAsync(length).AsTask());
+            }
+            shared.Keys++;
+            return shared.Grant;
+        }
+    }
+
+    private async ValueTask<long[]> TakeAllAsync(IReadOnlyList<TimeSpan> lifetimes, CancellationToken cancellationToken)
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        try
+        {
+            Task<LeaseGrant[]> grants = Task.WhenAll([.. lifetimes.Select(lifetime => Take(lifetime, isNew: false))]);
+            return Array.ConvertAll(await grants.WaitAsync(cancellationToken).InPlace(), static grant => grant.Id);
+        }
+        catch (RaftKvException failed) when (failed.Outcome != WriteOutcome.NotApplied)
+        {
+            // That outcome is the lease's. The caller's write has not been sent.
+            string message = $"Nothing was written, because no lease was granted for the TimeToLive ({failed.Error}). Try again.";
+            throw new RaftKvException(message, WriteOutcome.NotApplied, failed.LeaderHint, failed) { Error = failed.Error };
+        }
+    }
+
+    // After a write, this restarts the time on the leader, however long the write took and whatever the local clock says.
+    // Returns whether a lease is gone.
+    private async ValueTask<bool> RenewAsync(long[] ids, CancellationToken cancellationToken) =>
+        (await Task.WhenAll([.. ids.Distinct().Select(id => RenewAsync(id, cancellationToken))]).InPlace()).Contains(true);
+
+    private async Task<bool> RenewAsync(long id, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await leases.KeepAliveAsync(id, cancellationToken).InPlace();
+            return false;
+        }
+        catch (RaftKvException gone) when (gone.Error == RaftKvError.LeaseNotFound)
+        {
+            lock (_lock)
+            {
+                foreach (long rounded in _current.Where(entry => entry.Value.Id == id).Select(static entry => entry.Key).ToArray())
+                    _current.Remove(rounded);
+            }
+            return true;
+        }
+        catch (RaftKvException)
+        {
+            // The write's own outcome is what the caller must learn. Its keys still last their time from the start of the call.
+            return false;
+        }
+    }
+
+    private sealed record Shared(long SentAt, TimeSpan Step, Task<LeaseGrant> Grant)
+    {
+        public int Keys { get; set; }
+
+        public long Id => Grant.IsCompletedSuccessfully ? Grant.Result.Id : 0;
+    }
+}
