@@ -59,7 +59,7 @@ public static class AzureBlobBackupTarget
         catch (Exception wrong) when (wrong is FormatException or ArgumentException)
         {
             // The SDK's message may quote a part of the secret.
-            throw new ArgumentException($"This URL needs the storage account's connection string in {ConnectionVariable}. It is missing or malformed.");
+            throw new ArgumentException($"This URL needs a connection string in {ConnectionVariable}. It is missing or malformed.");
         }
     }
 }

@@ -45,7 +45,8 @@ public sealed record RestoreOptions
     internal IEnumerable<string> Mistakes()
     {
         const string Setting = "Restore:Folder";
-        if ((_unreadable ?? BucketUrl.Mistake(Setting, Folder) ?? PathText.MistakeUnlessPresent(Setting, BucketUrl.PathOrNull(Folder))) is { } mistake)
+        string? path = BucketUrl.PathOrNull(Folder);
+        if ((_unreadable ?? BucketUrl.Mistake(Setting, Folder) ?? PathText.MistakeUnlessPresent(Setting, path)) is { } mistake)
             yield return mistake;
         if (string.IsNullOrWhiteSpace(Folder) == Target is null)
             yield return "Restore needs either a Folder or a Target.";

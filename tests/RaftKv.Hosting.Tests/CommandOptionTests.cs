@@ -1,5 +1,7 @@
+using System.Collections;
 using System.CommandLine;
 using RaftKv.Cli;
+using RaftKv.Cli.Settings;
 
 namespace RaftKv.Hosting.Tests;
 
@@ -29,7 +31,9 @@ public sealed class CommandOptionTests
 
     [Theory]
     [InlineData("snapshot restore backup.db --data-dir=~/restored", "--data-dir is '~/restored'")]
-    [InlineData("snapshot save s3://bucket/backup.db", "file is 's3://bucket/backup.db'")]
+    [InlineData("snapshot save gs://bucket/backup.db", "file is 'gs://bucket/backup.db'")]
+    [InlineData("snapshot status s3://key:secret@bucket:1", "file is 's3://bucket:1'")]
+    [InlineData("snapshot restore backups --data-dir s3://bucket/data", "--data-dir is 's3://bucket/data'")]
     [InlineData("get key --file --bogus", "raftkv get has no option --bogus")]
     public async Task A_path_or_a_value_that_was_meant_otherwise_is_refused(string line, string said)
     {
@@ -46,6 +50,27 @@ public sealed class CommandOptionTests
     [InlineData("-o json -y")]
     public async Task Values_that_begin_with_a_dash_and_short_options_are_still_accepted(string options) =>
         Assert.Equal(1, (await RunAsync(["delete", "key", .. options.Split(' ')])).ExitCode);
+
+    [Theory]
+    [InlineData("RAFTKV_BACKUP_FOLDER", "write ETCD_BACKUP_FOLDER")]
+    [InlineData("RaftKv__Restore__Folder", "write ETCD_RESTORE_FOLDER")]
+    [InlineData("RAFTKV_CLIENT_CERT_AUTH", "write ETCD_CLIENT_CERT_AUTH")]
+    public void The_server_refuses_a_backup_or_security_variable_with_the_prefix_of_the_other_commands(string name, string said)
+    {
+        SettingsException refused = Assert.Throws<SettingsException>(() => SettingsReader.Read([], new Hashtable { [name] = "1" }));
+
+        Assert.Contains(said, refused.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void The_server_reports_other_such_variables_and_backups_inside_its_data_directory()
+    {
+        Hashtable variables = new() { ["RAFTKV_DATA_DIR"] = "a", ["RAFTKV_ENDPOINTS"] = "a", ["RAFTKV_CERT"] = "a", ["RAFTKV_USER"] = "a" };
+
+        ServerSettings settings = new(SettingsReader.Read(["--data-dir=data", "--backup-folder=data/backups"], variables));
+
+        Assert.Equal(("RAFTKV_DATA_DIR", "data/backups"), (Assert.Single(settings.WithoutEffect).Name, settings.ExposedBackups));
+    }
 
     // With these variables a command that does run fails with exit code 1, before it connects.
     private static async Task<(int ExitCode, string Output)> RunAsync(string[] line)

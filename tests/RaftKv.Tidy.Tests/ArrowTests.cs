@@ -74,8 +74,8 @@ public sealed class ArrowTests
                 "RaftKv.Cli" => "RaftKv.Hosting.Tests",
                 // The simulation of object upgrades needs the internals of both the store and the simulator.
                 "RaftKv.Testing" => "RaftKv.Tests",
-                // The targets share their code and one test project.
-                "RaftKv.Backups.S3" => "RaftKv.Backups.Tests",
+                // The backup targets are tested against emulators in network namespaces.
+                "RaftKv.Backups.S3" => "RaftKv.Network.Tests",
                 _ => $"{name}.Tests",
             };
             wrong.AddRange(Items(project, "InternalsVisibleTo").Where(friend => friend != tests && !Reaches(friend, name))

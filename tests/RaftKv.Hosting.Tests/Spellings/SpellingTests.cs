@@ -42,7 +42,7 @@ public sealed class SpellingTests
         [Kind.Folder] =
         [
             "backups => backups", "/mnt/a b => /mnt/a b", "./~/backups => ./~/backups", "copy-12:00 => copy-12:00",
-            "s3://bucket/orders", "file:///mnt/a", "nfs1:/export", "me@host:backups", "~/backups", "$HOME/backups", "${HOME}/a", "%APPDATA%/a",
+            "gs://bucket/orders", "file:///mnt/a", "nfs1:/export", "me@host:backups", "~/backups", "$HOME/backups", "${HOME}/a", "%APPDATA%/a",
             .. OperatingSystem.IsWindows() ? [] : (string[])[@"D:\backups", @"\\nas\share"],
         ],
         [Kind.ListenAddress] = ["127.0.0.1:7001 => 127.0.0.1:7001", "0.0.0.0:7001 => 0.0.0.0:7001", "[::]:7001 => [::]:7001", .. BadAddresses],

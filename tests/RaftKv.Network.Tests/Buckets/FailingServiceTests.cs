@@ -1,0 +1,155 @@
+using System.Net;
+using System.Text;
+using System.Text.RegularExpressions;
+using RaftKv.Backups.Buckets;
+using RaftKv.Node.Tests.Support;
+
+namespace RaftKv.Tests.Network.Buckets;
+
+/// <summary>What the emulators do not do: scripted responses reach the real SDKs, without any socket.</summary>
+public sealed class FailingServiceTests
+{
+    public static TheoryData<Service> Services => [Service.S3, Service.Azure];
+
+    [Theory, MemberData(nameof(Services))]
+    public async Task A_listing_survives_throttling_and_follows_an_empty_page(Service service)
+    {
+        Queue<HttpResponseMessage> script =
+            new([Page(service, "p/a", "1"), Error(503, "SlowDown"), Page(service, null, "2"), Page(service, "p/b", null)]);
+        List<string> tokens = [];
+        IBackupTarget target = Target(service, (request, _) =>
+        {
+            tokens.Add(Regex.Match(request.RequestUri!.Query, @"(?:marker|continuation-token)=(\d)").Groups[1].Value);
+            return Task.FromResult(script.Dequeue());
+        });
+
+        Assert.Equal(["a", "b"], await target.ListAsync(default));
+        Assert.Equal(["", "1", "1", "2"], tokens);
+    }
+
+    [Theory, MemberData(nameof(Services))]
+    public async Task A_throttled_write_is_sent_again_whole_and_with_its_checksum(Service service)
+    {
+        List<(string Body, string Digest)> sent = [];
+        IBackupTarget target = Target(service, async (request, token) =>
+        {
+            sent.Add((await request.Content!.ReadAsStringAsync(token), Convert.ToHexString(request.Content.Headers.ContentMD5!)));
+            return sent.Count == 1 ? Error(503, "SlowDown") : new(service == Service.S3 ? HttpStatusCode.OK : HttpStatusCode.Created);
+        });
+
+        await target.WriteAsync("a", new MemoryStream("abc"u8.ToArray()), default);
+
+        Assert.Equal(2, sent.Count);
+        Assert.All(sent, static one => Assert.Contains("abc", one.Body, StringComparison.Ordinal));
+        Assert.All(sent, static one => Assert.Equal("900150983CD24FB0D6963F7D28E17F72", one.Digest));
+    }
+
+    [Theory, MemberData(nameof(Services))]
+    public async Task A_response_that_breaks_off_is_requested_again_and_never_taken_for_a_short_file(Service service)
+    {
+        int broken = 1;
+        IBackupTarget target = Target(service, (_, _) =>
+        {
+            StringContent body = new(broken-- > 0 ? "ab" : "abcd") { Headers = { ContentRange = new(0, 3, 4), ContentLength = 4 } };
+            return Task.FromResult(new HttpResponseMessage(HttpStatusCode.PartialContent) { Content = body, Headers = { ETag = new("\"1\"") } });
+        });
+
+        using StreamReader reader = new(await target.OpenAsync("a", default));
+        broken = int.MaxValue;
+
+        Assert.Equal("abcd", await reader.ReadToEndAsync());
+        await Assert.ThrowsAsync<IOException>(() => target.OpenAsync("a", default));
+    }
+
+    [Theory]
+    [InlineData(Service.S3, false, "access is denied (AccessDenied)")]
+    [InlineData(Service.Azure, false, "access is denied (AccessDenied)")]
+    [InlineData(Service.S3, true, "made no progress")]
+    [InlineData(Service.Azure, true, "made no progress")]
+    public async Task A_failing_or_hanging_bucket_is_reported_and_tried_again_while_the_store_serves(Service service, bool hangs, string report)
+    {
+        int requests = 0;
+        IBackupTarget target = Target(service, async (_, token) =>
+        {
+            Interlocked.Increment(ref requests);
+            await Task.Delay(hangs ? Timeout.Infinite : 0, token);
+            return Error(403, "AccessDenied");
+        });
+        TimeSpan brief = TimeSpan.FromMilliseconds(50);
+        await using KeyValueStore store = await KeyValueStore.OpenAsync(new()
+        {
+            Storage = new MemoryDirectory(),
+            RequestTimeout = Until.Patience,
+            StopTimeout = TimeSpan.FromSeconds(1),
+            Backup = new() { Target = target, Interval = brief, Timeout = hangs ? brief : Until.Patience },
+        });
+
+        await Until.True(
+            async () => (await store.PutAsync("k", "v")).Revision > 0 && Volatile.Read(ref requests) >= 3 && store.BackupStatus!.Failure is not null,
+            "the bucket has failed three times");
+
+        Assert.Contains(report, store.BackupStatus!.Failure, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_request_that_nobody_cancels_has_a_deadline()
+    {
+        ManualTime time = new();
+        BucketTarget target = (BucketTarget)Target(Service.S3, async (_, token) =>
+        {
+            time.Advance(TimeSpan.FromSeconds(100));
+            await Task.Delay(Timeout.Infinite, token);
+            return new HttpResponseMessage();
+        });
+        target.Time = time;
+
+        IOException late = await Assert.ThrowsAsync<IOException>(() => target.ListAsync(default));
+
+        Assert.Equal("Cannot list s3://bucket/p: the service did not respond within 100 s.", late.Message);
+    }
+
+    [Theory]
+    [InlineData("s3://key:SECRET/x@bucket/a", "escape their special characters")]
+    [InlineData("s3://key:SECRET?x@bucket/a", "escape their special characters")]
+    [InlineData("s3://key:SECRET x@bucket:9000/a", "Backup:Folder is 's3://bucket:9000/a'.")]
+    [InlineData("s3://SECRET@bucket/a", "Write keys as s3://key:secret@bucket")]
+    [InlineData("s3://bucket:9000/a", "add ?endpoint=")]
+    [InlineData("s3://", "Backup:Folder is 's3://'.")]
+    [InlineData("s3://bucket?secret=SECRET", "may only set region and endpoint")]
+    [InlineData("s3://bucket?endpoint=host:9000", "must begin with https://")]
+    [InlineData("https://a.blob.core.windows.net/?sig=SECRET", "Write https://account.blob.core.windows.net/container/prefix")]
+    [InlineData("https://a.blob.core.windows.net/c?sv=SECRET", "complete shared access signature")]
+    [InlineData("azblob://container/a", "AZURE_STORAGE_CONNECTION_STRING")]
+    public void A_malformed_URL_gets_one_error_without_its_secret(string url, string expected)
+    {
+        string mistake = Assert.Single(new KeyValueStoreOptions { DataDirectory = "data", Backup = new() { Folder = url } }.FindMistakes());
+
+        Assert.Contains(expected, mistake, StringComparison.Ordinal);
+        Assert.DoesNotContain("SECRET", mistake, StringComparison.Ordinal);
+    }
+
+    private static IBackupTarget Target(Service service, Func<HttpRequestMessage, CancellationToken, Task<HttpResponseMessage>> respond) =>
+        Clients.Target(service, new Script(respond), "bucket", "p");
+
+    private static HttpResponseMessage Error(int status, string code) => new((HttpStatusCode)status)
+    {
+        Content = Xml($"<Error><Code>{code}</Code><Message>No.</Message></Error>"), Headers = { { "x-ms-error-code", code } },
+    };
+
+    private static HttpResponseMessage Page(Service service, string? key, string? next) => new()
+    {
+        Content = Xml(service == Service.S3
+            ? $"<ListBucketResult>{(key is null ? "" : $"<Contents><Key>{key}</Key></Contents>")}"
+                + $"{(next is null ? "" : $"<NextContinuationToken>{next}</NextContinuationToken>")}</ListBucketResult>"
+            : $"<EnumerationResults><Blobs>{(key is null ? "" : $"<Blob><Name>{key}</Name><Properties><Etag>1</Etag></Properties></Blob>")}</Blobs>"
+                + $"<NextMarker>{next}</NextMarker></EnumerationResults>"),
+    };
+
+    private static StringContent Xml(string body) => new(body, Encoding.UTF8, "application/xml");
+
+    private sealed class Script(Func<HttpRequestMessage, CancellationToken, Task<HttpResponseMessage>> respond) : HttpMessageHandler
+    {
+        protected override Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken) =>
+            respond(request, cancellationToken);
+    }
+}

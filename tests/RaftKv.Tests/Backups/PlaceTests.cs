@@ -1,0 +1,36 @@
+namespace RaftKv.Tests.Backups;
+
+/// <summary>Places for backups that are not what their author believes. This project references no package for buckets.</summary>
+public sealed class PlaceTests
+{
+    [Theory]
+    [InlineData("s3://key:SECRET@bucket/orders", "is 's3://bucket/orders'. This URL needs the package RaftKv.Backups.S3.")]
+    [InlineData("https://a.blob.core.windows.net/c?sig=SECRET", "This URL needs the package RaftKv.Backups.AzureBlobs.")]
+    [InlineData("azblob://container", "This URL needs the package RaftKv.Backups.AzureBlobs.")]
+    [InlineData("https://example.org/c?sig=SECRET", "is a URL or a remote location")]
+    [InlineData("gs://key:SECRET@bucket", "is a URL or a remote location")]
+    [InlineData("AccountName=a;AccountKey=SECRET", "is a connection string")]
+    public void A_URL_without_its_package_gets_one_error_without_its_secret(string url, string expected)
+    {
+        KeyValueStoreOptions[] both =
+            [new() { DataDirectory = "data", Backup = new() { Folder = url } }, new() { DataDirectory = "data", Restore = new() { Folder = url } }];
+        foreach (string mistake in both.Select(options => Assert.Single(options.FindMistakes())))
+        {
+            Assert.Contains(expected, mistake, StringComparison.Ordinal);
+            Assert.DoesNotContain("SECRET", mistake, StringComparison.Ordinal);
+        }
+    }
+
+    [Theory]
+    [InlineData("data/backups", true)]
+    [InlineData("other/../data/a/b", true)]
+    [InlineData("data-backups", false)]
+    public async Task A_folder_inside_the_data_directory_works_but_gets_a_warning(string folder, bool warns)
+    {
+        await using Site site = new();
+
+        await Site.SavedAsync(await site.OpenAsync(site.Backup with { Folder = site.PathOf(folder) }, directory: site.PathOf("data")));
+
+        Assert.Equal(warns ? 1 : 0, site.Log.Lines.Count(line => line.Contains("is inside the data directory", StringComparison.Ordinal)));
+    }
+}
