@@ -29,7 +29,8 @@ internal static class PathText
         if (path.Any(char.IsControl) || path.Trim().Length != path.Length || path[0] is '"' or '\'')
             return "has quotes, spaces or a line break around it. Remove them";
         string? meant = IsOfWindows(path) ? OperatingSystem.IsWindows() ? null : "is a Windows path. Write a path of this machine"
-            : IsRemote(path) ? "is a URL or a remote location, not a path. Mount the storage and write the path of the mount point"
+            : IsRemote(path) ? "is a URL or a remote location, not a path. Only backups accept URLs, and only those of S3 (s3://) and Azure Blob "
+                + "Storage. Mount the storage and write the path of the mount point"
             : IsUnexpanded(path) ? "begins with ~ or a variable, and only a shell expands those. Write the full path"
             : null;
         return meant is null ? null : $"{meant}, or write './{path}' if you mean a local folder of that name";

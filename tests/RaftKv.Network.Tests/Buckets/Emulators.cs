@@ -47,6 +47,11 @@ public sealed class Emulators : IDisposable
         _processes.ForEach(static process => process.Dispose());
         _inside?.Dispose();
         _folder.Delete(recursive: true);
+        if (!_started.Contains(Service.S3))
+            return;
+        // SeaweedFS leaves its sockets behind. Its gRPC ports are 10,000 above the others.
+        foreach (int port in Enumerable.Range(_firstPort, 5).SelectMany(static port => (int[])[port, port + 10_000]))
+            Array.ForEach(Directory.GetFiles("/tmp", $"seaweedfs-*-{port}.sock"), File.Delete);
     }
 
     /// <summary>Starts the service if necessary, and returns a target in it. Skips the test if the service is not installed.</summary>
