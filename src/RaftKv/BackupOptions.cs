@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using Microsoft.Extensions.Configuration;
+using RaftKv.Backups;
 
 namespace RaftKv;
 
@@ -12,10 +13,11 @@ public sealed record BackupOptions
     // A string, because records compare their fields.
     private string? _unreadable;
 
-    /// <summary>
-    /// The backup folder, which is created if necessary. Prefer a folder that all members share, on a different disk than their data. Set either this
-    /// or <see cref="Target"/>.
-    /// </summary>
+    /// <summary>The backup folder, or the URL of a bucket. Set either this or <see cref="Target"/>.</summary>
+    /// <remarks>
+    /// Prefer a folder that all members share, on a different disk than their data. A missing folder is created. <c>s3://bucket/prefix</c> needs the
+    /// package RaftKv.Backups.S3, and <c>https://account.blob.core.windows.net/container/prefix</c> needs RaftKv.Backups.AzureBlobs.
+    /// </remarks>
     public string? Folder { get; set; }
 
     /// <summary>A backup target to use instead of <see cref="Folder"/>.</summary>
@@ -56,7 +58,8 @@ public sealed record BackupOptions
 
     internal IEnumerable<string> Mistakes()
     {
-        if ((_unreadable ?? PathText.Mistake("Backup:Folder", Folder)) is { } mistake)
+        const string Setting = "Backup:Folder";
+        if ((_unreadable ?? BucketUrl.Mistake(Setting, Folder) ?? PathText.Mistake(Setting, BucketUrl.PathOrNull(Folder))) is { } mistake)
             yield return mistake;
         if (string.IsNullOrWhiteSpace(Folder) == Target is null)
             yield return "Backup needs either a Folder or a Target.";

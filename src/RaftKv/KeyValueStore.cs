@@ -182,7 +182,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options = null, CancellationToken cancellationToken = default) =>
         _caches.Due(key, value, options) is { } prefix
             ? DeclareCacheAndPutAsync(prefix, key, value, options, cancellationToken)
-            : _proposer.RunAsync(PutCommand.Of(key, value, options), cancellationToken);
+            : ProposePutAsync(key, value, options, cancellationToken);
 
     /// <summary>Stores a value under a key, both in UTF-8.</summary>
     public ValueTask<PutResult> PutAsync(
@@ -326,6 +326,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     public ValueTask<TransactionResult> TransactAsync(Transaction transaction, CancellationToken cancellationToken = default) =>
         transaction is null or { IsReadOnly: true }
             ? ReadAsync(transaction!, serializable: false, cancellationToken)
+            : transaction.HasTimeToLive ? _parts.Expiring.RunAsync<TransactionResult>(Operation.Nested(transaction), cancellationToken)
             : _proposer.RunAsync<TransactionResult>(Operation.Nested(transaction), cancellationToken);
 
     /// <summary>
@@ -602,6 +603,11 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         {
             // The next entry tries again.
         }
-        return await _proposer.RunAsync(PutCommand.Of(key, value, options), token).InPlace();
+        return await ProposePutAsync(key, value, options, token).InPlace();
     }
+
+    private ValueTask<PutResult> ProposePutAsync(
+        ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options, CancellationToken token) => options?.TimeToLive is null
+        ? _proposer.RunAsync(PutCommand.Of(key, value, options), token)
+        : _parts.Expiring.RunAsync<PutResult>(Operation.Put(key, value, options), token);
 }

@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using Microsoft.Extensions.Configuration;
+using RaftKv.Backups;
 
 namespace RaftKv;
 
@@ -9,7 +10,7 @@ public sealed record RestoreOptions
     // A string, because records compare their fields.
     private string? _unreadable;
 
-    /// <summary>The backup folder, which is not modified. Set either this or <see cref="Target"/>.</summary>
+    /// <summary>The backup folder or URL, which is not modified. Set either this or <see cref="Target"/>.</summary>
     public string? Folder { get; set; }
 
     /// <summary>A backup target to use instead of <see cref="Folder"/>.</summary>
@@ -45,7 +46,9 @@ public sealed record RestoreOptions
 
     internal IEnumerable<string> Mistakes()
     {
-        if ((_unreadable ?? PathText.MistakeUnlessPresent("Restore:Folder", Folder)) is { } mistake)
+        const string Setting = "Restore:Folder";
+        string? path = BucketUrl.PathOrNull(Folder);
+        if ((_unreadable ?? BucketUrl.Mistake(Setting, Folder) ?? PathText.MistakeUnlessPresent(Setting, path)) is { } mistake)
             yield return mistake;
         if (string.IsNullOrWhiteSpace(Folder) == Target is null)
             yield return "Restore needs either a Folder or a Target.";

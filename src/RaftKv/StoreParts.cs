@@ -45,6 +45,7 @@ internal sealed class StoreParts
         };
         GivenLeaseTime = options.LeaseTimeProvider ?? (options.TimeProvider == TimeProvider.System || HasOneThread ? null : options.TimeProvider);
         Leases = new StoreLeases(node, machine, Reader, Proposer, options.RequestTimeout, GivenLeaseTime);
+        Expiring = new ExpiringWrites(Rules, Proposer, new SharedLeases(Leases, GivenLeaseTime ?? node.Time));
         Watches = new WatchHub(Reader, machine.Signal, Memory, node.Time, machine.Waiting);
         (machine.Signal.Restarted, machine.Signal.Closed) = (Watches.Restart, Watches.End);
         (machine.Compacting, _keeper.FoundWitness) = (Watches.ReadBeforeCompaction, Watches.Interrupt);
@@ -82,6 +83,8 @@ internal sealed class StoreParts
     public BackupKeeper? Backups { get; }
 
     public StoreLeases Leases { get; }
+
+    public ExpiringWrites Expiring { get; }
 
     public WatchHub Watches { get; }
 
