@@ -28,6 +28,7 @@ public sealed class FaultTests(ITestOutputHelper output) : IAsyncDisposable
     private LockHandle? _holder;
     private int _holds;
 
+    [Long]
     [Theory]
     [InlineData(false)]
     [InlineData(true)]

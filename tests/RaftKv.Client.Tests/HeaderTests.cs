@@ -10,6 +10,7 @@ public sealed class HeaderTests(Homes homes)
 {
     private const int Rounds = 50;
 
+    [Long]
     [Theory, MemberData(nameof(Homes.Remote), MemberType = typeof(Homes))]
     public async Task A_revocation_has_the_revision_of_its_deletions(Home home)
     {

@@ -123,6 +123,7 @@ public sealed class SessionWriteTests(Homes homes)
         Assert.Equal(3, (await other.GetAsync("once/doubt"))!.Version);
     }
 
+    [Long]
     [Fact]
     public async Task Writes_of_many_callers_count_once_while_members_lose_their_connections_and_one_is_killed()
     {

@@ -12,6 +12,7 @@ public sealed partial class TypedTests(Homes homes)
 {
     private static JsonTypeInfo<Account> Type => Json.Default.Account;
 
+    [Long]
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
     public async Task Transfers_at_the_same_time_keep_the_sum_in_at_most_three_attempts_each(Home home)
     {

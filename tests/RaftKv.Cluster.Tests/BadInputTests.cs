@@ -39,6 +39,7 @@ public sealed class BadInputTests
         Refused(run, $"{taken.LocalEndpoint}");
     }
 
+    [Long]
     [Fact]
     public async Task A_directory_of_another_node_is_refused_and_stays_usable()
     {

@@ -6,6 +6,7 @@ public sealed class MainJobTests
     // More than the job gives itself.
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(20);
 
+    [Long]
     [Fact]
     public async Task The_main_job_kills_its_leader_and_every_check_holds()
     {

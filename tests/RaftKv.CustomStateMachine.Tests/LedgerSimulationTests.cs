@@ -6,6 +6,7 @@ namespace RaftKv.CustomStateMachine.Tests;
 /// <summary>A user's own machine under all the faults that the store itself is put through.</summary>
 public sealed class LedgerSimulationTests
 {
+    [Long]
     [Fact]
     public void Money_is_neither_made_nor_lost_whatever_fails() => new Simulation(() => new LedgerWorkload()).Check(1, 100);
 

@@ -31,7 +31,7 @@ public sealed class DamageTests
     public void A_record_that_a_crash_tore_off_is_dropped_and_a_damaged_one_refused()
     {
         using EtcdSample sample = new(Sample);
-        string log = Path.Combine(sample.Root, "member/wal/0000000000000000-0000000000000000.wal");
+        string log = Path.Combine(sample.Root, "member", "wal", "0000000000000000-0000000000000000.wal");
         byte[] whole = File.ReadAllBytes(log);
         int end = whole.AsSpan().LastIndexOfAnyExcept((byte)0);
         File.WriteAllBytes(log, whole[..(end - 4)]);

@@ -33,6 +33,7 @@ public sealed class CacheTests
         await Assert.ThrowsAsync<ArgumentNullException>(() => cache.SetAsync("k", null!));
     }
 
+    [Long]
     [Fact]
     public async Task Entries_that_are_set_again_and_again_take_little_space_while_other_keys_keep_their_history()
     {

@@ -47,6 +47,7 @@ public sealed class HealthTests
         Assert.Contains("of revision 2", (await CheckAsync(host)).Entries["raftkv-backup"].Description, StringComparison.Ordinal);
     }
 
+    [Long]
     [Fact]
     public async Task A_history_that_dwarfs_the_data_degrades_readiness_and_names_the_setting_until_it_is_compacted()
     {
@@ -89,6 +90,7 @@ public sealed class HealthTests
         Assert.Equal(HealthStatus.Degraded, report.Entries["raftkv-quorum"].Status);
     }
 
+    [Long]
     [Fact]
     public async Task Members_that_are_emptied_one_after_the_other_are_ready_only_with_all_data_and_their_votes()
     {

@@ -89,6 +89,7 @@ public sealed class LeaderServiceTests
         await job.StopAsync(CancellationToken.None);
     }
 
+    [Long]
     [Fact]
     public async Task When_the_majority_goes_during_a_write_the_turn_ends_and_the_application_does_not()
     {

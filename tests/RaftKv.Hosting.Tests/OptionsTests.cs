@@ -64,7 +64,7 @@ public sealed class OptionsTests
             {
                 bool usual => $"{!usual}",
                 TimeSpan => "00:00:07",
-                _ => option.PropertyType == typeof(string) ? "/other" : "77",
+                _ => option.PropertyType == typeof(string) ? Path.GetFullPath("/other") : "77",
             };
 
             KeyValueStoreOptions store = Setup(new() { [option.Name] = text }).Make(null);
@@ -85,8 +85,8 @@ public sealed class OptionsTests
             ["Restore:Folder"] = "/old", ["Restore:Time"] = "1970-01-01T01:00:00+01:00",
         }).Make(null);
 
-        Assert.Equal(new BackupOptions { Folder = "/app/saved", Interval = TimeSpan.FromSeconds(5) }, store.Backup);
-        Assert.Equal(new RestoreOptions { Folder = "/old", Time = DateTimeOffset.UnixEpoch }, store.Restore);
+        Assert.Equal(new BackupOptions { Folder = Path.GetFullPath("/app/saved"), Interval = TimeSpan.FromSeconds(5) }, store.Backup);
+        Assert.Equal(new RestoreOptions { Folder = Path.GetFullPath("/old"), Time = DateTimeOffset.UnixEpoch }, store.Restore);
         Assert.Null(Setup(new() { ["Restore:Folder"] = "" }).Make(null).Restore);
     }
 
@@ -95,7 +95,8 @@ public sealed class OptionsTests
     {
         KeyValueStoreOptions store = Setup([]).Make(null);
 
-        Assert.Equal((new NodeId(1), null, 0, "/app/data/raftkv-1"), (store.NodeId, store.Listen, store.Members.Count, store.DataDirectory));
+        Assert.Equal((new NodeId(1), null, 0), (store.NodeId, store.Listen, store.Members.Count));
+        Assert.Equal(Path.GetFullPath("/app/data/raftkv-1"), store.DataDirectory);
     }
 
     [Fact]
@@ -143,7 +144,7 @@ public sealed class OptionsTests
             .AddInMemoryCollection(settings.Select(pair => KeyValuePair.Create("RaftKv:" + pair.Key, pair.Value))).Build();
         RaftKvOptions options = new();
         OptionsReader.Read(configuration.GetSection("RaftKv"), options, static _ => false);
-        return new StoreSetup(options, "/app", hostName);
+        return new StoreSetup(options, Path.GetFullPath("/app"), hostName);
     }
 
     private static IEnumerable<PropertyInfo> Shared(Type upper, Type lower) => Names(upper).Select(name => upper.GetProperty(name)!)

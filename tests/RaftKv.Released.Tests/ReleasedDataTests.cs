@@ -47,6 +47,7 @@ public sealed class ReleasedDataTests
     [MemberData(nameof(ReleasedFiles.ReleasesWithObjects), MemberType = typeof(ReleasedFiles))]
     public async Task A_cluster_of_peers_opens_whole_with_the_same_members(string release)
     {
+        Requires.Tls();
         using IDisposable ports = await ReleasedPorts.TakeAsync();
         using ReleasedFiles files = new(release, "peers");
         KeyValueStore[] replicas = await Task.WhenAll(Layout.Members.Select(replica =>

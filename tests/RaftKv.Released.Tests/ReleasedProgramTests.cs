@@ -10,6 +10,7 @@ public sealed class ReleasedProgramTests
 {
     private const string Program = "Consumer.dll";
 
+    [Long]
     [Theory]
     [MemberData(nameof(ReleasedFiles.Releases), MemberType = typeof(ReleasedFiles))]
     public async Task A_program_that_was_compiled_against_a_release_runs_unchanged(string release)

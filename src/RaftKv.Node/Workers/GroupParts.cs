@@ -104,6 +104,8 @@ internal sealed class GroupParts : ICarriedGroup, IAsyncDisposable
 
         // What the core owes from the start, such as the lone member's campaign, must not wait for the first tick.
         Post(TickInput.Instance);
+        if (_host.Fault is { } fault)
+            Post(new FaultInput(fault));
     }
 
     public void Post(RequestInput request, bool isAlone) => _host.Loop.Post(_runner, request, isAlone);

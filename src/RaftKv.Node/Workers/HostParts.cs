@@ -29,6 +29,7 @@ internal sealed class HostParts : IObservedHost
     private readonly TimeSpan _tickInterval;
     private readonly TimeProvider _time;
     private readonly TaskCompletionSource<RaftKvException> _faulted = new();
+    private volatile RaftKvException? _fault;
     private readonly ConcurrentDictionary<GroupId, ICarriedGroup> _groups = new();
     private readonly ClusterConflicts _conflicts;
     private ITimer? _ticks;
@@ -151,6 +152,9 @@ internal sealed class HostParts : IObservedHost
 
     /// <summary>Completes when the log can no longer be written.</summary>
     public Task<RaftKvException> Faulted => _faulted.Task;
+
+    /// <summary>Why the host has failed, or null. It is set before the groups are notified, so a group that starts meanwhile finds it.</summary>
+    public RaftKvException? Fault => _fault;
 
     /// <summary>Opens everything; nothing runs yet.</summary>
     public static HostParts Open(RaftNodeOptions options)
@@ -312,7 +316,7 @@ internal sealed class HostParts : IObservedHost
     // Without its log no group can promise anything any more, and after a failure of a thread or timer nobody knows what was left undone.
     private void Fail(Exception met)
     {
-        RaftKvException reason = StopReasons.From(met);
+        RaftKvException reason = _fault = StopReasons.From(met);
         // First, or whoever closes the host now could stop the groups before they hear why.
         Loop.PostToAll(new FaultInput(reason));
         _faulted.TrySetResult(reason);

@@ -27,6 +27,7 @@ internal static class OsErrors
             : new StorageIoException($"{what}: {error.Message}", error);
     }
 
-    // So .NET reports EFBIG, which a limit on the size of files gives (ulimit -f), or what the file system can hold.
-    private static bool IsTooLong(Exception error) => error is ArgumentOutOfRangeException { ParamName: "value" };
+    // So .NET reports EFBIG, which a limit on the size of files gives (ulimit -f), or what the file system can hold. On Windows the
+    // parameter has another name.
+    private static bool IsTooLong(Exception error) => error is ArgumentOutOfRangeException { ParamName: "value" or "length" };
 }

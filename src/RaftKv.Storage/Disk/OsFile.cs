@@ -77,6 +77,7 @@ internal sealed class OsFile : IStorageFile
 
     public void SetLength(long length)
     {
+        ArgumentOutOfRangeException.ThrowIfNegative(length);
         ThrowIfFailed();
         ThrowIfTooLong(length);
         try

@@ -60,6 +60,7 @@ public sealed class SpellingTests
         [Kind.Choice] = ["perhaps"],
     };
 
+    [Long]
     [Fact]
     public void Every_spelling_of_every_setting_from_every_source_gives_its_value_or_a_message()
     {

@@ -41,6 +41,21 @@ public sealed class ListenerTests
         }
     }
 
+    [Fact]
+    public async Task A_connection_that_was_reset_before_it_was_accepted_does_not_stop_the_member()
+    {
+        using TestDirectory directory = new();
+        using Socket listener = Loopback.Bind();
+        listener.Listen();
+        using (Socket reset = await Loopback.ConnectAsync(Loopback.AddressOf(listener)))
+            reset.Close(timeout: 0);
+
+        await using RaftNode node = await StartAsync(new RaftNodeOptions { DataDirectory = directory.Path, ListenSocket = listener });
+
+        await AnswersAsync(Loopback.AddressOf(listener));
+        Assert.Null(node.Status.StopReason);
+    }
+
     private static async Task<RaftNode> StartAsync(RaftNodeOptions options) => await RaftNode.StartAsync(options, _ => new ListMachine());
 
     private static async Task AnswersAsync(EndPoint address) =>

@@ -26,7 +26,7 @@ internal static class Rounds
             {
                 throw new SeedFailedException(
                     $"seed {seed} failed: {failure.Message}\n"
-                    + $"REPRODUCE: RAFTKV_SEED={seed} dotnet run --project tests/RaftKv.Raft.Tests -- --filter-method \"*{test}\"",
+                    + $"REPRODUCE: RAFTKV_LONG=1 RAFTKV_SEED={seed} dotnet run --project tests/RaftKv.Raft.Tests -- --filter-method \"*{test}\"",
                     failure);
             }
         }

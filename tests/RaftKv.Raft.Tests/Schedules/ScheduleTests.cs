@@ -7,6 +7,7 @@ namespace RaftKv.Raft.Tests.Schedules;
 /// </summary>
 public sealed class ScheduleTests
 {
+    [Long]
     [Fact]
     public void Random_schedules_keep_every_claim_and_make_progress_once_healed()
     {

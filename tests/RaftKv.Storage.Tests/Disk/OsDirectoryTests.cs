@@ -178,6 +178,7 @@ public sealed class OsDirectoryTests : IDisposable
     [Fact]
     public void Whether_a_file_exists_is_an_error_when_it_cannot_be_told()
     {
+        Requires.NoWine("Wine reports a name that is too long as not found.");
         using IStorageDirectory directory = OsDirectory.Open(_path);
         string unaskable = new('x', 300);
         StorageIoException error = Assert.Throws<StorageIoException>(() => directory.Exists(unaskable));
@@ -288,10 +289,19 @@ public sealed class OsDirectoryTests : IDisposable
     [Fact]
     public void A_file_that_no_file_system_can_hold_finds_no_room()
     {
+        Requires.NoWine("Wine reports a length that is too large as a lack of memory.");
         using IStorageDirectory directory = OsDirectory.Open(_path);
         using IStorageFile file = directory.Create("data");
         Assert.Throws<StorageFullException>(() => file.SetLength(long.MaxValue - 4096));
         Assert.Equal(0, file.Length);
+    }
+
+    [Fact]
+    public void The_error_that_Windows_gives_for_such_a_file_means_no_room_too()
+    {
+        ArgumentOutOfRangeException error = new(paramName: "length");
+        Assert.True(OsErrors.IsFromTheSystem(error));
+        Assert.IsType<StorageFullException>(OsErrors.Translate("Setting the length failed", error));
     }
 
     [Fact]

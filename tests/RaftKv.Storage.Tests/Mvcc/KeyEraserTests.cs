@@ -12,6 +12,7 @@ public class KeyEraserTests(ITestOutputHelper output)
 {
     private static readonly byte[] All = [0];
 
+    [Long]
     [Fact]
     public void Deleting_a_range_leaves_the_same_entries_as_deleting_its_keys_one_by_one()
     {

@@ -37,6 +37,7 @@ public class LoadTests
         }
     }
 
+    [Long]
     [Fact]
     public void The_versions_of_a_store_are_the_same_in_the_order_in_which_they_lie()
     {

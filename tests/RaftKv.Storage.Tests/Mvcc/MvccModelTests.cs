@@ -10,6 +10,7 @@ public class MvccModelTests
 {
     internal static int Rounds { get; } = int.TryParse(Environment.GetEnvironmentVariable("RAFTKV_ROUNDS"), out int rounds) ? rounds : 1;
 
+    [Long]
     [Fact]
     public void Every_view_reads_what_the_model_held_when_it_began()
     {

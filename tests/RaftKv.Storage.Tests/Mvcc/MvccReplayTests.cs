@@ -12,6 +12,7 @@ public class MvccReplayTests
 
     private static readonly MvccOptions Options = new() { PageSizeBytes = 1024, CacheBytes = 1 << 20 };
 
+    [Long]
     [Fact]
     public void Commands_in_few_large_batches_leave_what_a_batch_for_each_leaves()
     {

@@ -13,6 +13,7 @@ public class ReplayWorkTests(ITestOutputHelper output)
 {
     private const int PutsPerBatch = 100;
 
+    [Long]
     [Theory]
     [InlineData(3, 3000)]
     [InlineData(3, 30_000)]

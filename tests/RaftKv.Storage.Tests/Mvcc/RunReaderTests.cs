@@ -24,6 +24,7 @@ public sealed class RunReaderTests : IDisposable
         Assert.InRange(_disk.Reads - before, 1, 20);
     }
 
+    [Long]
     [Theory]
     [InlineData(0)]
     [InlineData(37)]

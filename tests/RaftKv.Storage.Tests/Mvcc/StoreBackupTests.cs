@@ -12,6 +12,7 @@ public class StoreBackupTests
 {
     private static readonly MvccOptions Options = new() { PageSizeBytes = 1024, CacheBytes = 1 << 20 };
 
+    [Long]
     [Fact]
     public void A_backup_read_in_pieces_beside_writes_checkpoints_and_shrinking_is_the_checkpoint_it_began_from()
     {

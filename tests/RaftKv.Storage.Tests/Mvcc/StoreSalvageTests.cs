@@ -34,6 +34,7 @@ public class StoreSalvageTests(ITestOutputHelper output)
         }
     }
 
+    [Long]
     [Fact]
     public void With_any_page_damaged_every_key_that_can_be_read_is_salvaged_and_nothing_else()
     {

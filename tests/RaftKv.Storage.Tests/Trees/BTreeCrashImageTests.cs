@@ -17,6 +17,7 @@ public class BTreeCrashImageTests(ITestOutputHelper output)
     private const int StatesMax = 16;
     private const int Rounds = 12;
 
+    [Long]
     [Fact]
     public void Every_crash_state_of_a_run_is_the_last_checkpoint_or_the_one_under_way()
     {

@@ -8,6 +8,7 @@ namespace RaftKv.Storage.Tests.Wal;
 /// <summary>Source: <see cref="StoredLog"/>.</summary>
 public sealed class StoredLogTests
 {
+    [Long]
     [Fact]
     public void A_log_in_a_store_does_what_the_built_in_one_does_and_keeps_it_through_power_cuts()
     {

@@ -6,7 +6,7 @@ namespace RaftKv.Storage.Tests.Wal;
 /// <summary>The log over the operating system's files, as far as that can be seen without cutting the power.</summary>
 public sealed class WalOnDiskTests : IDisposable
 {
-    private readonly string _path = Path.Combine(Path.GetTempPath(), "raftkv-" + Path.GetRandomFileName());
+    private readonly string _path = Directory.CreateTempSubdirectory("raftkv-").FullName;
 
     [Fact]
     public void A_log_on_a_real_disk_is_reopened_with_all_it_held_and_gives_released_segments_back()

@@ -21,6 +21,7 @@ public sealed class SimulationTests
     // Seeds that no run has had before, so that every run of the tests looks somewhere new.
     private static readonly ulong Fresh = 1_000_000 + (ulong)(TimeProvider.System.GetUtcNow().ToUnixTimeSeconds() % 1_000_000_000);
 
+    [Long]
     [Theory]
     [InlineData(1)]
     [InlineData(101)]
@@ -58,6 +59,7 @@ public sealed class SimulationTests
         }
     }
 
+    [Long]
     [Fact]
     public void The_same_seed_gives_the_same_run()
     {

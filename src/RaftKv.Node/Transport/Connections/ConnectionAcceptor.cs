@@ -98,14 +98,20 @@ internal sealed class ConnectionAcceptor(
 
     private void Accept(Socket listener, CancellationToken stopping)
     {
-        (EndPoint at, Socket socket) = (listener.LocalEndPoint!, listener.Accept());
+        Socket? socket = null;
         try
         {
-            Admit(Connection.Over(socket, options.Port), at, stopping);
+            socket = listener.Accept();
+            Admit(Connection.Over(socket, options.Port), listener.LocalEndPoint!, stopping);
+        }
+        catch (ArgumentException e) when (e.ParamName == "socketAddress")
+        {
+            // On macOS and under Wine, a connection that was reset before it was accepted has no address (dotnet/runtime#121848).
+            socket?.Dispose();
         }
         catch
         {
-            socket.Dispose();
+            socket?.Dispose();
             throw;
         }
     }
