@@ -14,6 +14,8 @@ internal static class Requires
 
     public static void Tls() => NoWine("Wine creates no ECDSA keys and cannot turn off TLS session resumption.");
 
+    public static void SharedSecret() => NoWine("Wine lacks PBKDF2, which derives the key from a shared secret.");
+
     public static void SymbolicLinks() => Assert.SkipWhen(OperatingSystem.IsWindows(), "Symbolic links need a privilege on Windows.");
 
     /// <summary>127.0.0.2, which macOS has only if somebody added it.</summary>

@@ -10,6 +10,7 @@ public sealed class LedgerSimulationTests
     [Fact]
     public void Money_is_neither_made_nor_lost_whatever_fails() => new Simulation(() => new LedgerWorkload()).Check(1, 100);
 
+    [Long]
     [Fact]
     public void A_forgotten_flush_is_found_and_its_story_told_in_a_few_steps()
     {

@@ -84,6 +84,7 @@ public sealed class LaterVersionTests : IDisposable
         }
     }
 
+    [Long]
     [Fact]
     public async Task A_streamed_range_is_read_as_it_is_taken_and_shows_one_revision()
     {

@@ -82,6 +82,7 @@ public sealed class ListenerTests
     [Fact]
     public async Task One_port_serves_with_and_without_TLS()
     {
+        Requires.Tls();
         using TemporaryFolder folder = new();
         Seat a = new(folder.Path, "a");
         string secure = $"https://127.0.0.1:{a.ClientPort}";

@@ -369,7 +369,8 @@ public sealed class MemberFolderTests : IDisposable
     {
         (int exitCode, string output) = await TestServer.RunAsync(new Dictionary<string, string>(), Flags);
         Assert.Equal(1, exitCode);
-        return output;
+        // The log is JSON, which doubles the backslashes of a Windows path.
+        return output.Replace(@"\\", @"\", StringComparison.Ordinal);
     }
 
     private static async Task<string> WriteAndListAsync(TestServer server, string? key)

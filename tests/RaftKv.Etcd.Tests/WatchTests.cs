@@ -9,6 +9,7 @@ namespace RaftKv.Etcd.Tests;
 /// <summary>One stream with many watches, as etcd's own client and Kubernetes use it.</summary>
 public sealed class WatchTests
 {
+    [Long]
     [Fact]
     public async Task Thousands_of_watches_share_a_stream_and_progress_comes_after_what_there_was_to_tell()
     {

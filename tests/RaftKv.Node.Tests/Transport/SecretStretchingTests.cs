@@ -18,6 +18,7 @@ public sealed class SecretStretchingTests
     [Fact]
     public async Task The_proof_is_made_with_the_stretched_key()
     {
+        Requires.SharedSecret();
         byte[] nonce = [.. new byte[24], .. "pbkdf2v1"u8];
         byte[] key = Rfc2898DeriveBytes.Pbkdf2(Plain, "raftkv shared secret"u8, 100_000, HashAlgorithmName.SHA256, 32);
 
@@ -29,6 +30,7 @@ public sealed class SecretStretchingTests
     [Fact]
     public async Task A_party_that_claims_an_earlier_release_gets_no_proof_until_such_a_member_has_proved_the_secret()
     {
+        Requires.SharedSecret();
         TcpTransportOptions options = Options();
         byte[] nonce = new byte[32];
         Assert.Empty((await AnswerAsync(options, nonce)).Proof);
@@ -59,6 +61,7 @@ public sealed class SecretStretchingTests
     [Fact]
     public async Task A_dialer_of_an_earlier_release_is_accepted()
     {
+        Requires.SharedSecret();
         await using TcpMember member = new(1) { SharedSecret = Secret };
         member.Start();
         await using NetworkStream stream = new(await Loopback.ConnectAsync(member.Address), ownsSocket: true);

@@ -18,13 +18,13 @@ public sealed class SecretTlsTests : IAsyncDisposable
 
     private readonly List<TcpMember> _open = [];
 
+    public SecretTlsTests() => Requires.Tls();
+
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task What_members_say_can_be_read_on_the_way_only_without_it(bool encrypts)
     {
-        if (encrypts)
-            Requires.Tls();
         TcpMember member = Start(Old, null, encrypts);
         using MemoryStream seen = new();
         Assert.Equal("", await ConnectThroughAsync(member, encrypts, (near, far) => Task.WhenAny(CopyAsync(near, far, seen), far.CopyToAsync(near))));
@@ -62,8 +62,6 @@ public sealed class SecretTlsTests : IAsyncDisposable
     [InlineData(true, true)]
     public void Members_reach_each_other_at_each_step_of_a_change_of_the_secret_and_not_across_both(bool dialerEncrypts, bool listenerEncrypts)
     {
-        if (listenerEncrypts)
-            Requires.Tls();
         (string Secret, string? Previous)[] steps = [(Old, null), (New, Old), (New, null)];
         for (int listener = 0; listener < steps.Length; listener++)
         {
@@ -80,7 +78,6 @@ public sealed class SecretTlsTests : IAsyncDisposable
     [Fact]
     public async Task All_messages_arrive_in_order_when_the_receiver_had_no_room_for_a_while()
     {
-        Requires.Tls();
         const int Rounds = 150_000;
         TcpMember one = Open(new TcpMember(1) { SharedSecret = Old, EncryptsBySecret = true });
         TcpMember two = Open(new TcpMember(2) { SharedSecret = Old, EncryptsBySecret = true });
@@ -109,8 +106,6 @@ public sealed class SecretTlsTests : IAsyncDisposable
     // Empty when it was let in.
     private static string Connect(EndPoint address, string secret, string? previous, bool encrypts)
     {
-        if (encrypts)
-            Requires.Tls();
         TcpTransportOptions options = new()
         {
             Self = new NodeId(2),

@@ -15,7 +15,7 @@ public sealed class SharedSecretTests : IAsyncDisposable
     private const string Secret = "correct horse battery staple";
 
     private readonly List<TcpMember> _open = [];
-    private TestAuthority? _authority;
+    private readonly TestAuthority _authority = new();
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
@@ -90,13 +90,13 @@ public sealed class SharedSecretTests : IAsyncDisposable
     {
         foreach (TcpMember member in _open)
             await member.DisposeAsync();
-        _authority?.Dispose();
+        _authority.Dispose();
     }
 
     private TcpMember Member(long id, string? secret, bool secure)
     {
         TcpMember member =
-            new(id) { SharedSecret = secret, Certificates = secure ? new SettableCertificates((_authority ??= new()).Issue(id)) : null };
+            new(id) { SharedSecret = secret, Certificates = secure ? new SettableCertificates(_authority.Issue(id)) : null };
         _open.Add(member);
         return member;
     }

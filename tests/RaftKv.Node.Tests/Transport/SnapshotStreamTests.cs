@@ -206,6 +206,7 @@ public sealed class SnapshotStreamTests : IAsyncDisposable
     [Fact]
     public async Task A_peer_at_an_address_that_nobody_can_connect_to_is_lost_and_can_be_replaced()
     {
+        Assert.SkipUnless(Socket.OSSupportsUnixDomainSockets, "This system has no Unix domain sockets.");
         TcpMember one = Member(new TcpMember(1));
         TcpMember two = Member(new TcpMember(2));
         two.Start((1, one.Address));

@@ -9,8 +9,12 @@ public sealed class TlsKeysTests : IDisposable
     private readonly RSA _key = RSA.Create(2048);
     private readonly X509Certificate2 _certificate;
 
-    public TlsKeysTests() => _certificate = new CertificateRequest("CN=member", _key, HashAlgorithmName.SHA256, RSASignaturePadding.Pkcs1)
-        .CreateSelfSigned(DateTimeOffset.UnixEpoch, DateTimeOffset.UnixEpoch.AddYears(100));
+    public TlsKeysTests()
+    {
+        Requires.NoWine("Wine cannot attach an in-memory key to a certificate.");
+        _certificate = new CertificateRequest("CN=member", _key, HashAlgorithmName.SHA256, RSASignaturePadding.Pkcs1)
+            .CreateSelfSigned(DateTimeOffset.UnixEpoch, DateTimeOffset.UnixEpoch.AddYears(100));
+    }
 
     [Fact]
     public void A_key_is_imported_once_however_many_connections_use_it()
