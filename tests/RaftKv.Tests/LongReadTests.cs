@@ -21,7 +21,7 @@ public sealed class LongReadTests
     [InlineData("after a barrier")]
     public async Task A_leader_writes_and_reads_on_while_more_reads_hang_than_it_has_processors(string kind)
     {
-        using ManualResetEventSlim hangs = new(), goOn = new();
+        using ManualResetEventSlim hangs = new(), goOn = new(initialState: true);
         byte[] slow = "only the disk has this"u8.ToArray();
         await using Trio trio = await Trio.OpenAsync(
             attestationInterval: TimeSpan.FromHours(1), cacheBytes: CacheBytes,
@@ -29,6 +29,9 @@ public sealed class LongReadTests
         KeyValueStore leader = trio.Stores[await trio.UntilLeaderAsync()];
         byte[] value = [.. slow, .. new byte[CacheBytes]];
         await trio.UntilReachedAsync((await leader.PutAsync("large"u8.ToArray(), value)).Revision);
+        // Only now, because a follower that lags gets the value from the leader's log file.
+        goOn.Reset();
+        hangs.Reset();
 
         Task<KeyValue>[] reads = [.. Enumerable.Range(0, Environment.ProcessorCount + 1).Select(_ => Task.Run(() => ReadAsync(leader, kind)))];
         try

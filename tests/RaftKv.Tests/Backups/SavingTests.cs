@@ -182,7 +182,7 @@ public sealed class SavingTests
         string path = Assert.Single(site.Files(pattern));
         if (isCut)
             await File.WriteAllBytesAsync(site.PathOf("cut"), (await File.ReadAllBytesAsync(path))[..^9]);
-        File.Move(isCut ? site.PathOf("cut") : path, isCut ? path : site.PathOf("gone"), overwrite: true);
+        BusyFiles.Move(isCut ? site.PathOf("cut") : path, isCut ? path : site.PathOf("gone"), overwrite: true);
 
         await Until.True(() => Said(site, said) > 0, "it is told");
         await Site.SavedAsync(store);
