@@ -44,6 +44,6 @@ internal sealed class BackupSource(string place, bool isFolder, DirectoryInfo? d
     private static void RequireNoPartOfChain(string file, string name, Func<string?> folder)
     {
         if (BackupName.Parse(name) is not null)
-            throw new SettingsException($"{file} is one file of a backup chain; name its folder, {folder()}");
+            throw new SettingsException($"{file} is one file of a backup chain; specify its folder, {folder()}");
     }
 }

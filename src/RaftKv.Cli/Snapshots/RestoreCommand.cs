@@ -86,7 +86,7 @@ internal sealed class RestoreCommand(ToolOutput output)
             RequireFittingFlags(parsed);
             using BackupSource source = await BackupSource.OpenAsync(parsed.GetValue(_file)!, cancellationToken);
             if (!parsed.GetValue(_isEmbedded) && !source.IsFolder && parsed.GetValue(_bump) > 0 != parsed.GetValue(_mark))
-                throw new SettingsException("--bump-revision and --mark-compacted go together");
+                throw new SettingsException("--bump-revision and --mark-compacted must be given together");
             RestorePoint? point = _backups.Find(parsed, source, cancellationToken);
             (IReadOnlyList<string> directories, long? revision) = parsed.GetValue(_isEmbedded) ? ForApplications(parsed, source.Place, point)
                 : point is not null ? ForServers(parsed, point)
