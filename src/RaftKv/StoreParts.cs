@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using RaftKv.Backups;
 using RaftKv.Calls;
 using RaftKv.Diagnostics;
@@ -16,6 +17,7 @@ using RaftKv.Watch;
 namespace RaftKv;
 
 /// <summary>Creates the components behind a <see cref="KeyValueStore"/>, connects them to each other, and closes them.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "CloseAsync disposes the parts.")]
 internal sealed class StoreParts
 {
     private readonly KeyValueStoreOptions _options;

@@ -37,7 +37,8 @@ internal static class JsonCoverage
         string[] lost =
         [
             .. Reach(roots).Where(static one => one.Info is { Kind: JsonTypeInfoKind.Object, Type.IsAbstract: false })
-                .SelectMany(static one => LostMembers(one.Info).Select(member => $"{(one.Info.Type.IsGenericType ? one.Path : one.Info.Type.Name)}.{member}")),
+                .SelectMany(static one => LostMembers(one.Info)
+                    .Select(member => $"{(one.Info.Type.IsGenericType ? one.Path : one.Info.Type.Name)}.{member}")),
         ];
         if (lost.Length > 0)
         {

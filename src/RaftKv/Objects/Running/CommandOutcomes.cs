@@ -154,7 +154,8 @@ internal sealed class CommandOutcomes(ObjectHost host, ObjectKeys keys, ReplicaR
     /// <summary>A command that threw here, and whose sender has not recorded a failure in time; null if there is none.</summary>
     public (ObjectEntry Entry, int Index, Exception Thrown)? FindOverdue() =>
         _unrecorded.Count > 0 && _unrecorded.First() is (var revision, { MayRecord: false } first) && IsOld(first.Since)
-        && host.Node.Status.Raft.Leader != default && !host.Proposer.RefusesPuts && !_reader.HasFailed(new CommandPosition(revision, first.Indexes[0]))
+        && host.Node.Status.Raft.Leader != default && !host.Proposer.RefusesPuts
+        && !_reader.HasFailed(new CommandPosition(revision, first.Indexes[0]))
             ? (first.Entry, first.Indexes[0], first.Thrown)
             : null;
 

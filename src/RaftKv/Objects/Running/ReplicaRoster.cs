@@ -52,7 +52,8 @@ internal sealed class ReplicaRoster(ObjectHub hub, ObjectKeys keys, ushort build
             return _current = new RosterView(revision, union, stored?.ModRevision ?? 0, own, others);
         }
 
-        static bool IsSame(OtherReplica known, Declaration read) => known.Declared.Replica == read.Replica && known.Declared.StoredAt == read.StoredAt;
+        static bool IsSame(OtherReplica known, Declaration read) =>
+            known.Declared.Replica == read.Replica && known.Declared.StoredAt == read.StoredAt;
     }
 
     /// <summary>Extends the stored schema, and stores this replica's declaration in place of those of its member's earlier runs.</summary>

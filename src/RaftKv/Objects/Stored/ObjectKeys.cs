@@ -28,7 +28,10 @@ internal sealed class ObjectKeys
     {
         ArgumentNullException.ThrowIfNull(name);
         if (name.Length is 0 or > NameLengthMax || !name.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' or '.'))
-            throw new ArgumentException($"The object name '{name}' is invalid. Use 1 to {NameLengthMax} letters, digits, '-', '_' or '.'.", nameof(name));
+        {
+            throw new ArgumentException(
+                $"The object name '{name}' is invalid. Use 1 to {NameLengthMax} ASCII letters, digits, '-', '_' or '.'.", nameof(name));
+        }
         (Name, _entries, _chunks) = (name, $"{Root}{name}/e", $"{Root}{name}/s");
         Settled = KeyRange.Single($"{Root}{name}/g");
         Header = KeyRange.Single($"{Root}{name}/h");

@@ -3,7 +3,7 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Objects;
 
-/// <summary>The revision up to which all outcomes are final: a command has failed if it has a <see cref="FailureRecord"/>, or else succeeded.</summary>
+/// <summary>The revision up to which all outcomes are final. Only the commands with a <see cref="FailureRecord"/> have failed.</summary>
 internal static class SettledRevision
 {
     /// <exception cref="InvalidDataException">The value is not a revision.</exception>

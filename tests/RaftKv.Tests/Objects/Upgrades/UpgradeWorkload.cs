@@ -74,7 +74,8 @@ internal sealed partial class UpgradeWorkload : Workload
             && await TryAsync(node, member => QueryAsync(member.Bank, Trust(node))) && await WakeIdleAsync(node);
     }
 
-    public override bool IsSettled() => Nodes.Where(node => node.IsWorking && !IsDamaged(node)).All(node => Look(MemberOf(node).Bank, Describe) is not null);
+    public override bool IsSettled() =>
+        Nodes.Where(node => node.IsWorking && !IsDamaged(node)).All(node => Look(MemberOf(node).Bank, Describe) is not null);
 
     public override void Check(SimulatedNode node)
     {
@@ -221,7 +222,7 @@ internal sealed partial class UpgradeWorkload : Workload
         HashSet<string> applied = [.. notes, .. flags ?? []];
         Require(acknowledged.All(id => applied.Contains(id) || (id[0] == 'f' && flags is null)), "An acknowledged command is lost.");
         Require(!applied.Overlaps(failed), $"Commands that failed have been applied: {string.Join(' ', applied.Intersect(failed))}.");
-        Require(notes.Index().All(note => _results.GetValueOrDefault(note.Item, note.Index) == note.Index), "A result that a caller saw does not hold.");
+        Require(notes.Index().All(note => _results.GetValueOrDefault(note.Item, note.Index) == note.Index), "A reported result is wrong.");
         Require(_seen.Take(notes.Count).SequenceEqual(notes.Take(_seen.Count)), "A query has seen a command that does not count.");
         _seen = notes.Count > _seen.Count ? notes : _seen;
         if (isMigrated)
