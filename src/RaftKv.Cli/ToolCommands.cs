@@ -42,7 +42,7 @@ internal static class ToolCommands
             Command command = parsed.CommandResult.Command;
             around.Errors.WriteLine(command is { Subcommands.Count: > 0, Action: null }
                 ? $"raftkv {command.Name} takes one of these commands: {string.Join(", ", command.Subcommands.Select(static one => one.Name))}."
-                : parsed.Errors[0].Message);
+                : UrlText.Redact(parsed.Errors[0].Message));
             return Misused;
         }
         try
@@ -57,7 +57,7 @@ internal static class ToolCommands
             bool isUnsaid = e is RaftKvException { Outcome: WriteOutcome.Unknown } && !e.Message.Contains(Unknown, StringComparison.Ordinal);
             around.Errors.WriteLine(TerminalText.Escape(isUnsaid ? $"{e.Message} {Unknown}" : e.Message, keepsLines: true));
             if (e.Message.Contains("user name is empty", StringComparison.Ordinal))
-                around.Errors.WriteLine("This cluster has users: say --user name:password.");
+                around.Errors.WriteLine("This cluster requires authentication: add --user name:password.");
             return Failed;
         }
         catch (OperationCanceledException)

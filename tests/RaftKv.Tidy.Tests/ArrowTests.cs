@@ -13,16 +13,21 @@ public sealed class ArrowTests
         ["RaftKv"] = ["RaftKv.Node"],
         ["RaftKv.Testing"] = ["RaftKv.Raft", "RaftKv.Storage", "RaftKv.Node", "RaftKv"],
         ["RaftKv.Hosting"] = ["RaftKv"],
+        ["RaftKv.FusionCache"] = ["RaftKv.Hosting"],
+        ["RaftKv.Orleans"] = ["RaftKv.Hosting"],
         ["RaftKv.EtcdFiles"] = [],
         ["RaftKv.Etcd"] = ["RaftKv", "RaftKv.Client", "RaftKv.EtcdFiles"],
         ["RaftKv.Client"] = ["RaftKv"],
         ["RaftKv.Console"] = ["RaftKv"],
         ["RaftKv.OpenTelemetry"] = [],
-        ["RaftKv.Cli"] = ["RaftKv.Console", "RaftKv.Etcd"],
+        ["RaftKv.Backups.S3"] = ["RaftKv"],
+        ["RaftKv.Backups.AzureBlobs"] = ["RaftKv"],
+        ["RaftKv.Cli"] = ["RaftKv.Console", "RaftKv.Etcd", "RaftKv.Backups.S3", "RaftKv.Backups.AzureBlobs"],
     };
 
     /// <summary>Projects that an application composes a server or a client of; they may use more than abstractions.</summary>
-    private static readonly string[] Hosts = ["RaftKv.Hosting", "RaftKv.Client", "RaftKv.Etcd", "RaftKv.Cli", "RaftKv.OpenTelemetry"];
+    private static readonly string[] Hosts =
+        ["RaftKv.Hosting", "RaftKv.Client", "RaftKv.Etcd", "RaftKv.Cli", "RaftKv.OpenTelemetry", "RaftKv.FusionCache", "RaftKv.Orleans"];
 
     [Fact]
     public void Arrows_between_products_run_one_way_and_the_leaves_never_meet()
@@ -48,6 +53,9 @@ public sealed class ArrowTests
         List<string> wrong = [];
         foreach (string project in Repository.Files("src/", ".csproj").Where(file => !Hosts.Contains(Path.GetFileNameWithoutExtension(file))))
         {
+            // A backup target exists to carry its service's SDK.
+            if (project.StartsWith("src/RaftKv.Backups.", StringComparison.Ordinal))
+                continue;
             wrong.AddRange(Items(project, "PackageReference")
                 .Where(package => package is not ("System.IO.Pipelines" or "K4os.Compression.LZ4") && !IsAbstraction(package))
                 .Select(package => $"{project}: {package}"));
@@ -69,6 +77,8 @@ public sealed class ArrowTests
                 "RaftKv.Cli" => "RaftKv.Hosting.Tests",
                 // The simulation of object upgrades needs the internals of both the store and the simulator.
                 "RaftKv.Testing" => "RaftKv.Tests",
+                // The backup targets are tested against emulators in network namespaces.
+                "RaftKv.Backups.S3" => "RaftKv.Network.Tests",
                 _ => $"{name}.Tests",
             };
             wrong.AddRange(Items(project, "InternalsVisibleTo").Where(friend => friend != tests && !Reaches(friend, name))
@@ -84,8 +94,9 @@ public sealed class ArrowTests
     public void Every_project_is_in_the_solution()
     {
         string solution = Repository.Read("RaftKv.sln").Replace('\\', '/');
-        // The tests of the mutants pass only in the copy that has them.
+        // The tests of the mutants pass only in the copy that has them. The Aspire sample needs a large download, so only .ci/run builds it.
         Offenders.None(Repository.Files("", ".csproj").Except(Repository.Files("tests/RaftKv.Mutants.Tests/"))
+            .Except(Repository.Files("samples/Aspire/"))
             .Where(project => !solution.Contains(project, StringComparison.Ordinal)));
     }
 

@@ -81,8 +81,8 @@ internal sealed class Server(ServerSettings settings, JsonLog log, CancellationT
     private void TellThatLogStays()
     {
         string remedy = LogFolder.Of(settings.DataDirectory, settings.LogDirectory) is { } folder
-            ? $"to move it there, make the folder {folder} and start the server again"
-            : "name a directory apart from the member's own files";
+            ? $"to move it there, create the folder {folder} and restart the server"
+            : "specify a directory outside the member's own files";
         log.Warn($"the log stays in the data directory although --wal-dir is given; {remedy}", ("wal-dir", settings.LogDirectory!));
     }
 
@@ -92,6 +92,8 @@ internal sealed class Server(ServerSettings settings, JsonLog log, CancellationT
             ("name", settings.Name), ("data-dir", settings.DataDirectory));
         foreach ((string flag, int used) in settings.Lowered)
             log.Warn($"--{flag} is above this server's limit; requests beyond the limit are refused", ("limit", used));
+        if (settings.ExposedBackups is { } folder)
+            log.Warn("--backup-folder is inside the data directory, and is lost with it; use another disk or a bucket", ("backup-folder", folder));
         string[] idle = [.. settings.WithoutEffect.GroupBy(setting => setting.Reason, setting => setting.Name)
             .Select(alike => $"{string.Join(", ", alike)}: {alike.Key}")];
         if (idle.Length > 0)
@@ -167,7 +169,7 @@ internal sealed class Server(ServerSettings settings, JsonLog log, CancellationT
             log.Warn("the member has been permanently removed from the cluster", ("error", cause.Message));
             return 0;
         }
-        log.Fatal("the member cannot go on", ("error", cause?.Message));
+        log.Fatal("the member has stopped with a fault", ("error", cause?.Message));
         return 1;
     }
 

@@ -16,15 +16,22 @@ namespace RaftKv.Cli.Snapshots;
 /// <summary>What <c>raftkv snapshot</c> does with a folder to which a cluster saves its backups.</summary>
 internal sealed class BackupFolder
 {
-    private readonly Option<long?> _revision = new("--revision") { Description = "folders: the last revision to restore; default the newest" };
-    private readonly Option<string?> _time = new("--time") { Description = "folders: the last state saved by then, such as 2026-03-01T12:00:00Z" };
-    private readonly Option<string?> _history = new("--history") { Description = "folders: whose backups, if there are those of several clusters" };
+    private readonly Option<long?> _revision = new("--revision") { Description = "folders: the revision to restore; default the latest" };
+    private readonly Option<string?> _time = new("--time")
+    {
+        Description = "folders: restore the last state that was saved by this time, such as 2026-03-01T12:00:00Z",
+    };
+    private readonly Option<string?> _history = new("--history")
+    {
+        Description = "folders: which cluster to restore, if the folder has backups of several",
+    };
 
     /// <summary>Reads every file, and says what can be restored.</summary>
     /// <exception cref="IOException">There is no backup, or a file is damaged or missing.</exception>
-    public static void Examine(string folder, string format, ToolOutput output)
+    public static void Examine(string folder, string format, ToolOutput output, CancellationToken cancellationToken)
     {
-        BackupReport report = BackupReport.Examine(new RestoreOptions { Folder = folder }, (done, total) => output.Progress("checking", done, total));
+        BackupReport report = BackupReport.Examine(
+            new RestoreOptions { Folder = folder }, (done, total) => output.Progress("checking", done, total), cancellationToken);
         JsonObject found = new()
         {
             ["restorable"] = new JsonArray([.. report.Ranges.Select(range => new JsonObject
@@ -40,16 +47,9 @@ internal sealed class BackupFolder
         output.Report(format, found, report.Ranges.Select(range => $"History {range.History}: revisions {range.FirstRevision} to "
             + $"{range.LastRevision}, saved from {Text(range.FirstTime)} to {Text(range.LastTime)}").Concat(report.Defects));
         if (report.Ranges.Count == 0)
-            throw new IOException($"{folder} is a directory, and holds no backup that can be restored.");
+            throw new IOException($"{UrlText.Redact(folder)} is a directory, and holds no backup that can be restored.");
         if (report.Defects.Count > 0)
-            throw new IOException($"{folder} has files that are damaged or missing. The revisions that are listed do not need them.");
-    }
-
-    /// <exception cref="SettingsException">The file is one of a backup chain, which cannot be used alone.</exception>
-    public static void RequireNoPartOfChain(string file)
-    {
-        if (Path.GetExtension(file) is ".full" or ".changes" && Path.GetFileName(file).Split('-') is [{ Length: 16 }, [.., 'Z'], _, _, ..])
-            throw new SettingsException($"{file} is one file of a backup chain; name its folder, {Path.GetDirectoryName(Path.GetFullPath(file))}");
+            throw new IOException($"{UrlText.Redact(folder)} has files that are damaged or missing. The revisions that are listed do not need them.");
     }
 
     public static string? Describe(RestorePoint? point) =>
@@ -60,8 +60,8 @@ internal sealed class BackupFolder
     {
         if (isOneOfSeveral)
         {
-            throw new SettingsException($"from a folder all members are made at once, so that they are equal; leave out {one.Name} and copy each "
-                + "directory to its machine, or start the members empty with the setting that restores");
+            throw new SettingsException("a backup folder is restored for all members at once, so that they are identical; "
+                + $"remove {one.Name} and copy each directory to its machine, or start the members with empty directories and the restore setting");
         }
     }
 
@@ -102,13 +102,12 @@ internal sealed class BackupFolder
     }
 
     /// <summary>The state that was asked for; null when the source is a file.</summary>
-    public RestorePoint? Find(ParseResult parsed, string source, CancellationToken cancellationToken)
+    public RestorePoint? Find(ParseResult parsed, BackupSource source, CancellationToken cancellationToken)
     {
-        if (!Directory.Exists(source))
+        if (!source.IsFolder)
         {
-            RequireNoPartOfChain(source);
             return Array.Find<Option>([_revision, _time, _history], option => parsed.GetResult(option) is not null) is { } given
-                ? throw new SettingsException($"{given.Name} is for a folder with backups, and {source} is none")
+                ? throw new SettingsException($"{given.Name} applies only to a backup folder, and {source.Place} is not one")
                 : null;
         }
         if (parsed.GetValue(_revision) <= 0)
@@ -117,7 +116,7 @@ internal sealed class BackupFolder
             throw new SettingsException("give either --revision or --time");
         RestoreOptions options = new()
         {
-            Folder = source,
+            Folder = source.Place,
             Revision = parsed.GetValue(_revision) ?? 0,
             Time = BackupFlags.Time(_time.Name, parsed.GetValue(_time)),
             History = parsed.GetValue(_history),

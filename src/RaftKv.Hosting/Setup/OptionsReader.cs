@@ -57,7 +57,7 @@ internal static class OptionsReader
     {
         Dictionary<string, PropertyInfo> known = Settable(typeof(T));
         if (!string.IsNullOrEmpty(section.Value))
-            options.Unreadable.Add($"{section.Path} is '{section.Value}', but must be a section; write {section.Path}:Folder.");
+            options.Unreadable.Add($"{section.Path} is '{UrlText.Redact(section.Value)}', but must be a section; write {section.Path}:Folder.");
         foreach (IConfigurationSection setting in section.GetChildren())
         {
             if (!known.TryGetValue(setting.Key, out PropertyInfo? option))
@@ -74,7 +74,7 @@ internal static class OptionsReader
             .ToDictionary(static option => option.Name, StringComparer.OrdinalIgnoreCase);
 
     private static string Unknown(IConfigurationSection setting, IEnumerable<string> names) =>
-        $"{setting.Path} is no option of RaftKv; {Nearest(setting.Key, names)} is the one of the nearest name.";
+        $"{setting.Path} is not a RaftKv option. Did you mean {Nearest(setting.Key, names)}?";
 
     private static void Set(RaftKvOptions options, object owner, PropertyInfo option, IConfigurationSection setting)
     {

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Text.RegularExpressions;
 using Microsoft.Extensions.Logging;
+using RaftKv.Backups;
 using RaftKv.Node;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
@@ -61,6 +62,7 @@ internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, stri
             Connections = options.Connections,
             TickInterval = options.TickInterval,
             ElectionDelayTicks = options.ElectionDelayTicks,
+            LeaseReads = options.LeaseReads,
             RequestTimeout = options.RequestTimeout,
             StopTimeout = options.StopTimeout,
             KeyBytesMax = options.KeyBytesMax,
@@ -84,8 +86,8 @@ internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, stri
             ReplaceVoterAfter = options.ReplaceVoterAfter,
             RemoveMemberAfter = options.RemoveMemberAfter,
             AttestationInterval = options.AttestationInterval,
-            Backup = options.Backup is { } backup ? backup with { Folder = PlaceOrNone(backup.Folder) } : null,
-            Restore = options.Restore is { } restore ? restore with { Folder = PlaceOrNone(restore.Folder) } : null,
+            Backup = options.Backup is { } backup ? backup with { Folder = PlaceOrUrl(backup.Folder) } : null,
+            Restore = options.Restore is { } restore ? restore with { Folder = PlaceOrUrl(restore.Folder) } : null,
             TimeProvider = options.TimeProvider,
             LeaseTimeProvider = options.LeaseTimeProvider,
             LoggerFactory = logs,
@@ -105,13 +107,17 @@ internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, stri
     {
         PathText.MistakeUnlessPresent(Key(nameof(options.DataDirectory)), options.Storage is null ? options.DataDirectory : null, contentRoot),
         PathText.MistakeUnlessPresent(Key(nameof(options.LogDirectory)), options.LogDirectory, contentRoot),
-        PathText.Mistake(Key("Backup:Folder"), options.Backup?.Folder),
-        PathText.MistakeUnlessPresent(Key("Restore:Folder"), options.Restore?.Folder, contentRoot),
+        PathText.Mistake(Key("Backup:Folder"), BucketUrl.PathOrNull(options.Backup?.Folder)),
+        PathText.MistakeUnlessPresent(Key("Restore:Folder"), BucketUrl.PathOrNull(options.Restore?.Folder), contentRoot),
+        BucketUrl.Mistake(Key("Backup:Folder"), options.Backup?.Folder),
+        BucketUrl.Mistake(Key("Restore:Folder"), options.Restore?.Folder),
     }.OfType<string>();
 
     private string Place(string path) => Path.GetFullPath(path, contentRoot);
 
     private string? PlaceOrNone(string? path) => string.IsNullOrWhiteSpace(path) ? null : Place(path);
+
+    private string? PlaceOrUrl(string? folder) => BucketUrl.Is(folder) ? folder : PlaceOrNone(folder);
 
     // The name may have characters that no file's name has, or that lead elsewhere.
     private static string DefaultDirectory(string cluster, NodeId self) =>
@@ -137,7 +143,7 @@ internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, stri
         if (members.Count == 0)
         {
             if (IsJoining)
-                _mistakes.Add($"{Key(nameof(options.NodeId))} is missing: write a number that no member of the cluster has or had.");
+                _mistakes.Add($"{Key(nameof(options.NodeId))} is missing. Set it to an ID that no member of the cluster has ever had.");
             return new NodeId(1);
         }
         NodeId[] called =
@@ -146,8 +152,8 @@ internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, stri
         ];
         if (called is [var self])
             return self;
-        _mistakes.Add($"{Key(nameof(options.NodeId))} is missing, and not exactly one of the members is on a host called {hostName}: write this "
-            + $"instance's number, one of {string.Join(", ", members.Keys.Order())}.");
+        _mistakes.Add($"{Key(nameof(options.NodeId))} is missing, and the host name {hostName} does not match exactly one member. "
+            + $"Set it to this replica's ID, one of {string.Join(", ", members.Keys.Order())}.");
         return new NodeId(1);
     }
 

@@ -15,9 +15,9 @@ namespace RaftKv.Node.Start;
 internal static class FoundedDirectory
 {
     // Says that what lies here without an identity is the rest of an interrupted call, and whose state that may be: a group's number a line.
-    private const string MarkName = "founding";
+    private const string MarkName = DirectoryEntries.BootstrapMark;
 
-    private static readonly string[] Harmless = ["LOCK", MarkName, IdentityFile.TemporaryName];
+    private static readonly string[] Harmless = [DirectoryEntries.Lock, MarkName, IdentityFile.TemporaryName];
 
     /// <summary>Makes the directory.</summary>
     /// <param name="directory">The directory, locked.</param>
@@ -28,7 +28,7 @@ internal static class FoundedDirectory
     {
         IStorageDirectory root = directory.Root;
         if (IdentityFile.Read(root) is { } found)
-            throw Occupied($"The directory {root.Path} belongs to node {found.NodeId} of cluster {found.ClusterId} already.");
+            throw Occupied($"The directory {root.Path} already belongs to node {found.NodeId} of cluster {found.ClusterId}.");
         Configuration[] configurations =
         [
             .. groups.Select(group => FoundingConfiguration.Of(group, options)),
@@ -59,7 +59,7 @@ internal static class FoundedDirectory
     public static void RequireFinished(IStorageDirectory root)
     {
         if (root.Exists(MarkName) && !root.Exists(IdentityFile.Name))
-            throw Occupied($"A restore into {root.Path} has failed or was interrupted. Repeat it, or delete the directory to begin empty.");
+            throw Occupied($"A restore into {root.Path} has failed or was interrupted. Repeat it, or delete the directory to start empty.");
     }
 
     // Takes away what an interrupted call left, and nothing else; marks what this one may leave.

@@ -14,9 +14,8 @@ using RaftKv.Testing.World;
 namespace RaftKv.Testing.Stores;
 
 /// <summary>
-/// The key-value store in a simulation, through its public façade: puts, deletions, swaps, transactions, transfers between accounts,
-/// counters, locks with fences, reads that are linearizable, serializable or of the past, compactions, and watches that resume. Every call and every
-/// answer goes into a history, which is judged at the end.
+/// A workload for the key-value store's public API: puts, deletes, transactions, counters, fenced locks, all kinds of reads, compactions and watches.
+/// Every call and response is recorded in a history, which is checked at the end.
 /// </summary>
 public sealed class KeyValueWorkload : Workload
 {
@@ -119,6 +118,7 @@ public sealed class KeyValueWorkload : Workload
             ["transfer", var from, var to, var amount] => TransferAsync(client, node, from, to, Number(amount)),
             ["count", var counter] => CountAsync(client, node, counter),
             ["lease", var id, var millis] => new LeaseHolder(this, Number(id), Number(millis)).HoldAsync(node, random),
+            ["expire", var name, var millis] => new ExpiringKey(this, name, Number(millis)).PutAsync(node, random),
             ["mutex", var name, var id, var millis] => new LeaseLock(this, name, Number(id), Number(millis)).HoldAsync(node, random),
             ["handle", var name, var millis] => HandleLock.ContendAsync(this, name, [node, After(node), After(After(node))], Number(millis), random),
             ["lock", var name, var token] => LockAsync(client, node, name, token, random),
@@ -164,7 +164,7 @@ public sealed class KeyValueWorkload : Workload
         foreach (SimulatedNode node in Nodes.Where(node => node.IsWorking && !IsDamaged(node)))
         {
             Record(State(node));
-            breaches.AddRange(KeysLeft(node));
+            breaches.AddRange([.. KeysLeft(node, LeaseLock.Prefix), .. KeysLeft(node, ExpiringKey.Prefix)]);
             breaches.AddRange(Outcomes.Judge(Machine(node).Store));
             if (!WasDistorted)
                 breaches.AddRange(StoreLayers.JudgeHistory(Machine(node).Store, _compacted));
@@ -189,7 +189,7 @@ public sealed class KeyValueWorkload : Workload
         _backups?.Look();
     }
 
-    internal override Scenario Extend(Scenario scenario) => OutcomeSteps.Extend(BackupRun.Extend(scenario));
+    internal override Scenario Extend(Scenario scenario) => ExpiringKey.Extend(OutcomeSteps.Extend(BackupRun.Extend(scenario)));
 
     internal void Record(Func<long, HistoryEvent> happened) => History.Add(happened(NowMicros));
 
@@ -284,11 +284,11 @@ public sealed class KeyValueWorkload : Workload
     }
 
     // All leases have ended by now, and what hung on them went with them.
-    private static string[] KeysLeft(SimulatedNode node)
+    private static string[] KeysLeft(SimulatedNode node, string prefix)
     {
         using MvccReadTransaction snapshot = Machine(node).Store.BeginRead();
-        KeyRange locks = KeyRange.Prefix(LeaseLock.Prefix);
-        Storage.Mvcc.RangeResult left = snapshot.Range(new RangeQuery { Key = locks.Start, RangeEnd = locks.End!.Value });
+        KeyRange keys = KeyRange.Prefix(prefix);
+        Storage.Mvcc.RangeResult left = snapshot.Range(new RangeQuery { Key = keys.Start, RangeEnd = keys.End!.Value });
         return [.. left.Items.Select(pair => $"member {node.Id}: {Text(pair.Key)} outlived its lease")];
     }
 

@@ -24,6 +24,9 @@ internal sealed class PendingProposals(NodeDriverOptions options)
 
     // Those that end committed, in the order of the log; of this member's present leadership.
     private readonly Queue<(LogPosition Position, ProposalInput Proposal)> _uncommitted = new();
+
+    // Forwarded without a response before this member lost its leader. If the same leader returns, they are forwarded again.
+    private readonly List<long> _unanswered = [];
     private List<ProposalInput> _unsent = [];
     private List<ProposalInput> _sending = [];
     private long _lastRequestId;
@@ -48,6 +51,8 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     /// <summary>Hands unsent proposals to the core, in batches.</summary>
     public void Flush(RaftCore core)
     {
+        if (_unanswered.Count > 0 && core.Leader != NodeId.None)
+            RepeatUnanswered(core);
         if (_unsent.Count == 0 || _leaderMissing)
             return;
         (_sending, _unsent) = (_unsent, _sending);
@@ -76,7 +81,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
                 Fail(proposal, RaftKvError.TooLarge, tooLarge, WriteOutcome.NotApplied, answer.Leader);
                 break;
             case ProposeStatus.Busy:
-                Fail(proposal, RaftKvError.Busy, "Too many writes wait at the leader.", WriteOutcome.NotApplied, answer.Leader);
+                Fail(proposal, RaftKvError.Busy, "Too many writes are pending at the leader.", WriteOutcome.NotApplied, answer.Leader);
                 break;
             // For the same reason a leader that hands over has it nowhere. The next tick or leader is asked, not the same one at once.
             case ProposeStatus.Transferring:
@@ -90,7 +95,8 @@ internal sealed class PendingProposals(NodeDriverOptions options)
             // The message or its answer is lost. In the same term the leader recognises the number, so it may be sent once more.
             case ProposeStatus.Unknown when core.Term == proposal.SentIn:
                 proposal.WasRepeated = true;
-                core.Propose(proposal.RequestId, proposal.Envelope);
+                if (core.Propose(proposal.RequestId, proposal.Envelope).Status == ProposeStatus.NoLeader)
+                    _unanswered.Add(proposal.RequestId);
                 break;
             default:
                 break;
@@ -139,7 +145,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
         ProposalInput[] sent = [.. _sent.Values];
         foreach (ProposalInput proposal in sent.OrderBy(proposal => proposal.RequestId))
         {
-            const string unknown = "This member was brought up to date by another's state; the write may be in it.";
+            const string unknown = "This member installed a snapshot from another member, which may include the write.";
             Fail(proposal, RaftKvError.Timeout, unknown, WriteOutcome.Unknown, leader);
         }
     }
@@ -150,10 +156,10 @@ internal sealed class PendingProposals(NodeDriverOptions options)
         while (_all.Expired(nowTick) is ProposalInput proposal)
         {
             if (IsSent(proposal))
-                Fail(proposal, RaftKvError.Timeout, "The deadline passed; the write may still happen.", WriteOutcome.Unknown, leader);
+                Fail(proposal, RaftKvError.Timeout, "The deadline passed; the write may still be applied.", WriteOutcome.Unknown, leader);
             else
             {
-                string missing = options.WithOutages("No leader took the write before the deadline.");
+                string missing = options.WithOutages("No leader accepted the write before the deadline.");
                 Fail(proposal, RaftKvError.NoLeader, missing, WriteOutcome.NotApplied, leader);
             }
         }
@@ -187,6 +193,16 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     }
 
     private static bool IsSent(ProposalInput proposal) => proposal.SentIn != Term.Zero;
+
+    private void RepeatUnanswered(RaftCore core)
+    {
+        foreach (long requestId in _unanswered)
+        {
+            if (_sent.TryGetValue(requestId, out ProposalInput? proposal) && proposal.SentIn == core.Term)
+                core.Propose(requestId, proposal.Envelope);
+        }
+        _unanswered.Clear();
+    }
 
     // Fills the batch from a place in the list and returns where it ended; what ended meanwhile is left out.
     private int TakeBatch(int next)
@@ -233,7 +249,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
                     Fail(proposal, RaftKvError.TooLarge, "The command is larger than the limit.", WriteOutcome.NotApplied, result.Leader);
                     break;
                 default:
-                    Fail(proposal, RaftKvError.Busy, "Too many writes are waiting already.", WriteOutcome.NotApplied, result.Leader);
+                    Fail(proposal, RaftKvError.Busy, "Too many writes are pending.", WriteOutcome.NotApplied, result.Leader);
                     break;
             }
         }

@@ -52,6 +52,9 @@ internal sealed class ObjectSnapshots<TState>(
         return call.Task;
     }
 
+    /// <summary>Whether a snapshot would include a command that the present one does not. From any thread.</summary>
+    public bool HasNewCommands => _schedule.LastCommand > (Header?.Revision ?? 0);
+
     /// <summary>The state has been loaded from a snapshot, or is new.</summary>
     public void NoteLoaded(SnapshotHeader? header)
     {
@@ -144,7 +147,8 @@ internal sealed class ObjectSnapshots<TState>(
     public void Maintain()
     {
         bool leads = host.Node.Status.Raft.Role == Role.Leader;
-        bool isDue = (_hasSent && _schedule.IsLogLong(host.RoomBytes)) || _schedule.UntilSnapshot(leads) <= TimeSpan.Zero;
+        bool isDue = (_hasSent && _schedule.IsLogLong(host.RoomBytes)) || _schedule.UntilSnapshot(leads) <= TimeSpan.Zero
+            || (roster.Current.StalledAt > _lastCheckpoint && roster.Current.StalledAt <= _schedule.LastCommand);
         string? loss = isDue || state.Dropped.Count > 0 || warnings.Has(WarningKind.Dropped) ? FindLoss() : null;
         // While the better informed replica runs, it takes the snapshots.
         bool isCovered = loss is null
@@ -238,12 +242,14 @@ internal sealed class ObjectSnapshots<TState>(
 
     private void Blame(Checkpoint own, SnapshotHeader header, StateDifference difference)
     {
+        // Before its declaration this replica has answered nothing, and an older build may have reset the properties that it counts in.
+        if (!(roster.Current.Own?.StoredAt < header.StoredAt))
+            return;
         if (own.IsOfOwnBuild)
         {
             warnings.Diverge($"another replica had another state at revision {header.Revision}, in {difference.Path}, which this one has taken over");
         }
-        // Before its declaration this replica has answered nothing, and no other replica could know of its members.
-        else if (roster.Current.Own?.StoredAt < header.StoredAt)
+        else
         {
             warnings.Set(WarningKind.Divergence, $"Another build of the application stored a snapshot of the object '{keys.Name}' in which "
                 + $"{difference.Path} differs, and this replica has taken it over. That build lacks the member and runs RaftKv 0.1, or applies "
