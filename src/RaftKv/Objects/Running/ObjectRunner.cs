@@ -236,7 +236,8 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
 
     private bool Advance()
     {
-        (_fault, _faultedAt) = (Fault, _host.Signal.Restarts);
+        _fault = Fault;
+        Volatile.Write(ref _faultedAt, _host.Signal.Restarts);
         if (_fault is { } fault && IsMemoryRetryDue(fault))
             Replica.Retry();
         if (!Replica.IsLoaded && !Replica.IsStalled)
