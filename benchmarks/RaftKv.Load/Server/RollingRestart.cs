@@ -22,7 +22,21 @@ internal sealed class RollingRestart : ServerComparison
         await using RaftKvClient client = cluster.OpenClient();
         await OpenLoop.RunAsync(Rate, options.WarmUpSeconds, RequestAsync);
         int failed = 0;
-        Task<Sample> load = OpenLoop.RunAsync(Rate, options.Seconds, async number =>
+        List<Task<Sample>> seconds = [];
+        Task restarts = RestartAsync(cluster, TimeSpan.FromSeconds(options.Seconds / 4d));
+        using PeriodicTimer timer = new(TimeSpan.FromSeconds(1));
+        // A second starts when it is due, even if requests of the previous one still wait.
+        for (; !restarts.IsCompleted; await timer.WaitForNextTickAsync())
+            seconds.Add(OpenLoop.RunAsync(Rate, 1, TryAsync));
+        Sample[] samples = await Task.WhenAll(seconds);
+        await restarts;
+        readings.Add($"{What}: slowest request", samples.Max(sample => sample.Millis(1)), "ms", Target.AtMost(SlowestMillisMax));
+        readings.Add($"{What}: failed requests", failed, "", Target.AtMost(0));
+
+        Task RequestAsync(int number) =>
+            number % 2 == 0 ? client.PutAsync(keys.AnyKey().Memory, keys.Value().Memory).AsTask() : client.GetAsync(keys.AnyKey().Memory).AsTask();
+
+        async Task TryAsync(int number)
         {
             try
             {
@@ -32,22 +46,18 @@ internal sealed class RollingRestart : ServerComparison
             {
                 Interlocked.Increment(ref failed);
             }
-        });
+        }
+    }
+
+    private static async Task RestartAsync(ServerCluster cluster, TimeSpan pause)
+    {
         foreach (ServerProcess member in cluster.Members)
         {
-            await Task.Delay(TimeSpan.FromSeconds(options.Seconds / 10d));
+            await Task.Delay(pause);
             await member.StopAsync();
             member.Start();
             await cluster.WaitForAsync(member);
         }
-        if (load.IsCompleted)
-            throw new TimeoutException("The restarts took longer than the load: raise --seconds.");
-        Sample sample = await load;
-        readings.Add($"{What}: slowest request", sample.Millis(1), "ms", Target.AtMost(SlowestMillisMax));
-        readings.Add($"{What}: p99", sample.Millis(0.99), "ms");
-        readings.Add($"{What}: failed requests", failed, "", Target.AtMost(0));
-
-        Task RequestAsync(int number) =>
-            number % 2 == 0 ? client.PutAsync(keys.AnyKey().Memory, keys.Value().Memory).AsTask() : client.GetAsync(keys.AnyKey().Memory).AsTask();
+        await Task.Delay(pause);
     }
 }
