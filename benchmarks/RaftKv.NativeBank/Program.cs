@@ -10,10 +10,10 @@ foreach (int build in (int[])[1, 2, 1, 2, 3, 3])
 {
     await using KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions { DataDirectory = folder.FullName });
     using BankReplica bank = BankReplica.Open(store, build);
-    await bank.ExecuteAsync(new Pay($"{++payments}", "ada", 1));
+    await bank.PayAsync(new Pay($"{++payments}", "ada", 1));
     try
     {
-        await bank.ExecuteAsync(new Pay("rejected", "ada", -1));
+        await bank.PayAsync(new Pay("rejected", "ada", -1));
     }
     catch (ArgumentOutOfRangeException rejected)
     {

@@ -31,7 +31,7 @@ public sealed partial class ObjectLimitTests
     {
         await using OneMember member = await OneMember.OpenAsync(requestTimeout: TimeSpan.FromSeconds(1));
         using ReplicatedObject<Bank> bank = Open(member.Store);
-        await Until.True(() => bank.QueryAsync(_ => 0, serializable: true).IsCompletedSuccessfully, "the object is open");
+        await Until.True(() => bank.QueryAsync(_ => 0, serializable: true).AsTask().IsCompletedSuccessfully, "the object is open");
 
         _ = bank.ExecuteAsync(new Hang()).AsTask();
         await Until.True(() => bank.Warning is not null, "the command is reported");
