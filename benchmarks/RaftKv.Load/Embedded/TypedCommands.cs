@@ -14,6 +14,8 @@ namespace RaftKv.Load.Embedded;
 /// </remarks>
 internal sealed partial class TypedCommands : IMeasurement
 {
+    private const int DotNextSecondsMax = 10;
+
     private static readonly Transfer[] Transfers =
         [.. Enumerable.Range(0, 1000).Select(number => new Transfer($"account{number}", $"account{(number * 7) % 1000}", 25))];
 
@@ -37,8 +39,7 @@ internal sealed partial class TypedCommands : IMeasurement
             byte[] bytes = Write(Transfers[^1]);
             await MeasureAsync(raw, _ => leader.ProposeAsync(bytes));
         }
-        await using (DotNextCluster cluster = await DotNextCluster.StartAsync(Path.Combine(directory, "dotnext"), NewReplica))
-            await MeasureAsync(peer, caller => cluster.ReplicateAsync(Write(TransferOf(caller))));
+        await MeasureDotNextAsync(options, directory, peer);
         return own.Beside(raw, peer);
 
         async Task MeasureAsync<T>(Readings readings, Func<int, ValueTask<T>> request)
@@ -47,14 +48,25 @@ internal sealed partial class TypedCommands : IMeasurement
             foreach (int callers in options.ClientsOr(1000, 100, 1))
             {
                 for (int run = 0; run < options.Runs; run++, isWarm = true)
-                {
-                    Sample sample = await ClosedLoop.RunAsync(callers, options.Seconds, request, isWarm);
-                    string what = $"typed commands, flushed, {callers:N0} {(callers == 1 ? "caller" : "callers")}";
-                    readings.Add(what, sample.PerSecond, "/s", Target.RatioAtLeast(0.5));
-                }
+                    Add(readings, callers, await ClosedLoop.RunAsync(callers, options.Seconds, request, isWarm));
             }
         }
     }
+
+    // DotNext's memory mappings grow with its log, and at Linux's limit of 65,530 the process dies with "Out of memory". So each run has a new
+    // cluster and a limited length.
+    private static async Task MeasureDotNextAsync(LoadOptions options, string directory, Readings readings)
+    {
+        foreach ((int run, int callers) in options.ClientsOr(1000, 100, 1).SelectMany(callers => Enumerable.Repeat(callers, options.Runs)).Index())
+        {
+            await using DotNextCluster cluster = await DotNextCluster.StartAsync(Path.Combine(directory, $"dotnext{run}"), NewReplica);
+            Add(readings, callers, await ClosedLoop.RunAsync(
+                callers, Math.Min(options.Seconds, DotNextSecondsMax), caller => cluster.ReplicateAsync(Write(TransferOf(caller))), isWarm: run > 0));
+        }
+    }
+
+    private static void Add(Readings readings, int callers, Sample sample) => readings.Add(
+        $"typed commands, flushed, {callers:N0} {(callers == 1 ? "caller" : "callers")}", sample.PerSecond, "/s", Target.RatioAtLeast(0.5));
 
     private static Transfer TransferOf(int caller) => Transfers[caller % Transfers.Length];
 
