@@ -48,13 +48,13 @@ public sealed class ReplicatedObject<TState> : IDisposable
     /// </exception>
     /// <exception cref="ArgumentException">The command cannot be serialized and read again, or is too large; nothing was sent.</exception>
     public ValueTask<TResult> ExecuteAsync<TResult>(ICommand<TState, TResult> command, CancellationToken cancellationToken = default) =>
-        new(Send(command, static (copy, state) => ((ICommand<TState, TResult>)copy!).Apply(state), cancellationToken));
+        new(Send(command, static (copy, state) => ((ICommand<TState, TResult>)copy!).Apply(state), hasResult: true, cancellationToken));
 
     /// <summary>Applies a command without a result on all replicas, exactly once.</summary>
     /// <inheritdoc cref="ExecuteAsync{TResult}" path="/param"/>
     /// <inheritdoc cref="ExecuteAsync{TResult}" path="/exception"/>
     public ValueTask ExecuteAsync(ICommand<TState> command, CancellationToken cancellationToken = default) =>
-        new(Send(command, ApplyWithoutResult, cancellationToken));
+        new(Send(command, ApplyWithoutResult, hasResult: false, cancellationToken));
 
     /// <summary>Reads the state, with every command that was acknowledged anywhere before the call.</summary>
     /// <param name="query">Reads the state while commands wait. It must not change the state, or return an object that commands change.</param>
@@ -127,7 +127,8 @@ public sealed class ReplicatedObject<TState> : IDisposable
         return true;
     }
 
-    private Task<TResult> Send<TResult>(ICommand<TState> command, Func<object?, TState, TResult> apply, CancellationToken cancellationToken)
+    private Task<TResult> Send<TResult>(
+        ICommand<TState> command, Func<object?, TState, TResult> apply, bool hasResult, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(command);
         (byte[] bytes, ICommand<TState> copy) = Serialize(command);
@@ -136,7 +137,7 @@ public sealed class ReplicatedObject<TState> : IDisposable
             throw new InvalidRequestException(RequestError.RequestTooLarge, $"The command {command.GetType().Name} has {bytes.Length} bytes, "
                 + $"the limit is {_host.PayloadBytesMax}. Send smaller commands, or raise RequestBytesMax.");
         }
-        ObjectCall<TState, TResult> call = new(null, apply, _host.Waiting) { Command = bytes, Copy = copy };
+        ObjectCall<TState, TResult> call = new(null, apply, _host.Waiting) { Command = bytes, Copy = copy, HasResult = hasResult };
         call.Observe(cancellationToken);
         _runner.Sender.Add(call);
         return call.Task;

@@ -186,6 +186,25 @@ public sealed partial class ObjectUpgradeTests
     }
 
     [Fact]
+    public void A_command_that_an_old_replica_skips_with_a_snapshot_is_not_reported_as_unknown()
+    {
+        int leader = _world.Cluster.Nodes.ToList().IndexOf(_world.Cluster.Leader!);
+        (ReplicatedObject<Bank1> old, ReplicatedObject<Bank2> canary) = (Open<Bank1, Bank1Json>((leader + 1) % 3), Open<Bank2, Bank2Json>(leader));
+        List<WriteOutcome> lost = [];
+        for (int i = 0; i < 20; i++)
+        {
+            _ = canary.ExecuteAsync(new Pay($"fixed{i}", "a", 0)).AsTask();
+            Task call = old.ExecuteAsync<int>(new Pay($"{i}", "a", 1)).AsTask();
+            _world.Cluster.RunUntil(() => call.IsCompleted);
+            if (call.Exception?.InnerException is RaftKvException failure)
+                lost.Add(failure.Outcome);
+
+            Assert.True(_world.Run(old.QueryAsync(bank => bank.Notes.Contains($"{i}"))));
+        }
+        Assert.Equal([WriteOutcome.Applied], lost.Distinct());
+    }
+
+    [Fact]
     public void A_rolled_back_replica_gets_a_snapshot_and_holds_back_the_commands_that_it_cannot_read()
     {
         ReplicatedObject<Shop2> newer = Open<Shop2, Json2>(1);

@@ -104,17 +104,24 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
     }
 
     /// <summary>Takes back calls whose results are not final yet. They expire as before, and a replica that is rebuilt runs them again.</summary>
-    public void PutBack(long id, List<ObjectCall<TState>> calls)
+    public void PutBack(long id, ReadOnlyMemory<byte> key, List<ObjectCall<TState>> calls)
     {
         RaftKvException? refusal;
         lock (_lock)
         {
-            _sent[id] = new Sent(id, calls) { WrittenAt = host.Node.Time.GetTimestamp() };
+            _sent[id] = new Sent(id, calls) { Key = key, WrittenAt = host.Node.Time.GetTimestamp() };
             calls.ForEach(call => Count(call, 1));
             refusal = _refusal;
         }
         if (refusal is not null)
             Fail(id, Copy(refusal, WriteOutcome.Unknown));
+    }
+
+    /// <summary>The entries whose calls wait, each with the key under which it was sent last.</summary>
+    public (long Id, ReadOnlyMemory<byte> Key)[] ListSent()
+    {
+        lock (_lock)
+            return [.. _sent.Values.Where(static sent => !sent.Key.IsEmpty).Select(static sent => (sent.Id, sent.Key))];
     }
 
     /// <summary>Ends the calls that have waited for too long. A write under way has a deadline of its own.</summary>
@@ -209,6 +216,8 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
             if (Admit(sent, view) is not { } entry)
                 return;
             byte[] key = keys.Entry(host.Signal.Revision, roster.IsMixed(view) ? sent.Id | ObjectKeys.Contested : sent.Id);
+            lock (_lock)
+                sent.Key = key;
             ReadOnlyMemory<byte> value = entry.Write(key, !host.KeepsOldValues);
             Compare isNew = Compare.Version(KeyRange.Single(key)).Equal(0);
             Transaction guarded = value.Length > host.PayloadBytesMax - GuardBytesMax
@@ -308,6 +317,8 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
         public long Id => id;
 
         public List<ObjectCall<TState>> Calls => calls;
+
+        public ReadOnlyMemory<byte> Key { get; set; }
 
         /// <summary>When the store said that it has them.</summary>
         public long? WrittenAt { get; set; }

@@ -20,6 +20,9 @@ internal abstract class ObjectCall<TState>
     /// <summary>For a query that has run, the state that it saw: how often the replica had been loaded, and its revision.</summary>
     public (long Loads, long Revision)? RanOn { get; set; }
 
+    /// <summary>Whether its caller expects a value from <c>Apply</c>.</summary>
+    public bool HasResult { get; init; }
+
     /// <summary>When it began to wait.</summary>
     public long Since { get; set; }
 

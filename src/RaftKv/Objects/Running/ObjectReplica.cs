@@ -293,6 +293,7 @@ internal sealed class ObjectReplica<TState>
         _held.Clear();
         _outcomes.Reset(changes);
         Snapshots.NoteLoaded(changes.Header);
+        _deferred.AddRange(CoveredCalls.Take(_host, _keys, Sender, changes));
     }
 
     private void RequireVersion(int version)
@@ -328,7 +329,7 @@ internal sealed class ObjectReplica<TState>
         }
         else if (finish is not null)
         {
-            _deferred.Add(() => Sender.PutBack(id, calls!));
+            _deferred.Add(() => Sender.PutBack(id, pair.Key, calls!));
             if (!_stall.IsActive)
                 _held.Enqueue((pair.ModRevision, id, finish));
         }
@@ -350,7 +351,7 @@ internal sealed class ObjectReplica<TState>
         CommandPosition position = new(entry.Source!.ModRevision, index);
         if (_outcomes.Skips(position))
         {
-            call?.Failure ??= new RaftKvException($"The command at {position} threw on another replica, or was skipped.", WriteOutcome.NotApplied);
+            call?.Failure ??= CoveredCalls.Overruled(position);
             return;
         }
         _running = (entry, index);

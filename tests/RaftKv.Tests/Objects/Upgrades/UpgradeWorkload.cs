@@ -204,6 +204,11 @@ internal sealed partial class UpgradeWorkload : Workload
             _acknowledged.Add(id);
             Count(command is Flag ? "new commands" : "commands");
         }
+        catch (RaftKvException lost) when (lost.Outcome == WriteOutcome.Applied && trust.IsGiven)
+        {
+            _acknowledged.Add(id);
+            Count("results lost");
+        }
         catch (Exception failure) when (failure is ArgumentOutOfRangeException or RaftKvException { Outcome: WriteOutcome.NotApplied })
         {
             if (trust.IsGiven)

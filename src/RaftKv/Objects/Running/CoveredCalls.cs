@@ -1,0 +1,39 @@
+namespace RaftKv.Objects;
+
+/// <summary>Ends the calls whose entries a replica will never apply, because it has loaded a snapshot that includes them.</summary>
+internal static class CoveredCalls
+{
+    /// <summary>The error for a command that is recorded as failed, although it did not throw here.</summary>
+    public static RaftKvException Overruled(CommandPosition position) => new(
+        $"The command at {position} has no effect, because it threw on another replica or an operator skipped it. If this build fixes the command, "
+        + "send it again when all replicas run this build.",
+        WriteOutcome.NotApplied);
+
+    /// <param name="host">The store.</param>
+    /// <param name="keys">The object's keys.</param>
+    /// <param name="sender">Has the calls.</param>
+    /// <param name="loaded">What the replica has loaded.</param>
+    /// <returns>What ends each call, for when the state is unlocked.</returns>
+    public static IEnumerable<Action> Take<TState>(ObjectHost host, ObjectKeys keys, CommandSender<TState> sender, ObjectChanges loaded)
+    {
+        // Only the settled revision proves that a command without a record has succeeded. The other calls expire as unknown.
+        long last = Math.Min(loaded.Header?.Revision ?? 0, loaded.Settled);
+        foreach ((long id, ReadOnlyMemory<byte> key) in last > 0 ? sender.ListSent() : [])
+        {
+            // Records are deleted after their entries, so an entry that still exists had all its records when they were loaded.
+            if (host.Reader.Get(key.Span) is not { } entry || entry.ModRevision > last)
+                continue;
+            foreach ((int index, ObjectCall<TState> call) in (sender.Take(id) ?? []).Index())
+            {
+                CommandPosition position = new(entry.ModRevision, index);
+                bool hasFailed = loaded.Failures.Contains(position);
+                yield return () => call.End(hasFailed ? call.Failure ?? Overruled(position) : call.HasResult ? ResultLost(keys.Name) : null);
+            }
+        }
+    }
+
+    private static RaftKvException ResultLost(string name) => new(
+        $"The command was applied, but its result is lost, because this replica of '{name}' continued from another replica's snapshot. "
+        + "Do not send the command again.",
+        WriteOutcome.Applied);
+}
