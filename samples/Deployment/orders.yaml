@@ -56,7 +56,7 @@ spec:
           env:
             - { name: PublicPort, value: "8080" }
             - { name: Port, value: "5000" }
-            # .NET's images set this. The port would be opened a second time.
+            # Clear the value that .NET's images set. Otherwise port 8080 is opened twice.
             - { name: ASPNETCORE_HTTP_PORTS, value: "" }
             - { name: RaftKv__Peers, value: "orders-peers:7001" }
             # Set this to "false" once the cluster exists, so that replicas which cannot see it never bootstrap an empty one.
