@@ -34,7 +34,10 @@ internal sealed class OutcomeWorkload(KeyValueWorkload workload)
         if (kind == "overload")
         {
             node.OverloadedUntilMicros = workload.Now + random.Next(OverloadMicrosMax);
-            return Task.CompletedTask;
+            if (!workload.Layers.HasFlag(Layers.TightBudget))
+                return Task.CompletedTask;
+            // Only with the short timeout can a write stay overloaded until its deadline. Remote clients move from member to member.
+            (workload.After(node).OverloadedUntilMicros, kind) = (node.OverloadedUntilMicros, "put");
         }
         if (kind == "compact")
             return CompactNewestAsync(client, node, number);
