@@ -91,7 +91,7 @@ public sealed class EmbeddedToolTests
 
         await store.Alarms.RaiseAsync(AlarmKind.NoSpace, null, Cancel);
         JsonNode watched = JsonNode.Parse(await cluster.SucceedAsync("top", "--once", "-o", "json"))!["members"]![0]!;
-        Assert.Equal(("leader", "The alarm NoSpace is on."), ((string?)watched["role"], (string?)watched["errors"]));
+        Assert.Equal(("leader", "The alarm NoSpace is active."), ((string?)watched["role"], (string?)watched["errors"]));
         Assert.Equal("""{"ended":["NoSpace"]}""", await cluster.SucceedAsync("disarm", "-o", "json"));
         Assert.Empty(store.Alarms.Current);
     }
