@@ -242,8 +242,8 @@ internal sealed class ObjectSnapshots<TState>(
 
     private void Blame(Checkpoint own, SnapshotHeader header, StateDifference difference)
     {
-        // Before its declaration this replica has answered nothing, and an older build may have reset the properties that it counts in.
-        if (!(roster.Current.Own?.StoredAt < header.StoredAt))
+        // Until it is declared as running, this replica answers nothing, and an older build may reset the properties that it counts in.
+        if (roster.Current.Own is not { StalledAt: 0 } declared || declared.StoredAt > header.StoredAt)
             return;
         if (own.IsOfOwnBuild)
         {

@@ -20,7 +20,12 @@ internal sealed class ObjectUpgrades<TState>(
     private bool? _isRehearsed;
 
     /// <summary>Whether the first attempts to declare the replica and to migrate have ended. Commands and queries wait for them.</summary>
-    public bool HasJoined { get; private set; }
+    /// <remarks>They wait again after a stall, until the declaration keeps older builds from storing snapshots.</remarks>
+    public bool HasJoined
+    {
+        get => field && (roster.Current.Own is not { StalledAt: > 0 } || host.Proposer.RefusesPuts);
+        private set;
+    }
 
     public bool HasWork { get; private set; } = true;
 
@@ -49,7 +54,8 @@ internal sealed class ObjectUpgrades<TState>(
         if (mayMigrate && _migrating.IsReady)
             _migrating.Start(MigrateAsync);
         Declare();
-        HasJoined |= hasTriedToDeclare && (!mayMigrate || hasTriedToMigrate);
+        if (hasTriedToDeclare && (!mayMigrate || hasTriedToMigrate))
+            HasJoined = true;
         HasWork = !HasJoined || !isDeclared || isMigrationDue || roster.IsInDoubt;
     }
 
