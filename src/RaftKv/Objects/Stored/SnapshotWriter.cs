@@ -43,7 +43,7 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
         bool isStored = false;
         try
         {
-            await WriteChunksAsync(header.Revision, state).InPlace();
+            await WriteChunksAsync(checkpoint, state).InPlace();
             isStored = await TryCommitAsync(checkpoint, header, approve).InPlace();
         }
         finally
@@ -93,24 +93,26 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
             await host.TransactAsync(Transaction.When(hasSnapshot).Then(Operation.Delete(keys.FailuresOf(0, revision)))).InPlace();
     }
 
-    private async Task WriteChunksAsync(long revision, StateBytes state)
+    // The checkpoint must be in the store as this replica saw it: not deleted with its object, and not moved by a write that this member alone has
+    // missed. Its revision could otherwise be that of another snapshot.
+    private static Compare IsSeenRight(KeyValue checkpoint) => Compare.ModRevision(KeyRange.Single(checkpoint.Key)).Equal(checkpoint.ModRevision);
+
+    private async Task WriteChunksAsync(KeyValue checkpoint, StateBytes state)
     {
         byte[] buffer = new byte[Math.Clamp(state.Length, 1, Math.Min(ChunkBytesMax, host.PayloadBytesMax))];
         using Stream input = state.Open();
         for (int index = 0; index == 0 || (long)index * buffer.Length < state.Length; index++)
         {
             int length = input.ReadAtLeast(buffer, buffer.Length, throwOnEndOfStream: false);
-            byte[] key = keys.Chunk(revision, index);
+            byte[] key = keys.Chunk(checkpoint.ModRevision, index);
             ReadOnlyMemory<byte> chunk = ObjectValue.Write(key, !host.KeepsOldValues, writer => writer.Bytes(buffer.AsSpan(0, length)));
-            await host.Proposer.RunAsync(PutCommand.Of(key, chunk, null), default).InPlace();
+            await host.TransactAsync(Transaction.When(IsSeenRight(checkpoint)).Then(Operation.Put(key, chunk))).InPlace();
         }
     }
 
-    // The commit takes effect only if nothing that was approved has changed. The checkpoint must be in the store as this replica saw it: not
-    // deleted with its object, and not moved by a write that this member alone has missed.
+    // The commit takes effect only if nothing that was approved has changed.
     private async Task<bool> TryCommitAsync(KeyValue checkpoint, SnapshotHeader header, Action<SnapshotHeader?> approve)
     {
-        Compare isSeenRight = Compare.ModRevision(KeyRange.Single(checkpoint.Key)).Equal(header.Revision);
         byte[] firstChunk = keys.Chunk(header.Revision, 0);
         for (int attempt = 0; attempt < CommitAttemptsMax; attempt++)
         {
@@ -124,7 +126,7 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
                 break;
             approve(present);
             Transaction commit = Transaction.When(
-                    isSeenRight, Compare.Version(KeyRange.Single(firstChunk)).Greater(0),
+                    IsSeenRight(checkpoint), Compare.Version(KeyRange.Single(firstChunk)).Greater(0),
                     Compare.ModRevision(keys.HeaderAndDeclarations).Less(seen + 1),
                     Compare.ModRevision(keys.FailuresOf(0, header.Revision)).Less(seen + 1))
                 .Then(UnlessMiscounted(
