@@ -23,12 +23,12 @@ internal sealed class HttpDialer(string clusterId)
     /// <returns>The stream, and the address of this machine that it uses.</returns>
     /// <exception cref="SocketException">The port cannot be reached.</exception>
     /// <exception cref="IOException">No member is behind it.</exception>
-    public async Task<(Stream Stream, IPAddress Local)> DialAsync(EndPoint address, CancellationToken token)
+    public async Task<(Stream Stream, IPAddress Local)> DialAsync(EndPoint address, Action? accepted, CancellationToken token)
     {
         Way? known = _known.GetValueOrDefault(address);
         foreach (Way way in Ways.OrderBy(way => way != known))
         {
-            if (await TryAsync(address, way, token).ConfigureAwait(false) is not { } opened)
+            if (await TryAsync(address, way, accepted, token).ConfigureAwait(false) is not { } opened)
                 continue;
             if (_known.Count >= AddressesMax)
                 _known.Clear();
@@ -39,7 +39,7 @@ internal sealed class HttpDialer(string clusterId)
     }
 
     // Null when the port does not speak this way. Each stream has a socket of its own, so that a dead one is never used again.
-    private async Task<(Stream, IPAddress)?> TryAsync(EndPoint address, Way way, CancellationToken token)
+    private async Task<(Stream, IPAddress)?> TryAsync(EndPoint address, Way way, Action? accepted, CancellationToken token)
     {
         Socket socket = new(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
         HttpMessageInvoker client = ClientOver(socket);
@@ -48,6 +48,7 @@ internal sealed class HttpDialer(string clusterId)
         try
         {
             await socket.ConnectAsync(address, token).ConfigureAwait(false);
+            accepted?.Invoke();
             IPAddress local = ((IPEndPoint)socket.LocalEndPoint!).Address;
             using HttpRequestMessage request = Request(address, way);
             response = await client.SendAsync(request, token).ConfigureAwait(false);

@@ -53,9 +53,14 @@ internal sealed class HttpCluster(HttpProtocols protocols = HttpProtocols.Http1A
 
     public async Task StartFoundersAsync(int count)
     {
-        string members = string.Join(',', Enumerable.Range(1, count).Select(id => $"{id}={Addresses[id - 1]}"));
         foreach (int member in Enumerable.Range(1, count))
-            await StartAsync(member, options => (options.NodeId, options.Members) = (member, members));
+            await StartFounderAsync(member, count);
+    }
+
+    public Task StartFounderAsync(int member, int count)
+    {
+        string members = string.Join(',', Enumerable.Range(1, count).Select(id => $"{id}={Addresses[id - 1]}"));
+        return StartAsync(member, options => (options.NodeId, options.Members) = (member, members));
     }
 
     public async Task StartAsync(int member, Action<RaftKvOptions> configure)
@@ -86,11 +91,11 @@ internal sealed class HttpCluster(HttpProtocols protocols = HttpProtocols.Http1A
         await this[member].StartAsync();
     }
 
-    public async Task StopAsync(int member)
+    public async Task StopAsync(int member, CancellationToken timeout = default)
     {
         _running.Remove(member, out WebApplication? application);
         if (application!.Lifetime.ApplicationStarted.IsCancellationRequested)
-            await application.StopAsync();
+            await application.StopAsync(timeout);
         await application.DisposeAsync();
     }
 

@@ -1,6 +1,10 @@
 using System.Net;
+using System.Net.Sockets;
 using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -46,7 +50,8 @@ public sealed class HttpPortTests
             Configure = (member, builder) =>
             {
                 WaitForEver(builder);
-                builder.Services.AddHostedService(provider => new LastWrite(provider.GetRequiredService<IKeyValueStore>(), () => member == leader));
+                builder.Services.AddHostedService(
+                    provider => new LastWrite(provider.GetRequiredService<IKeyValueStore>(), () => Task.FromResult(member == leader)));
             },
             Map = application => application.MapGet("/", async (IKeyValueStore store, IHostApplicationLifetime lifetime) =>
             {
@@ -58,9 +63,7 @@ public sealed class HttpPortTests
         await cluster.StartFoundersAsync(3);
         await cluster.UntilThreeVoteAsync();
         leader = (int)(await cluster[1].WaitForLeaderAsync(Token)).Value;
-        using HttpClient client = new();
-        client.DefaultRequestVersion = protocols == HttpProtocols.Http2 ? HttpVersion.Version20 : HttpVersion.Version11;
-        client.DefaultVersionPolicy = HttpVersionPolicy.RequestVersionExact;
+        using HttpClient client = ClientFor(protocols);
         Task<string> answer = client.GetStringAsync(new Uri($"http://{cluster.Addresses[leader - 1]}/"), Token);
         await arrived.Task.WaitAsync(Until.Patience, Token);
         KeyValueStore stopped = cluster[leader];
@@ -71,6 +74,113 @@ public sealed class HttpPortTests
         Assert.NotEqual(Role.Leader, stopped.Status.Role);
         Assert.NotNull(await cluster[(leader % 3) + 1].GetAsync("request", cancellationToken: Token));
         Assert.NotNull(await cluster[(leader % 3) + 1].GetAsync("service", cancellationToken: Token));
+    }
+
+    [Theory]
+    [InlineData(HttpProtocols.Http1)]
+    [InlineData(HttpProtocols.Http2)]
+    public async Task A_draining_replica_refuses_new_requests_and_is_reached_by_a_later_leader(HttpProtocols protocols)
+    {
+        TaskCompletionSource arrived = new(), closing = new(), released = new(), serviceStops = new(), serviceReleased = new();
+        await using HttpCluster cluster = new(protocols)
+        {
+            Configure = (member, builder) =>
+            {
+                WaitForEver(builder);
+                if (member == 3)
+                    builder.Services.AddHostedService(provider => new LastWrite(provider.GetRequiredService<IKeyValueStore>(), PauseAsync));
+            },
+            Map = application =>
+            {
+                application.MapGet("/new", static () => "served");
+                application.MapGet("/open", async (HttpContext context, IKeyValueStore store) =>
+                {
+                    context.Features.GetRequiredFeature<IConnectionLifetimeNotificationFeature>().ConnectionClosedRequested
+                        .Register(closing.SetResult);
+                    arrived.SetResult();
+                    await released.Task;
+                    await store.PutAsync("request", "v");
+                });
+            },
+        };
+        await cluster.StartFoundersAsync(3);
+        await cluster.UntilThreeVoteAsync();
+        using HttpClient client = ClientFor(protocols);
+        Task<string> open = client.GetStringAsync(new Uri($"http://{cluster.Addresses[2]}/open"), Token);
+        await arrived.Task.WaitAsync(Until.Patience, Token);
+        KeyValueStore draining = cluster[3];
+
+        Task stopping = cluster.StopAsync(3);
+        try
+        {
+            await closing.Task.WaitAsync(Until.Patience, Token);
+            await Assert.ThrowsAsync<HttpRequestException>(() => client.GetAsync(new Uri($"http://{cluster.Addresses[2]}/new"), Token));
+            await RestartAsLeaderAsync(1);
+            released.SetResult();
+            await open;
+            await serviceStops.Task.WaitAsync(Until.Patience, Token);
+            await RestartAsLeaderAsync(2);
+        }
+        finally
+        {
+            released.TrySetResult();
+            serviceReleased.SetResult();
+        }
+
+        await stopping.WaitAsync(Until.Patience, Token);
+        Assert.NotNull(await cluster[1].GetAsync("request", cancellationToken: Token));
+        Assert.NotNull(await cluster[1].GetAsync("service", cancellationToken: Token));
+        using TcpClient late = new();
+        await Assert.ThrowsAsync<SocketException>(() => late.ConnectAsync(cluster.Addresses[2], Token).AsTask());
+
+        async Task<bool> PauseAsync()
+        {
+            serviceStops.SetResult();
+            await serviceReleased.Task;
+            return true;
+        }
+
+        // After a restart, the member has no connection to the draining replica.
+        async Task RestartAsLeaderAsync(int member)
+        {
+            await cluster.StopAsync(member);
+            await cluster.StartFounderAsync(member, 3);
+            await cluster[member].Members.MoveLeaderAsync(new NodeId(member), cancellationToken: Token);
+            await Until.True(() => draining.Leader == cluster[member].Status.NodeId, "the draining replica follows the new leader");
+        }
+    }
+
+    [Fact]
+    public async Task A_draining_replica_closes_idle_connections_and_aborts_requests_at_the_shutdown_timeout()
+    {
+        TaskCompletionSource arrived = new();
+        await using HttpCluster cluster = new()
+        {
+            Configure = static (_, builder) => WaitForEver(builder),
+            Map = application => application.MapGet("/open", (HttpContext context) =>
+            {
+                arrived.SetResult();
+                return Task.Delay(Timeout.Infinite, context.RequestAborted);
+            }),
+        };
+        await cluster.StartFoundersAsync(1);
+        using HttpClient client = new();
+        Task<string> open = client.GetStringAsync(new Uri($"http://{cluster.Addresses[0]}/open"), Token);
+        await arrived.Task.WaitAsync(Until.Patience, Token);
+        using TcpClient idle = new();
+        await idle.ConnectAsync(cluster.Addresses[0], Token);
+        await idle.GetStream().WriteAsync("GET / HTTP/1.1\r\nHost: shop\r\n\r\n"u8.ToArray(), Token);
+        using StreamReader response = new(idle.GetStream());
+        Assert.Equal("HTTP/1.1 404 Not Found", await response.ReadLineAsync(Token));
+        using CancellationTokenSource timeout = new();
+
+        Task stopping = cluster.StopAsync(1, timeout.Token);
+
+        await response.ReadToEndAsync(Token).WaitAsync(Until.Patience, Token);
+        Assert.False(open.IsCompleted);
+        await timeout.CancelAsync();
+        await Assert.ThrowsAsync<HttpRequestException>(() => open);
+        await stopping.WaitAsync(Until.Patience, Token);
     }
 
     [Fact]
@@ -113,6 +223,25 @@ public sealed class HttpPortTests
 
         await Until.True(
             () => cluster[4].Members.List().Any(member => member.NodeId == cluster[4].Status.NodeId && member.Kind == MemberKind.Voter), "it votes");
+    }
+
+    [Fact]
+    public async Task Empty_members_do_not_bootstrap_beside_a_survivor_that_is_paused()
+    {
+        await using HttpCluster cluster = new();
+        // A socket that only listens behaves like a paused process.
+        using TcpListener paused = new(cluster.Addresses[0]);
+        paused.Start();
+
+        await cluster.StartFounderAsync(2, 3);
+        await cluster.StartFounderAsync(3, 3);
+
+        KeyValueStore[] empty = [cluster[2], cluster[3]];
+        await Until.True(
+            () => empty.All(static store => store.Leader is not null
+                || store.Status.NotReadyReason?.Contains("one may exist at member 1", StringComparison.Ordinal) == true),
+            "both wait for member 1");
+        Assert.All(empty, static store => Assert.Null(store.Leader));
     }
 
     [Fact]
@@ -167,16 +296,25 @@ public sealed class HttpPortTests
         Assert.StartsWith("UseHttpPort requires a web application", refused.Message, StringComparison.Ordinal);
     }
 
+    private static HttpClient ClientFor(HttpProtocols protocols) => new()
+    {
+        DefaultRequestVersion = protocols == HttpProtocols.Http2 ? HttpVersion.Version20 : HttpVersion.Version11,
+        DefaultVersionPolicy = HttpVersionPolicy.RequestVersionExact,
+    };
+
     // A stop that the members' connections hold up then never ends.
     private static void WaitForEver(WebApplicationBuilder builder) => builder.Services
         .Configure<HostOptions>(static host => host.ShutdownTimeout = Timeout.InfiniteTimeSpan)
         .Configure<RaftKvOptions>(static options => options.StopTimeout = new RaftKvOptions().StopTimeout);
 
-    private sealed class LastWrite(IKeyValueStore store, Func<bool> writes) : IHostedService
+    private sealed class LastWrite(IKeyValueStore store, Func<Task<bool>> writes) : IHostedService
     {
         public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-        public Task StopAsync(CancellationToken cancellationToken) =>
-            writes() ? store.PutAsync("service", "v", cancellationToken: cancellationToken).AsTask() : Task.CompletedTask;
+        public async Task StopAsync(CancellationToken cancellationToken)
+        {
+            if (await writes())
+                await store.PutAsync("service", "v", cancellationToken: cancellationToken);
+        }
     }
 }

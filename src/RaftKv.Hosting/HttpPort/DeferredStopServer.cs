@@ -7,15 +7,29 @@ using Microsoft.Extensions.Options;
 
 namespace RaftKv.Hosting.HttpPort;
 
-/// <summary>Kestrel, whose stop the application waits for only until its own requests have ended.</summary>
+/// <summary>Kestrel, which drains the application's requests at the usual time but keeps listening until the stores have closed.</summary>
 /// <remarks>
-/// Kestrel is the first service to stop, and waits for all connections. The store is the last, and needs the members' connections until then: for
-/// the requests and services that still use it. So Kestrel listens until votes and leadership have moved, because new voters must connect, and
-/// it ends its stop beside the other services, when the store has closed those connections.
+/// Kestrel is the first service to stop. The store is the last, and the requests and services that still use it need a leader. Any member may
+/// become the leader meanwhile, and must then be able to connect.
 /// </remarks>
-internal sealed class DeferredStopServer(IServer kestrel, PeerEndpoint endpoint, IOptions<HostOptions> host) : IServer
+internal sealed class DeferredStopServer : IServer
 {
-    public IFeatureCollection Features => kestrel.Features;
+    private readonly IServer _kestrel;
+    private readonly PeerEndpoint _endpoint;
+    private readonly TimeSpan _shutdownTimeout;
+
+    // The host disposes of its own timer when its stop ends. Kestrel may still be sending the last responses then.
+    private CancellationTokenSource? _deadline;
+
+    private DeferredStopServer(IServer kestrel, IServiceProvider services)
+    {
+        (_kestrel, _endpoint) = (kestrel, services.GetRequiredService<PeerEndpoint>());
+        _shutdownTimeout = services.GetRequiredService<IOptions<HostOptions>>().Value.ShutdownTimeout;
+        // Callbacks run newest first. The stores register theirs later, so they close before this one runs.
+        services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopped.Register(() => _ = CloseAsync());
+    }
+
+    public IFeatureCollection Features => _kestrel.Features;
 
     /// <summary>Puts this around the application's server, if that is Kestrel.</summary>
     public static void Decorate(IServiceCollection services)
@@ -26,28 +40,30 @@ internal sealed class DeferredStopServer(IServer kestrel, PeerEndpoint endpoint,
         object key = typeof(DeferredStopServer);
         services.Add(ServiceDescriptor.KeyedSingleton(typeof(IServer), key, type));
         services[services.IndexOf(server)] = ServiceDescriptor.Singleton<IServer>(
-            provider => new DeferredStopServer(
-                provider.GetRequiredKeyedService<IServer>(key), provider.GetRequiredService<PeerEndpoint>(),
-                provider.GetRequiredService<IOptions<HostOptions>>()));
+            provider => new DeferredStopServer(provider.GetRequiredKeyedService<IServer>(key), provider));
     }
 
     public async Task StartAsync<TContext>(IHttpApplication<TContext> application, CancellationToken cancellationToken)
         where TContext : notnull
     {
-        await kestrel.StartAsync(application, cancellationToken).ConfigureAwait(false);
-        endpoint.NoteListening();
+        await _kestrel.StartAsync(application, cancellationToken).ConfigureAwait(false);
+        _endpoint.NoteListening();
     }
 
     public async Task StopAsync(CancellationToken cancellationToken)
     {
-        if (!endpoint.HasMembers)
+        if (_endpoint.HasMembers)
         {
-            await kestrel.StopAsync(cancellationToken).ConfigureAwait(false);
-            return;
+            _deadline ??= new CancellationTokenSource(_shutdownTimeout);
+            await _endpoint.HandOverAsync(_shutdownTimeout).WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            Task drained = _endpoint.DrainAsync();
+            await drained.WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (drained.IsCompleted)
+                return;
         }
 
-        await endpoint.HandOverAsync(host.Value.ShutdownTimeout).WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await Task.WhenAny(StopInTimeAsync(cancellationToken), endpoint.DrainAsync()).Unwrap().ConfigureAwait(false);
+        // After the host's timeout, this aborts the remaining requests.
+        await _kestrel.StopAsync(cancellationToken).ConfigureAwait(false);
     }
 
     // The services dispose of Kestrel, which waits for the end of its stop.
@@ -55,11 +71,10 @@ internal sealed class DeferredStopServer(IServer kestrel, PeerEndpoint endpoint,
     {
     }
 
-    // The host gives its own timer up when its stop has ended, and this one goes on beyond that.
-    private async Task StopInTimeAsync(CancellationToken cancellationToken)
+    private async Task CloseAsync()
     {
-        using CancellationTokenSource patience = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        patience.CancelAfter(host.Value.ShutdownTimeout);
-        await kestrel.StopAsync(patience.Token).ConfigureAwait(false);
+        using CancellationTokenSource? deadline = _deadline;
+        if (deadline is not null)
+            await _kestrel.StopAsync(deadline.Token).ConfigureAwait(false);
     }
 }

@@ -28,12 +28,15 @@ internal sealed class HttpConnections(RaftKvOptions options, Func<CancellationTo
 
     public static IPEndPoint At(IPAddress address, int port) => new(address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address, port);
 
-    public async ValueTask<MemberConnection> DialAsync(EndPoint address, CancellationToken cancellationToken)
+    public ValueTask<MemberConnection> DialAsync(EndPoint address, CancellationToken cancellationToken) =>
+        DialAsync(address, static () => { }, cancellationToken);
+
+    public async ValueTask<MemberConnection> DialAsync(EndPoint address, Action accepted, CancellationToken cancellationToken)
     {
         // Answers come on connections that the others dial, so there is no use in speaking earlier.
         IPEndPoint[] places = await bound(cancellationToken).ConfigureAwait(false);
         _dialer ??= new HttpDialer(ClusterId);
-        (Stream stream, IPAddress local) = await _dialer.DialAsync(address, cancellationToken).ConfigureAwait(false);
+        (Stream stream, IPAddress local) = await _dialer.DialAsync(address, accepted, cancellationToken).ConfigureAwait(false);
         return new MemberConnection(stream) { OwnAddress = places is [] ? null : OwnAddress(places, address, local) };
     }
 

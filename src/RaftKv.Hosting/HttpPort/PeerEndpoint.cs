@@ -17,15 +17,11 @@ internal sealed class PeerEndpoint(IServiceProvider services) : IStartupFilter
     private static readonly TimeSpan StartPatience = TimeSpan.FromSeconds(3);
 
     private readonly TaskCompletionSource _listening = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly TaskCompletionSource _drained = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly RequestDrain _requests = new();
     private readonly Lock _lock = new();
     private volatile HttpConnections[] _members = [];
     private volatile KeyValueStore[] _stores = [];
     private volatile IPEndPoint[] _bound = [];
-
-    // The application's requests under way, and one more until it stops.
-    private int _requests = 1;
-    private int _isDraining;
 
     public bool HasMembers => _members.Length > 0;
 
@@ -52,20 +48,15 @@ internal sealed class PeerEndpoint(IServiceProvider services) : IStartupFilter
             (_members, _stores) = ([.. _members, member], [.. _stores, store]);
     }
 
-    /// <summary>Completes when no other member needs to connect to the stores any more.</summary>
+    /// <summary>Completes when the stores have handed over their votes and leadership.</summary>
     public Task HandOverAsync(TimeSpan gracePeriod) => Task.WhenAll(_stores.Select(store => store.PrepareStopAsync(gracePeriod)));
 
-    /// <summary>Completes when none of the application's own requests is under way.</summary>
-    public Task DrainAsync()
-    {
-        if (Interlocked.Exchange(ref _isDraining, 1) == 0)
-            Leave();
-        return _drained.Task;
-    }
+    /// <inheritdoc cref="RequestDrain.DrainAsync"/>
+    public Task DrainAsync() => _requests.DrainAsync();
 
     public Action<IApplicationBuilder> Configure(Action<IApplicationBuilder> next) => application =>
     {
-        application.Use((context, others) => IsOfMember(context) ? ServeAsync(context) : CountAsync(context, others));
+        application.Use((context, others) => IsOfMember(context) ? ServeAsync(context) : _requests.ServeAsync(context, others));
         next(application);
     };
 
@@ -73,25 +64,6 @@ internal sealed class PeerEndpoint(IServiceProvider services) : IStartupFilter
         && (context.Features.Get<IHttpExtendedConnectFeature>() is { IsExtendedConnect: true, Protocol: HttpTunnel.Protocol }
             || (context.Features.Get<IHttpUpgradeFeature>() is { IsUpgradableRequest: true }
                 && context.Request.Headers.Upgrade == HttpTunnel.Protocol));
-
-    private async Task CountAsync(HttpContext context, RequestDelegate others)
-    {
-        Interlocked.Increment(ref _requests);
-        try
-        {
-            await others(context).ConfigureAwait(false);
-        }
-        finally
-        {
-            Leave();
-        }
-    }
-
-    private void Leave()
-    {
-        if (Interlocked.Decrement(ref _requests) == 0)
-            _drained.TrySetResult();
-    }
 
     private async Task ServeAsync(HttpContext context)
     {

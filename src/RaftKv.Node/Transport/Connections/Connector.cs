@@ -72,12 +72,13 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
     private (Connection? Connection, Refusal? Refusal) Attempt(EndPoint address, Greeting greeting, CancellationToken token)
     {
         Connection? connection = null;
+        bool isAccepted = false;
         using CancellationTokenSource patience = new(options.HandshakeTimeout, options.Clock);
         try
         {
             using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(patience.Token, token);
-            (connection, EndPoint dialed) = Dial(address, either.Token);
-            NoteResponseDue(greeting, true);
+            (connection, EndPoint dialed) = Dial(address, NoteAccepted, either.Token);
+            NoteAccepted();
             using CancellationTokenRegistration end = either.Token.UnsafeRegister(static late => ((Connection)late!).Close(Silent), connection);
             Refusal? refused = Secure(connection, dialed, greeting)
                 ?? _secret.Connect(connection, greeting.Purpose, greeting.UsesPreviousSecret)
@@ -104,12 +105,14 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
             connection?.Dispose();
             token.ThrowIfCancellationRequested();
             string reason = connection?.CloseReason ?? (e is OperationCanceledException ? Silent : e.GetBaseException().Message);
-            bool isLate = connection is not null && patience.IsCancellationRequested;
+            bool isLate = isAccepted && patience.IsCancellationRequested;
             return (null, new Refusal(reason, isLate ? RefusalCode.NoResponse : RefusalCode.Other)
             {
                 IsPortClosed = e.GetBaseException() is SocketException { SocketErrorCode: SocketError.ConnectionRefused },
             });
         }
+
+        void NoteAccepted() => NoteResponseDue(greeting, isAccepted = true);
     }
 
     private void NoteResponseDue(Greeting greeting, bool isDue)
@@ -118,10 +121,10 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
             options.Register?.SetResponseDue(greeting.Peer, isDue);
     }
 
-    private (Connection Connection, EndPoint Dialed) Dial(EndPoint address, CancellationToken token)
+    private (Connection Connection, EndPoint Dialed) Dial(EndPoint address, Action accepted, CancellationToken token)
     {
         if (options.Connections is { } provider)
-            return (ProvidedConnections.Dial(provider, address, token), address);
+            return (ProvidedConnections.Dial(provider, address, accepted, token), address);
         EndPoint[] addresses = [address, .. options.AlternativeAddresses?.Invoke(address) ?? []];
         (Socket socket, EndPoint dialed) = _dialer.Dial([.. addresses.Distinct()], token);
         return (Connection.Over(socket, options.Port), dialed);

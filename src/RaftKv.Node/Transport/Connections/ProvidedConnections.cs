@@ -7,8 +7,8 @@ internal static class ProvidedConnections
 {
     /// <exception cref="OperationCanceledException">It was given up.</exception>
     /// <exception cref="IOException">The provider failed.</exception>
-    public static Connection Dial(IConnectionProvider provider, EndPoint address, CancellationToken token) =>
-        Wait(() => provider.DialAsync(address, token), address, token);
+    public static Connection Dial(IConnectionProvider provider, EndPoint address, Action accepted, CancellationToken token) =>
+        Wait(() => provider.DialAsync(address, accepted, token), address, token);
 
     /// <inheritdoc cref="Dial"/>
     public static Connection Accept(IConnectionProvider provider, CancellationToken token) => Wait(() => provider.AcceptAsync(token), null, token);

@@ -23,6 +23,19 @@ public interface IConnectionProvider
     /// </remarks>
     ValueTask<MemberConnection> DialAsync(EndPoint address, CancellationToken cancellationToken);
 
+    /// <summary>
+    /// Opens a stream like <see cref="DialAsync(EndPoint, CancellationToken)"/>. Implement this overload too if opening a stream needs a response
+    /// from the other process, as an HTTP upgrade does.
+    /// </summary>
+    /// <param name="address">A member's address from the options or the cluster.</param>
+    /// <param name="accepted">
+    /// Call this when the other machine has accepted the connection. Empty members can then tell a paused member from an absent one, and wait for
+    /// it before they bootstrap a cluster.
+    /// </param>
+    /// <param name="cancellationToken">Cancels the attempt.</param>
+    ValueTask<MemberConnection> DialAsync(EndPoint address, Action accepted, CancellationToken cancellationToken) =>
+        DialAsync(address, cancellationToken);
+
     /// <summary>Waits for the next stream that another member has dialed. Called again as soon as it returns.</summary>
     /// <param name="cancellationToken">Cancelled when the member stops.</param>
     ValueTask<MemberConnection> AcceptAsync(CancellationToken cancellationToken);

@@ -1,0 +1,68 @@
+using System.Runtime.CompilerServices;
+using Microsoft.AspNetCore.Connections.Features;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
+
+namespace RaftKv.Hosting.HttpPort;
+
+/// <summary>Drains the application's own requests as Kestrel's stop would, while the port stays open for members.</summary>
+internal sealed class RequestDrain
+{
+    // REFUSED_STREAM tells an HTTP/2 client that the request was not processed and is safe to retry (RFC 9113, section 8.7).
+    private const int RefusedStream = 7;
+
+    private readonly TaskCompletionSource _drained = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    // The connections that have carried a request of the application. The table is weak, so closed connections drop out.
+    private readonly ConditionalWeakTable<IConnectionLifetimeNotificationFeature, object?> _connections = [];
+
+    // The requests in flight, and one more until the drain begins.
+    private int _requests = 1;
+    private bool _isDraining;
+
+    /// <summary>Refuses new requests, and closes connections as they become idle. Completes when no request is in flight.</summary>
+    public Task DrainAsync()
+    {
+        if (Interlocked.Exchange(ref _isDraining, true))
+            return _drained.Task;
+        foreach ((IConnectionLifetimeNotificationFeature connection, _) in _connections)
+            connection.RequestClose();
+        Leave();
+        return _drained.Task;
+    }
+
+    public async Task ServeAsync(HttpContext context, RequestDelegate application)
+    {
+        IConnectionLifetimeNotificationFeature? connection = context.Features.Get<IConnectionLifetimeNotificationFeature>();
+        if (connection is not null)
+            _connections.GetOrAdd(connection, value: null);
+        Interlocked.Increment(ref _requests);
+        try
+        {
+            if (Volatile.Read(ref _isDraining))
+                Refuse(context, connection);
+            else
+                await application(context).ConfigureAwait(false);
+        }
+        finally
+        {
+            Leave();
+        }
+    }
+
+    // No response, as from a closed port: proxies try another replica after a connection error, but usually pass a status code on.
+    private static void Refuse(HttpContext context, IConnectionLifetimeNotificationFeature? connection)
+    {
+        if (HttpProtocol.IsHttp2(context.Request.Protocol) && context.Features.Get<IHttpResetFeature>() is { } stream)
+            stream.Reset(RefusedStream);
+        else
+            context.Abort();
+        connection?.RequestClose();
+    }
+
+    private void Leave()
+    {
+        if (Interlocked.Decrement(ref _requests) == 0)
+            _drained.TrySetResult();
+    }
+}
