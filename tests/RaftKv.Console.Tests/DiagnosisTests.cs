@@ -88,6 +88,17 @@ public sealed class DiagnosisTests
     }
 
     [Fact]
+    public void A_duplicate_member_is_not_treated_as_a_second_cluster()
+    {
+        const string Report = "two processes claim to be member 3; stop one of them, or give it its own NodeId";
+
+        Finding finding = Assert.Single(Diagnosis.Of(Three(committed: 10, third => third.Conflict = Report), null));
+
+        Assert.Equal((Checks.Quorum, true, Report), (finding.Check, finding.IsCritical, finding.Text));
+        Assert.DoesNotContain("which cluster", finding.NextStep, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void Facts_of_another_release_are_read_with_what_they_lack_and_add()
     {
         ClusterFacts facts = ClusterFacts.Parse(

@@ -115,11 +115,11 @@ public sealed class HttpPortTests
         {
             await closing.Task.WaitAsync(Until.Patience, Token);
             await Assert.ThrowsAsync<HttpRequestException>(() => client.GetAsync(new Uri($"http://{cluster.Addresses[2]}/new"), Token));
-            await RestartAsLeaderAsync(1);
+            await RestartAsLeaderAsync(cluster, 1, draining);
             released.SetResult();
             await open;
             await serviceStops.Task.WaitAsync(Until.Patience, Token);
-            await RestartAsLeaderAsync(2);
+            await RestartAsLeaderAsync(cluster, 2, draining);
         }
         finally
         {
@@ -138,15 +138,6 @@ public sealed class HttpPortTests
             serviceStops.SetResult();
             await serviceReleased.Task;
             return true;
-        }
-
-        // After a restart, the member has no connection to the draining replica.
-        async Task RestartAsLeaderAsync(int member)
-        {
-            await cluster.StopAsync(member);
-            await cluster.StartFounderAsync(member, 3);
-            await cluster[member].Members.MoveLeaderAsync(new NodeId(member), cancellationToken: Token);
-            await Until.True(() => draining.Leader == cluster[member].Status.NodeId, "the draining replica follows the new leader");
         }
     }
 
@@ -294,6 +285,15 @@ public sealed class HttpPortTests
         InvalidOperationException refused = await Assert.ThrowsAsync<InvalidOperationException>(() => host.Host.StartAsync(Token));
 
         Assert.StartsWith("UseHttpPort requires a web application", refused.Message, StringComparison.Ordinal);
+    }
+
+    // After a restart, the member has no connection to the draining replica.
+    private static async Task RestartAsLeaderAsync(HttpCluster cluster, int member, KeyValueStore draining)
+    {
+        await cluster.StopAsync(member);
+        await cluster.StartFounderAsync(member, 3);
+        await cluster[member].Members.MoveLeaderAsync(new NodeId(member), Token);
+        await Until.True(() => draining.Leader == new NodeId(member), "the draining replica follows the new leader");
     }
 
     private static HttpClient ClientFor(HttpProtocols protocols) => new()

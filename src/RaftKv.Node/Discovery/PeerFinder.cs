@@ -344,7 +344,7 @@ internal sealed class PeerFinder
         if (!own.HasCluster && answers.Any(answer => IsForeign(answer, status)))
         {
             _joins = NodeId.None;
-            return "Discovery leads to two clusters, so it joins neither.";
+            return "Discovery leads to two different clusters, so it joins neither.";
         }
 
         PeerReport? leader = nodes.Where(static node => node.Leader == node.Node).MaxBy(static node => node.Last);

@@ -22,9 +22,10 @@ internal static class AvailabilityChecks
     {
         if (facts.Answers.Select(static answer => answer.Conflict).OfType<string>().FirstOrDefault() is { } conflict)
         {
+            // The report ends with the advice for its kind of conflict: two clusters, or a duplicate member.
             yield return new Finding(
                 Checks.Quorum, IsCritical: true, [], conflict,
-                "Decide which cluster to keep. Back up the other with `raftkv snapshot save`, stop its members and empty their directories.");
+                "Follow the advice at the end of this finding. Before you empty a directory, back up its data with `raftkv snapshot save`.");
         }
         MemberFacts[] running = [.. facts.Answers.Where(static answer => answer.Fault is null)];
         ListedMember[] voters = [.. facts.Members.Where(static member => member.Votes)];

@@ -150,7 +150,7 @@ public sealed class FoundingTests
         await replicas.SaysAsync("a", "two different clusters", $"{replicas.AddressOf(1)}", $"{replicas.AddressOf(2)}");
         await replicas.SaysAsync("b", "two different clusters", $"{replicas.AddressOf(1)}", $"{replicas.AddressOf(2)}");
         await replicas.StartAsync("c", 3);
-        await replicas.SaysAsync("c", "two ", "clusters");
+        await replicas.SaysAsync("c", "two different clusters");
         Assert.Equal(("a", "b"), (await replicas.GetAsync("a", "key"), await replicas.GetAsync("b", "key")));
     }
 
