@@ -5,7 +5,7 @@ namespace RaftKv.Node.Threads;
 /// much can wait.
 /// </summary>
 /// <remarks>The first exception ends the queue for good; what is queued afterwards is dropped.</remarks>
-internal sealed class WorkQueue<T>(WorkerPool pool, Action<List<T>> work, Action<Exception> failed) : IPoolWork
+internal sealed class WorkQueue<T>(WorkerPool pool, Action<List<T>> work, Action<Exception> failed) : IPoolWork, IQuickWork
 {
     private readonly Lock _lock = new();
     private readonly TaskCompletionSource _ended = new();
@@ -50,6 +50,9 @@ internal sealed class WorkQueue<T>(WorkerPool pool, Action<List<T>> work, Action
     /// <summary>Finds a thread for what was queued.</summary>
     public void Begin() => pool.Add(this);
 
+    /// <summary>Works on the only item on the caller's thread. If more have been queued meanwhile, the pool takes them all.</summary>
+    public void RunHere() => Run(itemsMax: 1);
+
     /// <summary>Finishes what is queued and takes nothing more; completes when that is done.</summary>
     public Task StopAsync()
     {
@@ -63,13 +66,19 @@ internal sealed class WorkQueue<T>(WorkerPool pool, Action<List<T>> work, Action
         return _ended.Task;
     }
 
-    void IPoolWork.Run()
+    void IPoolWork.Run() => Run(int.MaxValue);
+
+    private void Run(int itemsMax)
     {
         lock (_lock)
-            (_taken, _queued) = (_queued, _taken);
+        {
+            if (_queued.Count <= itemsMax)
+                (_taken, _queued) = (_queued, _taken);
+        }
         try
         {
-            work(_taken);
+            if (_taken.Count > 0)
+                work(_taken);
             _taken.Clear();
         }
         catch (Exception e)

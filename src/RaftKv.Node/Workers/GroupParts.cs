@@ -52,7 +52,7 @@ internal sealed class GroupParts : ICarriedGroup, IAsyncDisposable
         _machine = new GroupMachine(machine, options, host.Services, _log, Publisher, timer, Post);
         LeaseClock? lease = options.LeaseReads ? new LeaseClock(host.Time, options.TickInterval) : null;
         _drivers = new DriverSource(id, options, host, store, _machine, _log, Publisher);
-        _runner = new GroupRunner(_drivers.Open, Publisher, ProposalLimit, lease, host.Memory.Entries);
+        _runner = new GroupRunner(_drivers.Open, _machine.BeginApply, Publisher, ProposalLimit, lease, host.Memory.Entries);
         _runner.Publish();
         if (options.JoinThrough is not null && !_drivers.IsAdmitted)
             _joining = new Joining(this, host.Transport, host.Services, options, options.Address ?? host.ListenEndPoint!);

@@ -18,7 +18,8 @@ namespace RaftKv;
 /// Readers see each batch of commands atomically. A compaction begins a new batch. A command that this release cannot decode changes nothing and
 /// returns an error; it never stops the member.
 /// </remarks>
-public sealed class KeyValueStateMachine : ISnapshotMachine, IAttestedMachine, ISpaceAwareMachine, IRevisionedMachine, IDisposable
+public sealed class KeyValueStateMachine
+    : ISnapshotMachine, IAttestedMachine, ISpaceAwareMachine, IRevisionedMachine, IApplyHints, IDisposable
 {
     // Versions removed or pages moved in a slice: well under a millisecond of work.
     private const int TidySteps = 64;
@@ -30,6 +31,7 @@ public sealed class KeyValueStateMachine : ISnapshotMachine, IAttestedMachine, I
     private readonly Lock _replacing = new();
     private volatile MvccStore? _store;
     private bool _isClosed;
+    private volatile bool _isCheckpointing;
 
     // Of the store that they were read from; only used while commands are applied.
     private SessionTable _sessions = new();
@@ -174,6 +176,12 @@ public sealed class KeyValueStateMachine : ISnapshotMachine, IAttestedMachine, I
         ApplyFrom(commands, from, results);
     }
 
+    bool IApplyHints.TakeObserved() => Readers.TakeEntered() | Signal.HasListeners;
+
+    // Other commands can touch any number of keys. During a checkpoint, a writer may be throttled.
+    bool IApplyHints.IsQuick(ReadOnlyMemory<byte> command) =>
+        !_isCheckpointing && FitsCache && !Store.TidyDue && CommandCodec.TryReadPut(command, MachineFormat.Newest, out _, out _, out _);
+
     // The commands from an index on, in one transaction.
     private void ApplyFrom(ReadOnlySpan<Command> commands, int from, ICommandResults results)
     {
@@ -225,7 +233,15 @@ public sealed class KeyValueStateMachine : ISnapshotMachine, IAttestedMachine, I
         lock (_replacing)
         {
             long included = Volatile.Read(ref _commandBytes);
-            Store.Checkpoint();
+            _isCheckpointing = true;
+            try
+            {
+                Store.Checkpoint();
+            }
+            finally
+            {
+                _isCheckpointing = false;
+            }
             Interlocked.Add(ref _commandBytes, -included);
         }
     }

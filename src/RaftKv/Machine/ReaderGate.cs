@@ -8,6 +8,7 @@ internal sealed class ReaderGate
     private readonly object _gate = new();
     private readonly TaskCompletionSource _left = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private int _readers;
+    private bool _wasEntered;
     private bool _paused;
     private bool _closed;
 
@@ -21,8 +22,12 @@ internal sealed class ReaderGate
                 Monitor.Wait(_gate);
             ObjectDisposedException.ThrowIf(_closed, typeof(KeyValueStateMachine));
             _readers++;
+            _wasEntered = true;
         }
     }
+
+    /// <summary>Whether a reader has entered since the last call.</summary>
+    public bool TakeEntered() => Interlocked.Exchange(ref _wasEntered, false);
 
     /// <summary>A reader that was let in has finished.</summary>
     public void Leave()

@@ -26,6 +26,9 @@ internal sealed class RevisionSignal(bool continuesInline = false)
     /// <summary>The newest revision that was announced.</summary>
     public long Revision => Volatile.Read(ref _revision);
 
+    /// <summary>Whether anybody waits for new revisions, as of some moment.</summary>
+    public bool HasListeners => _waiters.Count > 0 || Moved is not null;
+
     /// <summary>How often another store took the place of this one.</summary>
     public long Restarts => Volatile.Read(ref _restarts);
 

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Node.Tests.Runtime;
@@ -22,5 +23,47 @@ public sealed class ApplyQueueTests
         await Until.True(() => machine.CheckpointedByPool is not null, "the checkpoint is done");
         Assert.False(machine.CheckpointedByPool);
         Assert.DoesNotContain(true, machine.AppliedByPool);
+    }
+
+    [Fact]
+    public async Task Only_quick_commands_leave_the_apply_thread_and_all_keep_their_order()
+    {
+        ConcurrentBag<byte> elsewhere = [];
+        await using TestCluster cluster = new(3) { NewMachine = () => new HintingList(elsewhere.Add), TickInterval = TestCluster.PatientTick / 6 };
+        await cluster.StartAllAsync();
+        RaftNode leader = await cluster.UntilLeaderAsync();
+        int count = 0;
+        await Until.True(
+            async () =>
+            {
+                await leader.ProposeAsync(new[] { count % 2 == 0 ? HintingList.Quick : HintingList.Slow, (byte)count++ }, Token);
+                return count >= 100 && !elsewhere.IsEmpty;
+            },
+            "a command was applied on a connection's thread");
+
+        // Nothing asks the followers, so the timer applies their last commands.
+        await Until.True(() => cluster.Nodes.All(node => cluster.Machine(node.Status.NodeId.Value).Count == count), "all have applied everything");
+        Assert.DoesNotContain(HintingList.Slow, elsewhere);
+        Assert.All(cluster.Nodes, node => Assert.Equal(
+            Enumerable.Range(0, count).Select(static number => (byte)number),
+            cluster.Machine(node.Status.NodeId.Value).Commands.Select(static command => command[1])));
+    }
+
+    // Reports the kind of each command that is applied outside the apply threads.
+    private sealed class HintingList : ListMachine, IApplyHints
+    {
+        public const byte Quick = 1;
+        public const byte Slow = 2;
+
+        public HintingList(Action<byte> appliedElsewhere) => ThrowOn = command =>
+        {
+            if (!Thread.CurrentThread.Name!.StartsWith("RaftKv apply", StringComparison.Ordinal))
+                appliedElsewhere(command.Payload.Span[0]);
+            return false;
+        };
+
+        public bool TakeObserved() => false;
+
+        public bool IsQuick(ReadOnlyMemory<byte> command) => command.Span[0] == Quick;
     }
 }

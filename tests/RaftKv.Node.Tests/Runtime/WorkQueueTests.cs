@@ -33,6 +33,22 @@ public sealed class WorkQueueTests
         await _pool.StopAsync();
     }
 
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    public async Task The_caller_works_on_a_single_item_but_leaves_more_to_the_pool(int count)
+    {
+        List<Thread> workers = [];
+        WorkQueue<int> queue = new(_pool, items => workers.AddRange(items.Select(static _ => Thread.CurrentThread)), _failures.Add);
+        Thread caller = Thread.CurrentThread;
+        for (int item = 0; item < count; item++)
+            queue.Enqueue(item);
+        queue.RunHere();
+        await queue.StopAsync();
+        Assert.Equal(Enumerable.Repeat(count == 1, count), workers.Select(worker => worker == caller));
+        await _pool.StopAsync();
+    }
+
     [Fact]
     public async Task Work_that_is_stuck_holds_no_other_work_up_for_long()
     {

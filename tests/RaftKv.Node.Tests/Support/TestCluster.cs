@@ -60,6 +60,9 @@ internal sealed class TestCluster : IAsyncDisposable
     /// <summary>Whether the machines' states can travel from member to member.</summary>
     public bool Travels { get; init; }
 
+    /// <summary>Makes each member's machine, instead of the usual one.</summary>
+    public Func<ListMachine>? NewMachine { get; init; }
+
     public RecordingLogger Log { get; } = new();
 
     public TestDirectory Directory { get; } = new();
@@ -167,7 +170,7 @@ internal sealed class TestCluster : IAsyncDisposable
     }
 
     private ListMachine OpenMachine(IStorageDirectory store) =>
-        Travels ? new TravellingList(store, CommandsPerCheckpoint) : new ListMachine(store, CommandsPerCheckpoint);
+        NewMachine?.Invoke() ?? (Travels ? new TravellingList(store, CommandsPerCheckpoint) : new ListMachine(store, CommandsPerCheckpoint));
 
     public async Task StopAsync(long id)
     {

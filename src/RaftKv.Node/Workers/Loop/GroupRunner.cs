@@ -1,17 +1,20 @@
 using RaftKv.Node.Driver;
 using RaftKv.Node.Limits;
+using RaftKv.Node.Threads;
 using RaftKv.Raft;
 
 namespace RaftKv.Node.Workers;
 
 /// <summary>One group on the loop: its driver, what the world sees of it, and how it ends. Only the loop calls it.</summary>
 /// <param name="open">Makes a driver of what the log holds: at first, and once more when a damaged log was mended, or the state replaced.</param>
+/// <param name="beginApply">See <see cref="GroupMachine.BeginApply"/>.</param>
 /// <param name="publisher">What the world sees.</param>
 /// <param name="proposals">Bounds the proposals.</param>
 /// <param name="lease">Counts time for lease reads; null without them.</param>
 /// <param name="entries">Shares out what the cores may hold.</param>
 internal sealed class GroupRunner(
-    Func<NodeDriver> open, StatusPublisher publisher, RequestLimit proposals, LeaseClock? lease, EntryMemory entries)
+    Func<NodeDriver> open, Func<bool, IQuickWork?> beginApply, StatusPublisher publisher, RequestLimit proposals, LeaseClock? lease,
+    EntryMemory entries)
 {
     // A group in which nothing moves is described anew this often, for what is known of its peers. Not in step with the usual election
     // timeout, at which a leader begins to count anew who is active.
@@ -77,7 +80,8 @@ internal sealed class GroupRunner(
     }
 
     /// <summary>Hands on what follows from the inputs.</summary>
-    public void Pump()
+    /// <returns>A quick command that the caller must have applied.</returns>
+    public IQuickWork? Pump()
     {
         HasWork = false;
         // Before the first message of a new leader leaves: what the others promise in answer runs from then at the latest.
@@ -97,6 +101,7 @@ internal sealed class GroupRunner(
         Report();
         _recovery.Follow(_driver);
         bool stopped = _driver.StopReason is not null;
+        IQuickWork? quick = beginApply(stopped || _driver.Role != Role.Follower || _driver.PendingProposals + _driver.PendingReads > 0);
         RaftStatus last = publisher.Status.Raft;
         bool isTurned = publisher.Status is var shown
             && (shown.IsRebuilding != _driver.IsRebuilding || shown.IsStateDisputed != _driver.IsStateDisputed
@@ -109,6 +114,7 @@ internal sealed class GroupRunner(
             _handedOver.SetResult();
         if (stopped)
             _stopped.TrySetResult();
+        return quick;
     }
 
     public void Publish()

@@ -49,6 +49,7 @@ internal sealed class NodeLoop : IPoolWork
     private List<LoopInput> _inputs = [];
     private List<LoopInput> _spare = [];
     private TaskCompletionSource? _room;
+    private IQuickWork? _quick;
     private ITransport _transport = null!;
     private DiskWorker _disk = null!;
 
@@ -169,8 +170,10 @@ internal sealed class NodeLoop : IPoolWork
             mustRun = !_running;
             _running = true;
         }
+        // After the loop was released, so that a slow disk could hold up only this connection. Not on the log's thread: a machine that
+        // waits for disk space needs that thread to free some.
         if (mustRun)
-            Run(RoundsInlineMax);
+            RunLeavingQuickWork(RoundsInlineMax)?.RunHere();
         room = null;
         return true;
     }
@@ -193,15 +196,23 @@ internal sealed class NodeLoop : IPoolWork
         }
     }
 
-    private void Run(int roundsMax)
+    private void Run(int roundsMax) => RunLeavingQuickWork(roundsMax)?.Begin();
+
+    // Returns the quick work of the last round, if the loop has become idle after it.
+    private IQuickWork? RunLeavingQuickWork(int roundsMax)
     {
+        IQuickWork? quick = null;
         for (int round = 0; round < roundsMax; round++)
         {
             if (Take() is not { } inputs)
-                return;
+                return quick;
+            quick?.Begin();
             Handle(inputs);
+            (quick, _quick) = (_quick, null);
         }
+        quick?.Begin();
         _thread.Add(this);
+        return null;
     }
 
     // What was taken before is done with. Takes everything; when there is nothing, the loop runs no longer and the next to post runs it.
@@ -297,7 +308,11 @@ internal sealed class NodeLoop : IPoolWork
     // The machines of other groups give the room back that a group waits for, so it cannot be the one that tells.
     private void Pump(GroupRunner group)
     {
-        group.Pump();
+        if (group.Pump() is { } quick)
+        {
+            _quick?.Begin();
+            _quick = quick;
+        }
         if (!group.WaitsForRoom || group.IsInLine)
             return;
         group.IsInLine = true;

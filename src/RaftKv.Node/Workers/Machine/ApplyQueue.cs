@@ -1,4 +1,5 @@
 using RaftKv.Node.Driver;
+using RaftKv.Node.Persistence;
 using RaftKv.Node.Telemetry;
 using RaftKv.Node.Threads;
 using RaftKv.Node.Transport;
@@ -17,6 +18,9 @@ internal sealed class ApplyQueue : IApplySink
     // A batch is cut here so that the first results of a long queue do not wait for the last.
     private const int BatchPagesMax = 64;
 
+    // Copying more takes longer than waking a thread.
+    private const int QuickBytesMax = 8 * 1024;
+
     // A checkpoint that found no room is not tried again before.
     private static readonly TimeSpan CheckpointPause = TimeSpan.FromSeconds(1);
 
@@ -27,6 +31,7 @@ internal sealed class ApplyQueue : IApplySink
     private readonly CommitTimer _timer;
     private readonly Action<NodeInput> _answer;
     private readonly WorkQueue<ApplyJob> _jobs;
+    private readonly ApplyDelay _delay;
     private readonly List<ReadOnlyMemory<Entry>> _pages = [];
     private readonly SliceWorker? _slices;
 
@@ -40,6 +45,9 @@ internal sealed class ApplyQueue : IApplySink
     private bool _idles;
     private int _checkpointQueued;
     private long _putOffAt;
+
+    // Whether all that the present round has queued is one quick command. Owned by the loop.
+    private bool _isQuick;
 
     public ApplyQueue(
         HostServices host,
@@ -58,6 +66,8 @@ internal sealed class ApplyQueue : IApplySink
         _slices = slices;
         _answer = answer;
         _jobs = new WorkQueue<ApplyJob>(host.ApplyThreads, Work, failed);
+        // Not by the host's clock: an application's test may never advance it.
+        _delay = new ApplyDelay(ThreadTime.Instance, machine as IApplyHints, _jobs.Begin);
         if (machine.CheckpointsBesideApply)
             _checkpoints = new WorkQueue<TaskCompletionSource?>(host.CheckpointThreads, Checkpoint, failed);
     }
@@ -67,6 +77,8 @@ internal sealed class ApplyQueue : IApplySink
 
     public async Task StopAsync()
     {
+        _delay.End();
+        _delay.Dispose();
         await _jobs.StopAsync().ConfigureAwait(true);
         if (_checkpoints is not null)
             await _checkpoints.StopAsync().ConfigureAwait(true);
@@ -82,7 +94,7 @@ internal sealed class ApplyQueue : IApplySink
         if (machine.OpensBesideApply)
             _host.WorkThreads.Add(Open);
         else
-            _jobs.Add(new ApplyJob(default, Open));
+            Add(new ApplyJob(default, Open));
         return opened.Task;
 
         void Open()
@@ -106,7 +118,7 @@ internal sealed class ApplyQueue : IApplySink
         if (_checkpoints is not null)
             _checkpoints.Add(done);
         else
-            _jobs.Add(new ApplyJob(default, () => Checkpoint([done])));
+            Add(new ApplyJob(default, () => Checkpoint([done])));
         return done.Task;
     }
 
@@ -117,18 +129,39 @@ internal sealed class ApplyQueue : IApplySink
             return;
         // It may take long: in no case is it left to the process's pool.
         if (_checkpoints is null)
-            _jobs.Add(new ApplyJob(default, Checkpoint));
+            Add(new ApplyJob(default, Checkpoint));
         else
             _checkpoints.Add(null);
     }
 
     /// <summary>Does something between two batches.</summary>
-    public void DoBetween(Action work) => _jobs.Add(new ApplyJob(default, work));
+    public void DoBetween(Action work) => Add(new ApplyJob(default, work));
+
+    /// <summary>Begins to apply what was committed, unless it can wait. The loop calls it after each round.</summary>
+    /// <param name="isAwaited">Whether the member itself needs the entries applied.</param>
+    /// <param name="hasRoom">Whether the disk has room. Without it, even a quick command may wait for long.</param>
+    /// <returns>The work, not yet begun, if it is a single quick command.</returns>
+    public IQuickWork? Begin(bool isAwaited, bool hasRoom)
+    {
+        bool isQuick = _isQuick && hasRoom;
+        _isQuick = false;
+        if (!_delay.TakeDue(isAwaited))
+            return null;
+        if (isQuick)
+            return _jobs;
+        _jobs.Begin();
+        return null;
+    }
 
     void IApplySink.Apply(ReadOnlyMemory<Entry> entries)
     {
         _timer.Committed(entries.Span[^1].Index);
-        _jobs.Add(new ApplyJob(entries, null));
+        long bytes = 0;
+        foreach (Entry entry in entries.Span)
+            bytes += entry.Payload.Length;
+        bool wasIdle = _jobs.Enqueue(new ApplyJob(entries, null));
+        _delay.Queued(bytes, wasIdle);
+        _isQuick = wasIdle && bytes <= QuickBytesMax && entries.Span is [var only] && IsQuick(only);
     }
 
     ISnapshotSink? IApplySink.Receive(long fetch)
@@ -140,7 +173,7 @@ internal sealed class ApplyQueue : IApplySink
         return new SnapshotIntake(_receiver, fetch, _answer);
     }
 
-    void IApplySink.Install(LogPosition position, LogFormat format, bool hasState) => _jobs.Add(new ApplyJob(default, () =>
+    void IApplySink.Install(LogPosition position, LogFormat format, bool hasState) => Add(new ApplyJob(default, () =>
     {
         lock (_moving)
         {
@@ -151,6 +184,16 @@ internal sealed class ApplyQueue : IApplySink
             _answer(new MachineInstalledInput(_machine.Durable));
         }
     }));
+
+    private bool IsQuick(Entry entry) =>
+        _machine is IApplyHints hints && entry.Kind == EntryKind.Command && CommandEnvelope.TryOpen(entry.Payload.Span, out _, out _, out _)
+        && hints.IsQuick(entry.Payload[CommandEnvelope.HeaderBytes..]);
+
+    private void Add(ApplyJob job)
+    {
+        _jobs.Add(job);
+        _delay.End();
+    }
 
     private void Work(List<ApplyJob> jobs)
     {
@@ -166,7 +209,7 @@ internal sealed class ApplyQueue : IApplySink
         if (_jobs.Waiting > 0 || _idles || !_machine.Idle())
             return;
         _idles = true;
-        _jobs.Add(new ApplyJob(default, Idle));
+        Add(new ApplyJob(default, Idle));
     }
 
     private void Idle()

@@ -1,5 +1,6 @@
 using RaftKv.Node.Driver;
 using RaftKv.Node.Telemetry;
+using RaftKv.Node.Threads;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
@@ -60,6 +61,9 @@ internal sealed class GroupMachine
 
     /// <summary>Pages of committed entries that wait for the machine.</summary>
     public int Waiting => _queue.Waiting;
+
+    /// <inheritdoc cref="ApplyQueue.Begin"/>
+    public IQuickWork? BeginApply(bool isAwaited) => _queue.Begin(isAwaited, hasRoom: Room is not { IsShort: true });
 
     /// <summary>Has the machine take less of the disk, and need less of the log.</summary>
     public void MakeRoom()

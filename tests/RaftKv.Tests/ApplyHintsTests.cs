@@ -1,0 +1,47 @@
+using RaftKv.Commands;
+using RaftKv.Node;
+using RaftKv.Raft;
+using RaftKv.Storage.Mvcc;
+using RaftKv.Testing.Disk;
+using RaftKv.Transactions;
+
+namespace RaftKv.Tests;
+
+/// <summary>Source: <see cref="IApplyHints"/>, as the key-value state machine gives them.</summary>
+public sealed class ApplyHintsTests : IDisposable
+{
+    private readonly KeyValueStateMachine _machine = new(new SimulatedDisk(new SplittableRandom(1)).Root, new MvccOptions());
+
+    private IApplyHints Hints => _machine;
+
+    [Fact]
+    public void Only_a_put_is_quick()
+    {
+        Operation put = Operation.Put("key", "value");
+        Assert.True(Hints.IsQuick(CommandCodec.Write(new OperationCommand(put))));
+        Assert.False(Hints.IsQuick(CommandCodec.Write(new OperationCommand(Operation.Delete(KeyRange.Between("a", "z"))))));
+        Assert.False(Hints.IsQuick(CommandCodec.Write(new OperationCommand(Operation.Nested(Transaction.Always(put))))));
+        Assert.False(Hints.IsQuick(default));
+    }
+
+    [Fact]
+    public void A_read_is_reported_once()
+    {
+        Assert.False(Hints.TakeObserved());
+        _machine.Readers.Enter();
+        _machine.Readers.Leave();
+        Assert.Equal([true, false], [Hints.TakeObserved(), Hints.TakeObserved()]);
+    }
+
+    [Fact]
+    public async Task A_watch_is_reported_while_it_waits()
+    {
+        Task waiting = _machine.Signal.ReachAsync(2, TestContext.Current.CancellationToken);
+        Assert.Equal([true, true], [Hints.TakeObserved(), Hints.TakeObserved()]);
+        _machine.Signal.Publish(2);
+        await waiting;
+        Assert.False(Hints.TakeObserved());
+    }
+
+    public void Dispose() => _machine.Dispose();
+}
