@@ -34,6 +34,8 @@ internal sealed class PeerFinder
     private readonly OwnAddress _address;
     private long _now;
     private long _ledAt = Contact.Never;
+    private long _leaderInPlaceTick;
+    private string? _probedLeaderAddress;
     private long? _firstReleasedProbeAt;
     private bool _hasToldWithheld;
 
@@ -149,10 +151,20 @@ internal sealed class PeerFinder
         TellWithheld();
         bool seeks = _now - _ledAt >= ElectionTicks;
         _obstacles.Wait(seeks && !_isStopping ? Seek(status) : "", _now);
-        if (!_isStopping && (seeks || status.Role == Role.Leader || _connections.Withheld.Any()))
-            Probe(status, seeks);
+        Contact? moved = MovedLeader(status);
+        if (!_isStopping && (seeks || status.Role == Role.Leader || moved is not null || _connections.Withheld.Any()))
+            Probe(status, seeks, moved);
         else
             Rest();
+    }
+
+    // A leader records a new address for itself only after a probe has reached it there. Its followers may have connected without one.
+    private Contact? MovedLeader(RaftStatus status)
+    {
+        string? address = status.Leader == _options.Self ? null : _connections.AddressOf(status.Leader);
+        if (address is null || address == _probedLeaderAddress || (status.Configuration.AddressOf(status.Leader) ?? address) == address)
+            _leaderInPlaceTick = _now;
+        return _now - _leaderInPlaceTick >= ConnectedTicks ? _contacts.Name(address!, _now) : null;
     }
 
     private void VerifyAddresses(RaftStatus status)
@@ -250,6 +262,8 @@ internal sealed class PeerFinder
         RaftStatus status = _port.Status;
         bool isEmpty = !HasCluster(status);
         _address.Refuted(contact.Address);
+        if (answer.Node == status.Leader)
+            _probedLeaderAddress = contact.Address;
         if (contact.IsDiscovered || (isEmpty && !answer.HasCluster))
         {
             // The advertised address is probed too. If this node reaches itself there, the response of long ago will do.
@@ -379,13 +393,13 @@ internal sealed class PeerFinder
             _port.Tell(DiscoveryEvent.Decided, $"Requesting to join the cluster whose leader is {Words.Member(leader.Node, leader.Address)}.");
     }
 
-    private void Probe(RaftStatus status, bool seeks)
+    private void Probe(RaftStatus status, bool seeks, Contact? movedLeader)
     {
         _deployment.LookUp(_now, seeks ? LookUpTicks : LeaderTicks);
         PeerReport? question = null;
         foreach (Contact contact in _contacts.All)
         {
-            if (contact.IsAsked || !(seeks ? IsDue(contact) : IsDueWithLeader(contact, status)))
+            if (contact.IsAsked || !(seeks || contact == movedLeader ? IsDue(contact) : IsDueWithLeader(contact, status)))
                 continue;
             (contact.IsAsked, contact.IsDue, contact.AskedAt, contact.AskedBindings) = (true, false, _now, _founder.Bindings);
             ProbeRoute route = new(_deployment.LeadsTo(null, contact.Address, _now) || IsPeerDuringOutage(contact.Address))

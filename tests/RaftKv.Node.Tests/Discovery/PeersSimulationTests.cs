@@ -21,6 +21,11 @@ public sealed class PeersSimulationTests
     [Fact]
     public void A_founding_ends_although_the_only_founder_that_began_is_lost_and_just_a_bystander_saw_it() => Run(9224, 9224, Steps, threads: 1);
 
+    [Theory]
+    [InlineData(132)]
+    [InlineData(201)]
+    public void A_leader_that_moved_is_recorded_although_its_followers_connected_without_a_probe(int seed) => Run(seed, seed, Steps, threads: 1);
+
     /// <summary>RAFTKV_SEEDS=FROM..TO names others.</summary>
     [Fact(Explicit = true)]
     public void So_it_is_for_ten_thousand_seeds()
