@@ -7,6 +7,7 @@ namespace RaftKv;
 [AttributeUsage(AttributeTargets.Class | AttributeTargets.Method)]
 internal sealed class LongAttribute : BeforeAfterTestAttribute
 {
-    public override void Before(MethodInfo methodUnderTest, IXunitTest test) =>
-        Assert.SkipUnless(Environment.GetEnvironmentVariable("RAFTKV_LONG") == "1", "It takes long: RAFTKV_LONG=1 runs it.");
+    public static bool IsEnabled => Environment.GetEnvironmentVariable("RAFTKV_LONG") == "1";
+
+    public override void Before(MethodInfo methodUnderTest, IXunitTest test) => Assert.SkipUnless(IsEnabled, "It takes long: RAFTKV_LONG=1 runs it.");
 }

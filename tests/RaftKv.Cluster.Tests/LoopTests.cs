@@ -10,7 +10,7 @@ public sealed class LoopTests
     {
         Assert.SkipWhen(OperatingSystem.IsWindows(), "Signals are sent with kill.");
         string seed = Environment.GetEnvironmentVariable("RAFTKV_SEED") ?? "1";
-        int rounds = 8 * (int.TryParse(Environment.GetEnvironmentVariable("RAFTKV_ROUNDS"), out int factor) ? factor : 1);
+        int rounds = Seeds.Rounds(8);
 
         // More than the job gives itself: as much for each round, and for what comes before and after them.
         TimeSpan patience = TimeSpan.FromMinutes(5 * (rounds + 3));

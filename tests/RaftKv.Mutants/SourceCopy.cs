@@ -11,7 +11,10 @@ internal static class SourceCopy
     ];
 
     private static readonly string[] Settings =
-        ["Directory.Build.props", "src/Directory.Build.props", "tests/Directory.Build.props", "tests/LongAttribute.cs", "tests/Requires.cs"];
+    [
+        "Directory.Build.props", "src/Directory.Build.props", "tests/Directory.Build.props", "tests/LongAttribute.cs", "tests/Requires.cs",
+        "tests/Seeds.cs",
+    ];
 
     public static string Folder { get; } = Path.Combine(Catalog.Root, "artifacts", "mutants");
 

@@ -11,6 +11,12 @@ public sealed partial class SnippetTests
         "global using System; global using System.Collections.Generic; global using System.Linq; "
         + "global using System.Threading; global using System.Threading.Tasks;";
 
+    private static readonly PortableExecutableReference[] Platform =
+    [
+        .. ((string)AppContext.GetData("TRUSTED_PLATFORM_ASSEMBLIES")!).Split(Path.PathSeparator)
+            .Select(path => MetadataReference.CreateFromFile(path)),
+    ];
+
     [Fact]
     public void Every_program_that_a_document_shows_compiles()
     {
@@ -31,11 +37,10 @@ public sealed partial class SnippetTests
 
     private static IEnumerable<string> Errors(string program)
     {
-        string[] platform = ((string)AppContext.GetData("TRUSTED_PLATFORM_ASSEMBLIES")!).Split(Path.PathSeparator);
         CSharpCompilation compilation = CSharpCompilation.Create(
             "Snippet",
             [CSharpSyntaxTree.ParseText(program), CSharpSyntaxTree.ParseText(ImplicitUsings)],
-            platform.Select(path => MetadataReference.CreateFromFile(path)),
+            Platform,
             new CSharpCompilationOptions(OutputKind.ConsoleApplication, nullableContextOptions: NullableContextOptions.Enable));
         return compilation.GetDiagnostics().Where(found => found.Severity == DiagnosticSeverity.Error).Select(found => found.ToString());
     }

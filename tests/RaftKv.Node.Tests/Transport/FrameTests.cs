@@ -167,7 +167,7 @@ public sealed class FrameTests
     {
         SplittableRandom random = new(8);
         byte[] buffer = [];
-        for (int round = 0; round < Seeds.Rounds(300); round++)
+        for (int round = 0; round < Seeds.QuickRounds(300); round++)
         {
             byte[] body = new byte[64 + random.Next(5000)];
             random.NextBytes(body.AsSpan(0, random.Next(body.Length)));

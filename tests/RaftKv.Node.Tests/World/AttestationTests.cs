@@ -11,7 +11,7 @@ public sealed class AttestationTests
     [Fact]
     public void A_follower_whose_state_changes_behind_its_back_is_recognised_isolated_and_rebuilt()
     {
-        for (ulong seed = 1; seed <= 20; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
             using AttestedCluster cluster = new(seed);
             cluster.Write(60);
@@ -33,7 +33,7 @@ public sealed class AttestationTests
     [Fact]
     public void A_leader_that_is_the_odd_one_hands_leadership_over_before_it_is_rebuilt()
     {
-        for (ulong seed = 1; seed <= 20; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
             using AttestedCluster cluster = new(seed);
             cluster.Write(40);
@@ -249,7 +249,7 @@ public sealed class AttestationTests
     [Fact]
     public void Members_that_lag_crash_and_are_slow_are_not_accused()
     {
-        for (ulong seed = 1; seed <= 20; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
             using AttestedCluster cluster = new(seed, logBytesKeptMax: 200);
             SplittableRandom random = new(seed);

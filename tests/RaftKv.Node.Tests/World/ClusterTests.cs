@@ -136,7 +136,7 @@ public sealed class ClusterTests
     [Fact]
     public void No_acknowledged_write_is_lost_whatever_crashes_loses_or_repeats()
     {
-        for (int round = 0; round < Seeds.Rounds(25); round++)
+        for (int round = 0; round < Seeds.QuickRounds(25); round++)
             Storm((ulong)(1000 + round), 600);
     }
 

@@ -11,7 +11,7 @@ namespace RaftKv.Node.Tests.World;
 /// <summary>Members whose log has damaged bytes, on whole members in virtual time, with writes going on.</summary>
 public sealed class DamagedLogTests
 {
-    private const int Seeds = 6;
+    private const int SeedCount = 6;
 
     [Theory]
     [InlineData("Entry")]
@@ -26,7 +26,7 @@ public sealed class DamagedLogTests
     public void Damage_in_a_record_of_any_kind_is_mended_while_writes_go_on_and_none_is_lost(string kind)
     {
         int damaged = 0;
-        for (ulong seed = 1; seed <= Seeds; seed++)
+        for (ulong seed = 1; seed <= SeedCount; seed++)
         {
             using DamagedCluster world = DamagedCluster.WithOneDown(seed, checkpoints: kind is "Release" or "Oldest");
             SimulatedNode member = world.Member;
@@ -48,7 +48,7 @@ public sealed class DamagedLogTests
     [Fact]
     public void Missing_entries_are_fetched_exactly_and_the_member_keeps_its_vote_and_its_identity()
     {
-        for (ulong seed = 1; seed <= Seeds; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(SeedCount); seed++)
         {
             using DamagedCluster world = DamagedCluster.WithOneDown(seed);
             SimulatedNode member = world.Member;
@@ -67,7 +67,7 @@ public sealed class DamagedLogTests
     [Fact]
     public void One_healthy_member_and_one_with_missing_entries_are_a_majority_once_those_were_fetched()
     {
-        for (ulong seed = 1; seed <= Seeds; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(SeedCount); seed++)
         {
             using DamagedCluster world = new(seed);
             world.Write(DamagedCluster.Writes);
@@ -86,7 +86,7 @@ public sealed class DamagedLogTests
     [Fact]
     public void Members_that_miss_different_entries_help_each_other()
     {
-        for (ulong seed = 1; seed <= Seeds; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(SeedCount); seed++)
         {
             using DamagedCluster world = new(seed);
             world.Write(DamagedCluster.Writes);
@@ -107,7 +107,7 @@ public sealed class DamagedLogTests
     [Fact]
     public void A_member_that_lost_its_last_state_is_silent_until_the_group_has_decided_without_it_and_is_then_admitted_anew()
     {
-        for (ulong seed = 1; seed <= Seeds; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(SeedCount); seed++)
         {
             using DamagedCluster world = DamagedCluster.WithOneDown(seed);
             SimulatedNode member = world.Member;
@@ -129,7 +129,7 @@ public sealed class DamagedLogTests
     [Fact]
     public void A_majority_that_lost_more_than_can_be_told_refuses_and_is_whole_once_one_of_them_has_its_file_back()
     {
-        for (ulong seed = 1; seed <= Seeds; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(SeedCount); seed++)
         {
             using DamagedCluster world = new(seed);
             world.Write(DamagedCluster.Writes);
@@ -162,7 +162,7 @@ public sealed class DamagedLogTests
     [InlineData(true)]
     public void A_member_that_was_removed_before_its_log_could_be_mended_stops_and_says_so(bool isDoubtful)
     {
-        for (ulong seed = 1; seed <= Seeds; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(SeedCount); seed++)
         {
             using DamagedCluster world = DamagedCluster.WithOneDown(seed);
             SimulatedNode member = world.Member;
@@ -190,7 +190,7 @@ public sealed class DamagedLogTests
     public void A_mended_log_that_was_damaged_elsewhere_meanwhile_faults_the_member_and_the_next_start_mends_that_too()
     {
         const long Identities = 2;
-        for (ulong seed = 1; seed <= Seeds; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(SeedCount); seed++)
         {
             using DamagedCluster world = DamagedCluster.WithOneDown(seed);
             SimulatedNode member = world.Member;
@@ -235,7 +235,7 @@ public sealed class DamagedLogTests
     [Fact]
     public void Whatever_places_the_device_cannot_read_the_member_comes_back_and_nothing_is_lost()
     {
-        for (ulong seed = 1; seed <= Seeds * 4; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(SeedCount * 4); seed++)
         {
             using DamagedCluster world = new(seed);
             SplittableRandom random = new(seed);
@@ -255,7 +255,7 @@ public sealed class DamagedLogTests
     [Fact]
     public void A_log_of_which_nothing_can_be_read_is_set_aside_and_the_member_is_admitted_anew()
     {
-        for (ulong seed = 1; seed <= Seeds; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(SeedCount); seed++)
         {
             using DamagedCluster world = DamagedCluster.WithOneDown(seed, checkpoints: seed % 2 == 0);
             SimulatedNode member = world.Member;

@@ -18,7 +18,7 @@ public sealed class FormatTests
     [Fact]
     public void A_format_is_active_once_the_last_member_speaks_it_and_from_one_entry_on_for_all()
     {
-        for (ulong seed = 1; seed <= 20; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
             _formats.Clear();
             SimulatedCluster cluster = Led(seed);
@@ -117,7 +117,7 @@ public sealed class FormatTests
     [Fact]
     public void State_that_travels_takes_the_format_with_it()
     {
-        for (ulong seed = 1; seed <= 10; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(10); seed++)
         {
             _formats.Clear();
             SimulatedCluster cluster = new(new SimulatedClusterOptions
@@ -152,7 +152,7 @@ public sealed class FormatTests
     [Fact]
     public void A_member_that_gave_its_log_up_goes_on_in_the_format_that_its_machine_was_told_last()
     {
-        for (ulong seed = 1; seed <= 10; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(10); seed++)
         {
             _formats.Clear();
             SimulatedCluster cluster = new(new SimulatedClusterOptions

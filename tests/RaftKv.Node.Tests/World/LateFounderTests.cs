@@ -14,7 +14,7 @@ public sealed class LateFounderTests
     [Fact]
     public void Two_of_three_founders_get_the_newest_format_and_an_identity_and_the_third_follows()
     {
-        for (ulong seed = 1; seed <= 20; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
             SimulatedCluster cluster = WithoutThird(seed);
             cluster.RunUntil(() => cluster.Nodes.Take(2).All(HasEverything));
@@ -42,7 +42,7 @@ public sealed class LateFounderTests
     [Fact]
     public void An_older_build_that_founds_with_the_others_keeps_the_format_back_also_while_it_is_away()
     {
-        for (ulong seed = 1; seed <= 20; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
             SimulatedCluster cluster = WithoutThird(seed);
             SimulatedNode third = cluster.Nodes[2];

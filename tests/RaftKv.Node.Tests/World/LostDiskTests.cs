@@ -11,7 +11,7 @@ public sealed class LostDiskTests
     [Fact]
     public void A_member_with_an_empty_disk_counts_only_once_it_was_admitted_again()
     {
-        for (ulong seed = 1; seed <= 20; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
             SimulatedCluster cluster = Settled(seed, out SimulatedNode leader);
             SimulatedNode lost = cluster.Nodes.First(node => node != leader);
@@ -39,7 +39,7 @@ public sealed class LostDiskTests
     [Fact]
     public void A_leader_that_loses_its_disk_comes_back_behind_another_and_no_acknowledged_write_is_lost()
     {
-        for (ulong seed = 1; seed <= 20; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
             SimulatedCluster cluster = Settled(seed, out SimulatedNode leader);
             int acknowledged = cluster.History.Count;
@@ -54,7 +54,7 @@ public sealed class LostDiskTests
     [Fact]
     public void A_member_whose_disk_is_an_older_copy_stops_once_it_hears_what_it_had_acknowledged_and_is_admitted_anew_when_started()
     {
-        for (ulong seed = 1; seed <= 20; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
             SimulatedCluster cluster = Settled(seed, out SimulatedNode leader);
             SimulatedNode member = cluster.Nodes.First(node => node != leader);

@@ -18,7 +18,7 @@ public sealed class MajorityGuardTests
     [InlineData("add a witness", 0)]
     public void A_change_that_needs_a_dead_voter_is_refused_however_short_a_time_ago_it_died(string kind, long deadMicros)
     {
-        for (ulong seed = 1; seed <= 10; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(10); seed++)
         {
             SimulatedCluster cluster = Settled(seed);
             (SimulatedNode dead, NodeId healthy) = (Followers(cluster)[0], Followers(cluster)[1].Id);

@@ -12,7 +12,7 @@ public sealed class MembershipTests
     [Fact]
     public void A_member_that_is_added_catches_up_and_is_made_a_voter()
     {
-        for (ulong seed = 1; seed <= 10; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(10); seed++)
         {
             SimulatedCluster cluster = Led(seed, 3, out SimulatedNode leader);
             Write(cluster, leader, 50);
@@ -27,7 +27,7 @@ public sealed class MembershipTests
     [Fact]
     public void The_added_member_decides_with_the_others_and_keeps_its_place_over_restarts()
     {
-        for (ulong seed = 1; seed <= 10; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(10); seed++)
         {
             SimulatedCluster cluster = Led(seed, 1, out SimulatedNode founder);
             SimulatedNode added = Joined(cluster, founder);
@@ -49,7 +49,7 @@ public sealed class MembershipTests
     [Fact]
     public void A_removed_member_stops_and_says_so_whether_it_was_there_or_comes_back_later()
     {
-        for (ulong seed = 1; seed <= 20; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
             SimulatedCluster cluster = Led(seed, 3, out SimulatedNode leader);
             SimulatedNode gone = cluster.Nodes.Last(node => node != leader);
@@ -73,7 +73,7 @@ public sealed class MembershipTests
     [Fact]
     public void A_learner_that_is_removed_while_it_runs_stops_and_says_so()
     {
-        for (ulong seed = 1; seed <= 10; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(10); seed++)
         {
             SimulatedCluster cluster = Led(seed, 3, out SimulatedNode leader);
             SimulatedNode learner = cluster.AddNode();
@@ -87,7 +87,7 @@ public sealed class MembershipTests
     [Fact]
     public void A_leader_that_removes_itself_answers_stops_and_leaves_another_in_its_place()
     {
-        for (ulong seed = 1; seed <= 20; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
             SimulatedCluster cluster = Led(seed, 3, out SimulatedNode leader);
             SimulatedMembership wish = leader.Change(MembershipChange.Remove(leader.Id));
@@ -103,7 +103,7 @@ public sealed class MembershipTests
     [Fact]
     public void A_leader_that_removes_itself_and_is_cut_off_meanwhile_learns_what_became_of_it()
     {
-        for (ulong seed = 1; seed <= 20; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
             SimulatedCluster cluster = Led(seed, 3, out SimulatedNode leader);
             Write(cluster, leader, 1);
@@ -122,7 +122,7 @@ public sealed class MembershipTests
     [Fact]
     public void A_lost_member_is_replaced_in_one_joint_step()
     {
-        for (ulong seed = 1; seed <= 10; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(10); seed++)
         {
             SimulatedCluster cluster = Led(seed, 3, out SimulatedNode leader);
             Write(cluster, leader, 20);
@@ -198,7 +198,7 @@ public sealed class MembershipTests
     [Fact]
     public void Members_come_and_go_while_members_crash_and_messages_are_lost()
     {
-        for (int round = 0; round < Seeds.Rounds(15); round++)
+        for (int round = 0; round < Seeds.QuickRounds(15); round++)
             Churn((ulong)(2000 + round));
     }
 

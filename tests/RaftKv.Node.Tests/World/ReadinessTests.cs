@@ -10,7 +10,7 @@ public sealed class ReadinessTests
     [Fact]
     public void A_rollout_that_empties_each_member_once_the_one_before_is_ready_loses_nothing()
     {
-        for (ulong seed = 1; seed <= 20; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
             SimulatedCluster cluster = Settled(seed);
             foreach (SimulatedNode node in cluster.Nodes.Concat(cluster.Nodes))
@@ -28,7 +28,7 @@ public sealed class ReadinessTests
     [Fact]
     public void A_member_that_was_away_is_ready_only_with_what_was_written_meanwhile()
     {
-        for (ulong seed = 1; seed <= 20; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
             SimulatedCluster cluster = Settled(seed, commands: 0);
             SimulatedNode away = Followers(cluster)[0];

@@ -14,7 +14,7 @@ public sealed class SecondFoundingTests
     [InlineData(5, 4)]
     public void A_majority_with_empty_disks_founds_nothing_while_a_survivor_answers(int members, int emptied)
     {
-        for (ulong seed = 1; seed <= 30; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(30); seed++)
         {
             SimulatedCluster cluster = Settled(seed, members);
             cluster.Network.Faults = new NetworkFaults { LossChance = 0.05, RepeatChance = 0.05 };
@@ -71,7 +71,7 @@ public sealed class SecondFoundingTests
     [Fact]
     public void A_founder_that_never_ran_elects_the_survivor_and_not_one_that_lost_its_disk()
     {
-        for (ulong seed = 1; seed <= 30; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(30); seed++)
         {
             SimulatedCluster cluster = new(new SimulatedClusterOptions { Seed = seed, Formats = Today, OpenMachine = (_, _) => new ListMachine() });
             cluster.Nodes[2].Wipe();

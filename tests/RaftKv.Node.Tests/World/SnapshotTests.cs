@@ -13,7 +13,7 @@ public sealed class SnapshotTests
     [Fact]
     public void A_member_that_is_far_behind_gets_state_and_goes_on_from_there()
     {
-        for (ulong seed = 1; seed <= 20; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
             SimulatedCluster cluster = ClusterOf(seed, out SimulatedNode leader);
             SimulatedNode lagging = cluster.Nodes.First(node => node != leader);
@@ -35,7 +35,7 @@ public sealed class SnapshotTests
     [Fact]
     public void A_member_that_joins_late_gets_state_and_the_members_with_it()
     {
-        for (ulong seed = 1; seed <= 20; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
             SimulatedCluster cluster = ClusterOf(seed, out SimulatedNode leader);
             Write(cluster, leader, 200);
@@ -54,7 +54,7 @@ public sealed class SnapshotTests
     [Fact]
     public void Who_gets_a_damaged_state_from_the_leader_gets_a_whole_one_from_another_member()
     {
-        for (ulong seed = 1; seed <= 10; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(10); seed++)
         {
             SimulatedCluster cluster = ClusterOf(seed, out SimulatedNode leader);
             Write(cluster, leader, 200);
@@ -98,7 +98,7 @@ public sealed class SnapshotTests
     [Fact]
     public void A_witness_keeps_no_data_and_holds_the_group_together()
     {
-        for (ulong seed = 1; seed <= 10; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(10); seed++)
         {
             SimulatedCluster cluster = ClusterOf(seed, out SimulatedNode leader, members: 2);
             Write(cluster, leader, 200);

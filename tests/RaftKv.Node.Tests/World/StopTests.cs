@@ -13,7 +13,7 @@ public sealed class StopTests
     [Fact]
     public void A_leader_that_stops_has_handed_over_two_ticks_later()
     {
-        for (ulong seed = 1; seed <= 50; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(50); seed++)
         {
             SimulatedCluster cluster = Led(seed, 3, out SimulatedNode old);
             old.Stop();
@@ -30,7 +30,7 @@ public sealed class StopTests
     [Fact]
     public void It_hands_over_to_the_one_member_that_is_left()
     {
-        for (ulong seed = 1; seed <= 20; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
             SimulatedCluster cluster = Led(seed, 3, out SimulatedNode old);
             cluster.Nodes.First(node => node != old).Crash();
@@ -44,7 +44,7 @@ public sealed class StopTests
     [Fact]
     public void A_stop_sees_a_hand_over_that_was_under_way_through()
     {
-        for (ulong seed = 1; seed <= 20; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
             SimulatedCluster cluster = Led(seed, 3, out SimulatedNode old);
             SimulatedNode target = cluster.Nodes.Last(node => node != old);
@@ -61,7 +61,7 @@ public sealed class StopTests
     [Fact]
     public void What_is_under_way_ends_with_its_result_and_what_comes_later_is_refused()
     {
-        for (ulong seed = 1; seed <= 20; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
             SimulatedCluster cluster = Led(seed, 3, out SimulatedNode leader);
             foreach (SimulatedNode stopping in cluster.Nodes.OrderBy(node => node == leader).Skip(1))
@@ -117,7 +117,7 @@ public sealed class StopTests
     [Fact]
     public void A_bad_network_delays_a_stop_until_the_deadline_at_most()
     {
-        for (ulong seed = 1; seed <= 50; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(50); seed++)
         {
             SimulatedCluster cluster = Led(seed, 3, out SimulatedNode old);
             cluster.Network.Faults = new NetworkFaults { LossChance = 0.3, RepeatChance = 0.2, LateChance = 0.1 };

@@ -11,7 +11,7 @@ public sealed class TransferTests
     [Fact]
     public void Leadership_goes_to_the_member_named_and_writes_that_wait_go_on_with_it()
     {
-        for (ulong seed = 1; seed <= 20; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
             SimulatedCluster cluster = Led(seed, out SimulatedNode leader);
             NodeId target = cluster.Nodes.Last(node => node != leader).Id;
@@ -28,7 +28,7 @@ public sealed class TransferTests
     [Fact]
     public void Without_a_name_it_goes_to_one_that_can_be_reached()
     {
-        for (ulong seed = 1; seed <= 20; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
             SimulatedCluster cluster = Led(seed, out SimulatedNode leader);
             SimulatedNode lost = cluster.Nodes.First(node => node != leader);
@@ -44,7 +44,7 @@ public sealed class TransferTests
     [Fact]
     public void It_happens_although_messages_are_lost()
     {
-        for (ulong seed = 1; seed <= 20; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
             SimulatedCluster cluster = Led(seed, out SimulatedNode leader);
             cluster.Network.Faults = new NetworkFaults { LossChance = 0.2, RepeatChance = 0.1 };

@@ -5,8 +5,6 @@ namespace RaftKv.Raft.Tests.Harness;
 /// <summary>How long randomized tests run: RAFTKV_ROUNDS multiplies the rounds, RAFTKV_FROM names the first seed, RAFTKV_SEED replays one.</summary>
 internal static class Rounds
 {
-    private static readonly int Factor = (int)(Number("RAFTKV_ROUNDS") ?? 1);
-
     /// <summary>Whether one seed is replayed.</summary>
     public static bool IsReplay => Number("RAFTKV_SEED") is not null;
 
@@ -15,7 +13,7 @@ internal static class Rounds
     {
         long? replay = Number("RAFTKV_SEED");
         long first = replay ?? Number("RAFTKV_FROM") ?? 1;
-        long last = replay ?? first - 1 + (long)count * Factor;
+        long last = replay ?? first - 1 + Seeds.QuickRounds(count);
         for (long seed = first; seed <= last; seed++)
         {
             try

@@ -16,7 +16,7 @@ public class KeyEraserTests(ITestOutputHelper output)
     [Fact]
     public void Deleting_a_range_leaves_the_same_entries_as_deleting_its_keys_one_by_one()
     {
-        for (ulong seed = 1; seed <= 12UL * (ulong)MvccModelTests.Rounds; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.Rounds(12); seed++)
         {
             try
             {

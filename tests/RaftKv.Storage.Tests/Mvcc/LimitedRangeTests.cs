@@ -19,7 +19,8 @@ public class LimitedRangeTests
         var random = new SplittableRandom((ulong)raisesFormatAt);
         using MvccStore store = MvccStore.Open(new SimulatedDisk(random.Fork("disk")).Root, new MvccOptions { PageSizeBytes = 1024 });
         var scenario = new MvccScenario(random.Fork("scenario"), 150, 300) { RaisesFormatAt = raisesFormatAt };
-        for (int step = 0; step < 200 * MvccModelTests.Rounds; step++)
+        // Every run continues past the 60th batch, where one case raises the format.
+        for (int step = 0; step < 60 + Seeds.QuickRounds(140); step++)
         {
             scenario.Batch(store);
             store.CompactStep(10);

@@ -21,6 +21,7 @@ public class MvccCrashImageTests(ITestOutputHelper output)
         => ExploreSeeds(firstSeed: 100, seeds: 2, new CrashRunShape(Steps: 16, Keys: 25, ValueBytesMax: 250, StatesMax: 24),
             statesMin: 2000);
 
+    [Long]
     [Fact]
     public void Every_crash_state_while_a_file_shrinks_is_the_last_checkpoint_or_the_one_under_way()
         => ExploreSeeds(firstSeed: 200, seeds: 2, new CrashRunShape(Steps: 10, Keys: 50, ValueBytesMax: 120, StatesMax: 24, Empties: true),
@@ -37,7 +38,7 @@ public class MvccCrashImageTests(ITestOutputHelper output)
         long states = 0;
         long moments = 0;
         long complete = 0;
-        for (ulong seed = firstSeed; seed < firstSeed + (ulong)(seeds * MvccModelTests.Rounds); seed++)
+        for (ulong seed = firstSeed; seed < firstSeed + (ulong)Seeds.Rounds(seeds); seed++)
         {
             var run = new CrashRun(seed, shape);
             CrashExplorer explorer = run.Explore();

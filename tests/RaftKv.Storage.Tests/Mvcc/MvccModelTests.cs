@@ -8,13 +8,11 @@ namespace RaftKv.Storage.Tests.Mvcc;
 /// <remarks>RAFTKV_ROUNDS multiplies the number of seeds; default 1.</remarks>
 public class MvccModelTests
 {
-    internal static int Rounds { get; } = int.TryParse(Environment.GetEnvironmentVariable("RAFTKV_ROUNDS"), out int rounds) ? rounds : 1;
-
     [Long]
     [Fact]
     public void Every_view_reads_what_the_model_held_when_it_began()
     {
-        for (ulong seed = 1; seed <= 24UL * (ulong)Rounds; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.Rounds(24); seed++)
         {
             try
             {

@@ -11,7 +11,7 @@ public class PutBufferTests
     public void Puts_come_by_key_and_those_of_one_key_as_they_came()
     {
         var buffer = new PutBuffer();
-        for (ulong seed = 1; seed <= 200; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(200); seed++)
         {
             var random = new SplittableRandom(seed);
             var keys = new List<byte[]>();

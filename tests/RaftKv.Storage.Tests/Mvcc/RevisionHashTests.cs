@@ -12,7 +12,7 @@ public class RevisionHashTests
     [Fact]
     public void The_hash_is_etcds_whatever_the_pages_are_and_however_far_compaction_got()
     {
-        for (ulong seed = 1; seed <= 10; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(10); seed++)
         {
             uint? first = null;
             for (int variant = 0; variant < 3; variant++)
@@ -45,7 +45,7 @@ public class RevisionHashTests
     [Fact]
     public void Without_a_live_key_the_hash_is_that_of_what_compaction_keeps_swept_or_not()
     {
-        for (ulong seed = 1; seed <= 10; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(10); seed++)
         {
             var disk = new SimulatedDisk(new SplittableRandom(1));
             var scenario = new MvccScenario(new SplittableRandom(seed), 10, 100) { RaisesFormatAt = RaisesFormatAt((int)seed % 3) };

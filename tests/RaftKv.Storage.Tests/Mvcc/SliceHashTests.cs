@@ -11,7 +11,7 @@ public class SliceHashTests
     [Fact]
     public void Equal_histories_have_equal_slices_whatever_the_pages_are_and_however_far_compaction_got()
     {
-        for (ulong seed = 1; seed <= 10; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(10); seed++)
         {
             List<string>? first = null;
             for (int variant = 0; variant < 3; variant++)

@@ -23,7 +23,7 @@ public class StoreSalvageTests(ITestOutputHelper output)
     [Fact]
     public void An_undamaged_store_salvages_to_an_equal_one()
     {
-        for (ulong seed = 1; seed <= 6UL * (ulong)MvccModelTests.Rounds; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(6); seed++)
         {
             var (disk, models) = Filled(seed);
             byte[] before = disk.ReadFile(Name);
@@ -39,7 +39,7 @@ public class StoreSalvageTests(ITestOutputHelper output)
     public void With_any_page_damaged_every_key_that_can_be_read_is_salvaged_and_nothing_else()
     {
         var losses = new SortedDictionary<StoreSalvagePart, int>();
-        for (ulong seed = 1; seed <= (ulong)MvccModelTests.Rounds; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.Rounds(1); seed++)
         {
             var (disk, models) = Filled(seed);
             byte[] whole = disk.ReadFile(Name);
@@ -62,7 +62,7 @@ public class StoreSalvageTests(ITestOutputHelper output)
     [Fact]
     public void With_many_pages_damaged_every_key_that_can_be_read_is_salvaged_and_nothing_else()
     {
-        for (ulong seed = 1; seed <= 30UL * (ulong)MvccModelTests.Rounds; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(30); seed++)
         {
             var (disk, models) = Filled(1 + seed % 3);
             int pages = disk.ReadFile(Name).Length / PageBytes;

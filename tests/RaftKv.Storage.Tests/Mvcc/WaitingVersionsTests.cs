@@ -14,7 +14,7 @@ public class WaitingVersionsTests
     [Fact]
     public void Stores_that_have_settled_differently_show_and_digest_the_same()
     {
-        for (ulong seed = 1; seed <= 10UL * (ulong)MvccModelTests.Rounds; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(10); seed++)
         {
             using MvccStore one = MvccStore.Open(new SimulatedDisk(new SplittableRandom(1)).Root, Waiting);
             using MvccStore other = MvccStore.Open(new SimulatedDisk(new SplittableRandom(1)).Root, AtOnce);

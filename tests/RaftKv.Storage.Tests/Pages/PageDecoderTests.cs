@@ -73,7 +73,7 @@ public unsafe class PageDecoderTests
     public void A_free_list_comes_back_as_it_was_and_arbitrary_bytes_are_refused_or_fit()
     {
         var random = new SplittableRandom(2);
-        for (int round = 0; round < 2000; round++)
+        for (int round = 0; round < Seeds.QuickRounds(2000); round++)
         {
             var free = new PageBitmap((uint)(1 + random.Next(500)));
             for (uint page = 0; page < free.PageCount; page++)

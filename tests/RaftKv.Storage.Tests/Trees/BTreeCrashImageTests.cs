@@ -22,7 +22,7 @@ public class BTreeCrashImageTests(ITestOutputHelper output)
     public void Every_crash_state_of_a_run_is_the_last_checkpoint_or_the_one_under_way()
     {
         long states = 0;
-        for (ulong seed = 1; seed <= 2UL * (ulong)MvccModelTests.Rounds; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.Rounds(2); seed++)
             states += Explore(seed);
         output.WriteLine($"{states} states");
         Assert.True(states > 1000, $"only {states} states");

@@ -11,7 +11,7 @@ public class BTreeModelTests
     [Fact]
     public void The_tree_holds_what_a_sorted_dictionary_holds()
     {
-        for (ulong seed = 1; seed <= 12; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(12); seed++)
         {
             try
             {

@@ -23,7 +23,7 @@ public sealed class Lz4BlockCodecTests
     public void Blocks_of_every_kind_and_length_come_back()
     {
         SplittableRandom random = new(1);
-        for (int round = 0; round < WalWorld.Rounds(800); round++)
+        for (int round = 0; round < Seeds.QuickRounds(800); round++)
         {
             byte[] block = Draw(random, round < 300 ? round : random.Next(100_000));
             byte[] compressed = new byte[block.Length + (block.Length / 200) + 32];
@@ -71,7 +71,7 @@ public sealed class Lz4BlockCodecTests
     public void Changed_and_cut_blocks_are_refused_or_decoded_within_bounds()
     {
         SplittableRandom random = new(3);
-        for (int round = 0; round < WalWorld.Rounds(5000); round++)
+        for (int round = 0; round < Seeds.QuickRounds(5000); round++)
         {
             byte[] block = Draw(random, 1 + random.Next(2000));
             byte[] compressed = new byte[block.Length + 64];
@@ -88,7 +88,7 @@ public sealed class Lz4BlockCodecTests
     public void Random_bytes_are_decoded_within_bounds()
     {
         SplittableRandom random = new(4);
-        for (int round = 0; round < WalWorld.Rounds(20_000); round++)
+        for (int round = 0; round < Seeds.QuickRounds(20_000); round++)
         {
             byte[] bytes = new byte[random.Next(200)];
             random.NextBytes(bytes);

@@ -164,7 +164,7 @@ public sealed class WalCorruptionTests
     {
         SplittableRandom random = new(11);
         byte[] bytes = new byte[RecordHeader.Bytes];
-        for (int i = 0; i < WalWorld.Rounds(200_000); i++)
+        for (int i = 0; i < Seeds.QuickRounds(200_000); i++)
         {
             random.NextBytes(bytes);
             bytes[16] = (byte)(1 + random.Next(9));
@@ -178,7 +178,7 @@ public sealed class WalCorruptionTests
     public void A_log_of_random_bytes_opens_empty_or_is_reported()
     {
         SplittableRandom random = new(12);
-        for (int round = 0; round < WalWorld.Rounds(50); round++)
+        for (int round = 0; round < Seeds.QuickRounds(50); round++)
         {
             (SimulatedDisk disk, string file, int used) = WriteLog(close: false);
             byte[] content = disk.ReadFile(file);

@@ -13,7 +13,7 @@ public sealed class WalCrashImageTests
     public void Every_crash_state_of_a_run_holds_all_acknowledged_batches_and_no_half_of_one(bool isAhead)
     {
         long states = 0;
-        for (ulong seed = 0; seed < (ulong)WalWorld.Rounds(3); seed++)
+        for (ulong seed = 0; seed < (ulong)Seeds.Rounds(3); seed++)
             states += Explore(seed, isAhead, steps: 30, payloadBytesMax: 600, statesMax: 64);
         Assert.True(states > 1000, $"only {states} states");
     }
@@ -24,7 +24,7 @@ public sealed class WalCrashImageTests
     public void Every_crash_state_around_segment_changes_holds_all_acknowledged_batches(bool isAhead)
     {
         long states = 0;
-        for (ulong seed = 100; seed < 100 + (ulong)WalWorld.Rounds(1); seed++)
+        for (ulong seed = 100; seed < 100 + (ulong)Seeds.Rounds(1); seed++)
             states += Explore(seed, isAhead, steps: 16, payloadBytesMax: 20_000, statesMax: 24);
         Assert.True(states > 300, $"only {states} states");
     }
@@ -32,7 +32,7 @@ public sealed class WalCrashImageTests
     [Fact]
     public void Every_crash_state_while_opening_after_a_crash_holds_all_acknowledged_batches()
     {
-        for (ulong seed = 0; seed < (ulong)WalWorld.Rounds(40); seed++)
+        for (ulong seed = 0; seed < (ulong)Seeds.QuickRounds(40); seed++)
         {
             SimulatedDisk disk = WalWorld.Disk(seed);
             SplittableRandom random = new(seed);

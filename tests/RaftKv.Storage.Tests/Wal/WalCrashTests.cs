@@ -14,7 +14,7 @@ public sealed class WalCrashTests
     [Fact]
     public void A_log_holds_what_a_plain_list_holds()
     {
-        for (ulong seed = 0; seed < (ulong)WalWorld.Rounds(10); seed++)
+        for (ulong seed = 0; seed < (ulong)Seeds.QuickRounds(10); seed++)
         {
             Run run = new(seed);
             for (int life = 0; life < 5; life++)
@@ -25,7 +25,7 @@ public sealed class WalCrashTests
     [Fact]
     public void A_crash_at_any_operation_loses_no_acknowledged_batch_and_shows_no_half_of_one()
     {
-        for (ulong seed = 0; seed < (ulong)WalWorld.Rounds(3); seed++)
+        for (ulong seed = 0; seed < (ulong)Seeds.QuickRounds(3); seed++)
         {
             for (long crashAfter = 1; ; crashAfter++)
             {
@@ -40,7 +40,7 @@ public sealed class WalCrashTests
     [Fact]
     public void Crash_after_crash_also_while_opening_loses_nothing()
     {
-        for (ulong seed = 0; seed < (ulong)WalWorld.Rounds(60); seed++)
+        for (ulong seed = 0; seed < (ulong)Seeds.QuickRounds(60); seed++)
         {
             Run run = new(seed);
             SplittableRandom random = new(seed + 1000);

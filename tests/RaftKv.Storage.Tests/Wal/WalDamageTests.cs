@@ -240,7 +240,7 @@ public sealed class WalDamageTests
     [Fact]
     public void Whatever_is_damaged_before_the_last_segment_each_entry_is_right_or_reported_lost()
     {
-        for (ulong seed = 0; seed < (ulong)WalWorld.Rounds(150); seed++)
+        for (ulong seed = 0; seed < (ulong)Seeds.QuickRounds(150); seed++)
         {
             SplittableRandom random = new(seed);
             SimulatedDisk disk = WalWorld.Disk(seed);
@@ -269,7 +269,7 @@ public sealed class WalDamageTests
     {
         int doubtful = 0;
         int certain = 0;
-        for (ulong seed = 0; seed < (ulong)WalWorld.Rounds(300); seed++)
+        for (ulong seed = 0; seed < (ulong)Seeds.Rounds(300); seed++)
         {
             SplittableRandom random = new(seed);
             SimulatedDisk disk = WalWorld.Disk(seed);

@@ -17,7 +17,7 @@ public sealed class WalKillTests
         while (reached)
         {
             position++;
-            for (int seed = 0; seed < WalWorld.Rounds(10); seed++)
+            for (int seed = 0; seed < Seeds.Rounds(10); seed++)
                 reached = KillAt(position, (ulong)seed, isAhead);
         }
 

@@ -10,9 +10,6 @@ internal static class WalWorld
 {
     public const int SegmentBytes = 64 << 10;
 
-    public static int Rounds(int usual) =>
-        usual * (int.TryParse(Environment.GetEnvironmentVariable("RAFTKV_ROUNDS"), out int factor) ? factor : 1);
-
     public static WalOptions Options => new() { SegmentBytes = SegmentBytes, Identity = 0x1234_5678_9ABC_DEF0, PreparesAhead = false };
 
     /// <summary>The same with each segment prepared while the one before is in use.</summary>

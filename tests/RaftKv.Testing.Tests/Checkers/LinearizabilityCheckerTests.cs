@@ -29,7 +29,7 @@ public sealed class LinearizabilityCheckerTests
     [Fact]
     public void The_offending_part_is_bad_by_itself_and_no_longer_when_a_read_is_missing()
     {
-        for (ulong seed = 1; seed <= 1000; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(1000); seed++)
         {
             List<TimedCall<StoreCall, StoreAnswer>> history = SmallHistories.Draw(new SplittableRandom(seed));
             StoreModel model = new(history.Select(call => call.Call));

@@ -9,7 +9,8 @@ namespace RaftKv.Testing.Tests.Scenarios;
 public sealed class DigitsTests
 {
     [Fact]
-    public void A_correct_machine_passes_whatever_is_done_to_its_members() => new Simulation(() => new Workload()).Check(1, 60);
+    public void A_correct_machine_passes_whatever_is_done_to_its_members() =>
+        new Simulation(() => new Workload()).Check(1, (ulong)Seeds.QuickRounds(60));
 
     [Fact]
     public void A_machine_that_is_wrong_by_itself_is_found()

@@ -1,4 +1,3 @@
-using System.Globalization;
 using RaftKv.Testing.Histories;
 using RaftKv.Testing.Scenarios;
 using RaftKv.Testing.Stores;
@@ -11,12 +10,9 @@ namespace RaftKv.Testing.Tests.Scenarios;
 /// </summary>
 public sealed class SimulationTests
 {
-    private const ulong SeedsPerTest = 50;
+    private const int SeedsPerTest = 50;
 
     private static readonly Simulation Store = new(() => new KeyValueWorkload());
-
-    private static readonly ulong Rounds =
-        ulong.TryParse(Environment.GetEnvironmentVariable("RAFTKV_ROUNDS"), CultureInfo.InvariantCulture, out ulong rounds) ? rounds : 1;
 
     // Seeds that no run has had before, so that every run of the tests looks somewhere new.
     private static readonly ulong Fresh = 1_000_000 + (ulong)(TimeProvider.System.GetUtcNow().ToUnixTimeSeconds() % 1_000_000_000);
@@ -27,14 +23,15 @@ public sealed class SimulationTests
     [InlineData(101)]
     [InlineData(201)]
     [InlineData(301)]
-    public void A_store_keeps_its_promises_whatever_fails(ulong first) => Store.Check(first, first + (SeedsPerTest * Rounds) - 1);
+    public void A_store_keeps_its_promises_whatever_fails(ulong first) => Store.Check(first, first + (ulong)Seeds.Rounds(SeedsPerTest) - 1);
 
     [Fact]
     public void A_store_keeps_its_promises_in_worlds_never_seen_before()
     {
-        TestContext.Current.TestOutputHelper?.WriteLine($"seeds {Fresh} to {Fresh + SeedsPerTest - 1}");
+        ulong last = Fresh + (ulong)Seeds.QuickRounds(SeedsPerTest) - 1;
+        TestContext.Current.TestOutputHelper?.WriteLine($"seeds {Fresh} to {last}");
 
-        Store.Check(Fresh, Fresh + SeedsPerTest - 1);
+        Store.Check(Fresh, last);
     }
 
     [Fact]

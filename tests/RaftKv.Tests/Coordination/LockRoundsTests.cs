@@ -15,7 +15,7 @@ public sealed class LockRoundsTests
     public async Task Never_two_processes_hold_a_lock_though_holders_are_killed_and_frozen()
     {
         Assert.SkipWhen(OperatingSystem.IsWindows(), "Signals are sent with kill.");
-        int rounds = RoundsAtOnce * Rounds.Factor;
+        int rounds = Seeds.Rounds(RoundsAtOnce);
         ProcessStartInfo start = new(Path.Combine(AppContext.BaseDirectory, "RaftKv.LockRounds"), ["--rounds", $"{rounds}", "--time-to-live", "1000"])
         {
             RedirectStandardOutput = true,

@@ -13,7 +13,7 @@ public sealed class ObjectSimulationTests
 {
     [Fact]
     public void Under_all_faults_the_sum_stays_commands_apply_once_and_queries_see_what_was_acknowledged() =>
-        new Simulation(() => new BankWorkload()).Check(1, 20);
+        new Simulation(() => new BankWorkload()).Check(1, (ulong)Seeds.QuickRounds(20));
 
     [Fact(Explicit = true)]
     public void The_same_holds_for_many_seeds()

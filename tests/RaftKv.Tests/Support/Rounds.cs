@@ -3,13 +3,11 @@ using RaftKv.Raft;
 namespace RaftKv.Tests.Support;
 
 /// <summary>
-/// Runs a property over seeds that count up from 1 and names the seed that failed. <c>RAFTKV_ROUNDS</c> multiplies the rounds,
+/// Runs a property over seeds that count up from 1 and names the seed that failed. <see cref="Seeds.QuickRounds"/> decides how many.
 /// <c>RAFTKV_SEED</c> runs one seed alone.
 /// </summary>
 internal static class Rounds
 {
-    public static int Factor { get; } = int.TryParse(Environment.GetEnvironmentVariable("RAFTKV_ROUNDS"), out int n) ? n : 1;
-
     public static void Run(int rounds, Action<SplittableRandom> property) =>
         RunAsync(rounds, random =>
         {
@@ -21,7 +19,7 @@ internal static class Rounds
     {
         bool one = ulong.TryParse(Environment.GetEnvironmentVariable("RAFTKV_SEED"), out ulong only);
         ulong first = one ? only : 1;
-        ulong last = one ? only : (ulong)rounds * (ulong)Factor;
+        ulong last = one ? only : (ulong)Seeds.QuickRounds(rounds);
         for (ulong seed = first; seed <= last; seed++)
         {
             try

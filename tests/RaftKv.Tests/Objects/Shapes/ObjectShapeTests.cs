@@ -64,7 +64,7 @@ public sealed class ObjectShapeTests
         where TSample : Sample, new()
         where TContext : JsonSerializerContext
     {
-        for (ulong seed = 1; seed <= 3; seed++)
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(3); seed++)
         {
             (SplittableRandom random, TSample model, string name) = (new(seed), new(), $"{typeof(TSample).Name}{seed}");
             string named = "";
