@@ -6,11 +6,11 @@ using RaftKv.Tests.Support;
 namespace RaftKv.Released.Tests;
 
 /// <summary>A program that was written for a release prints with today's libraries what it printed with that release's.</summary>
+[Long]
 public sealed class ReleasedProgramTests
 {
     private const string Program = "Consumer.dll";
 
-    [Long]
     [Theory]
     [MemberData(nameof(ReleasedFiles.Releases), MemberType = typeof(ReleasedFiles))]
     public async Task A_program_that_was_compiled_against_a_release_runs_unchanged(string release)

@@ -9,6 +9,7 @@ using RaftKv.Transactions;
 namespace RaftKv.Tests;
 
 /// <summary>What requests leave to the collector, counted on one thread, with some room: so that it does not creep up.</summary>
+[Long]
 public sealed class AllocationTests
 {
     private const int Rounds = 2000;
