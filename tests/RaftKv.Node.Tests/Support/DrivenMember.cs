@@ -36,6 +36,10 @@ internal abstract class DrivenMember : ILogSink, IApplySink, ITransport, INodeOb
 
     public virtual void Distrust() => throw Unexpected();
 
+    public virtual ISnapshotSink? Receive(long fetch) => null;
+
+    public virtual void FetchSnapshot(GroupId group, SnapshotOrder order, ISnapshotSink sink) => throw Unexpected();
+
     void ILogSink.Read(LogRange range) => throw Unexpected();
 
     void ILogSink.Release(LogIndex through) => throw Unexpected();
@@ -56,11 +60,7 @@ internal abstract class DrivenMember : ILogSink, IApplySink, ITransport, INodeOb
 
     void ILogSink.BeginAnew(LogPosition machine) => throw Unexpected();
 
-    ISnapshotSink? IApplySink.Receive(long fetch) => null;
-
     void IApplySink.Install(LogPosition position, LogFormat format, bool hasState) => throw Unexpected();
-
-    void ITransport.FetchSnapshot(GroupId group, SnapshotOrder order, ISnapshotSink sink) => throw Unexpected();
 
     void ITransport.StopFetching(GroupId group) => throw Unexpected();
 

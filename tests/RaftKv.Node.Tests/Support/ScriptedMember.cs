@@ -1,4 +1,5 @@
 using RaftKv.Node.Driver;
+using RaftKv.Node.Transport;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 using RaftKv.Raft.Messages;
@@ -27,6 +28,7 @@ internal sealed class ScriptedMember : DrivenMember
             AdmittedAt = isFounder ? LogIndex.Zero : null,
             Session = Session,
             IsDistrusted = isDistrusted,
+            MembersChanged = members => Peers = members,
         };
         Driver = new NodeDriver(options, core, this, this, this, this);
     }
@@ -41,6 +43,12 @@ internal sealed class ScriptedMember : DrivenMember
 
     /// <summary>Whom it told or asked who the members are, in order.</summary>
     public List<NodeId> Asked { get; } = [];
+
+    /// <summary>Whom it asked for a state, in order. Every fetch fails.</summary>
+    public List<NodeId> FetchedFrom { get; } = [];
+
+    /// <summary>The members whose addresses the transport was given last.</summary>
+    public Configuration Peers { get; private set; } = Configuration.Empty;
 
     public ProposeRequest LastForwarded => Sent.OfType<ProposeRequest>().Last();
 
@@ -103,6 +111,15 @@ internal sealed class ScriptedMember : DrivenMember
     public override void Send(Message message) => Sent.Add(message);
 
     public override void SendMembers(NodeId to, MemberNotice notice) => Asked.Add(to);
+
+    // No byte arrives, so there is no need for a receiver.
+    public override ISnapshotSink Receive(long fetch) => new SnapshotIntake(null!, fetch, _answers.Enqueue);
+
+    public override void FetchSnapshot(GroupId group, SnapshotOrder order, ISnapshotSink sink)
+    {
+        FetchedFrom.Add(order.From);
+        sink.Abort("it is unreachable");
+    }
 
     // The disk takes its time over the note, so that nothing is fetched yet.
     public override void Distrust()

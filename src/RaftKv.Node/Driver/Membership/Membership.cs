@@ -46,6 +46,9 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
     /// <summary>The configuration in effect, committed or not.</summary>
     public Configuration Configuration { get; private set; } = start.Configuration;
 
+    /// <summary>The entry that holds <see cref="Configuration"/>.</summary>
+    public LogIndex Index => _index;
+
     /// <summary>How many wishes have not ended.</summary>
     public int Count => _all.Count;
 

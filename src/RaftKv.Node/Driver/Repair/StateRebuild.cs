@@ -24,7 +24,8 @@ internal sealed class StateRebuild : RepairTask
     private readonly Membership _membership;
     private readonly bool _isCommitted;
     private bool _knowsMembers;
-    private NodeId[] _sources = [];
+    private LogIndex _membersIndex;
+    private NodeId[] _sources;
     private long _fetch;
     private int _attempts;
     private int _turn;
@@ -45,7 +46,8 @@ internal sealed class StateRebuild : RepairTask
     {
         (_context, _options, _fetch) = (context, context.Options, lastFetch);
         (_membership, _isCommitted) = (membership, membership.IsCommitted(context.Core.Commit));
-        Learn(membership.Configuration);
+        _knowsMembers = membership.Configuration.Members().Length > 0;
+        (_membersIndex, _sources) = (membership.Index, SourcesIn(membership.Configuration));
     }
 
     public override RaftKvException Meanwhile => StopReasons.Rebuilding();
@@ -70,8 +72,8 @@ internal sealed class StateRebuild : RepairTask
     {
         if (_membership.Heard(from, notice))
             Refusal = StopReasons.Removed(_options.Self);
-        else if (!_knowsMembers && from == Leader.Node)
-            Learn(notice.Configuration);
+        else if (notice.Index > _membersIndex || from == Leader.Node)
+            Learn(notice);
     }
 
     public override bool Handle(NodeInput input)
@@ -117,11 +119,17 @@ internal sealed class StateRebuild : RepairTask
         _membership.Speak(Now, Leader.Node, _isCommitted, _context.Transport);
     }
 
-    private void Learn(Configuration members)
+    // This member's log stands still, and every member that it names may be replaced meanwhile.
+    private void Learn(MemberNotice notice)
     {
-        _knowsMembers = members.Members().Length > 0;
-        _sources = [.. members.Members().Where(member => member != _options.Self && !members.IsWitness(member))];
+        if (SourcesIn(notice.Configuration) is not { Length: > 0 } sources)
+            return;
+        (_knowsMembers, _membersIndex, _sources) = (true, notice.Index, sources);
+        _options.MembersChanged?.Invoke(notice.Configuration);
     }
+
+    private NodeId[] SourcesIn(Configuration members) =>
+        [.. members.Members().Where(member => member != _options.Self && !members.IsWitness(member))];
 
     private void Handle(StateInput state)
     {
@@ -160,7 +168,7 @@ internal sealed class StateRebuild : RepairTask
                 return;
             _sources = [Leader.Node];
         }
-        bool needsNotWait = _attempts == 0 && (_sources.Length == 0 || _sources.Contains(Leader.Node));
+        bool needsNotWait = _attempts == 0 && (_sources.Length == 0 || Leader.Node != NodeId.None);
         if (_fetchAt is { } at && (Now >= at || needsNotWait))
             Fetch();
     }
@@ -190,7 +198,7 @@ internal sealed class StateRebuild : RepairTask
     // silent may hold a fetch up for long, so two of three times those that are not come first.
     private NodeId Next()
     {
-        if (_attempts % 2 == 0 && _sources.Contains(Leader.Node))
+        if (_attempts % 2 == 0 && Leader.Node != NodeId.None)
             return Leader.Node;
         bool isOfAll = _attempts % 3 == 2 || !_sources.Any(IsHeard);
         NodeId next;
@@ -207,7 +215,9 @@ internal sealed class StateRebuild : RepairTask
         _pause = Math.Min(2 * _pause, PauseTicksMax);
         _context.Observer.InstallFailed(reason);
         // The leader's own state may be damaged. It answers an older list with its own, which names others to ask.
-        if (!_knowsMembers && Leader.Node != NodeId.None)
-            _context.Transport.SendMembers(Leader.Node, new MemberNotice(_options.Group, LogIndex.Zero, IsCommitted: false, Configuration.Empty));
+        if (Leader.Node == NodeId.None)
+            return;
+        MemberNotice own = new(_options.Group, _membership.Index, IsCommitted: false, _membership.Configuration);
+        _context.Transport.SendMembers(Leader.Node, own);
     }
 }
