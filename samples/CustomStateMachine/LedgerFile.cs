@@ -37,6 +37,8 @@ internal sealed class LedgerFile(IStorageDirectory directory, bool forgetsFlush)
             if (!forgetsFlush)
                 file.Flush();
         }
+        // Otherwise a crash could undo the deletion above and keep the rename, which would put the leftover in place.
+        directory.Flush();
         directory.Rename(NewName, Name);
         directory.Flush();
     }

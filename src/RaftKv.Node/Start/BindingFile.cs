@@ -20,16 +20,7 @@ internal static class BindingFile
     {
         byte[] bytes = [.. Magic, .. PeerReportCodec.Encode(report), 0, 0, 0, 0];
         BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(^sizeof(uint)), Crc32C.Compute(bytes.AsSpan(..^sizeof(uint))));
-        if (directory.Exists(TemporaryName))
-            directory.Delete(TemporaryName);
-        using (IStorageFile file = directory.Create(TemporaryName))
-        {
-            file.Write(0, bytes);
-            file.Flush();
-        }
-
-        directory.Rename(TemporaryName, Name);
-        directory.Flush();
+        TemporaryFile.Write(directory, TemporaryName, Name, bytes, replaces: true);
     }
 
     /// <summary>Reads it; null when there is none.</summary>

@@ -74,21 +74,8 @@ internal static class IdentityFile
     public static long WrittenAt(IStorageDirectory directory) =>
         new FileInfo(Path.Combine(directory.Path, Name)) is { Exists: true } file ? new DateTimeOffset(file.LastWriteTimeUtc).ToUnixTimeSeconds() : 0;
 
-    private static void Write(IStorageDirectory directory, NodeIdentity identity, string name, bool replaces = false)
-    {
-        if (directory.Exists(TemporaryName))
-            directory.Delete(TemporaryName);
-        using (IStorageFile file = directory.Create(TemporaryName))
-        {
-            file.Write(0, Encode(identity));
-            file.Flush();
-        }
-        if (replaces)
-            directory.Rename(TemporaryName, name);
-        else
-            directory.RenameNew(TemporaryName, name);
-        directory.Flush();
-    }
+    private static void Write(IStorageDirectory directory, NodeIdentity identity, string name, bool replaces = false) =>
+        TemporaryFile.Write(directory, TemporaryName, name, Encode(identity), replaces);
 
     private static NodeIdentity? Read(IStorageDirectory directory, string name)
     {

@@ -55,15 +55,7 @@ internal sealed record LogOwner(ulong Incarnation, string DataDirectory, bool Is
         byte[] bytes = [.. Magic, .. new byte[sizeof(ulong)], .. Encoding.UTF8.GetBytes(DataDirectory), .. new byte[sizeof(uint)]];
         BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(Magic.Length), Incarnation);
         BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(^sizeof(uint)), Crc32C.Compute(bytes.AsSpan(..^sizeof(uint))));
-        if (directory.Exists(TemporaryName))
-            directory.Delete(TemporaryName);
-        using (IStorageFile file = directory.Create(TemporaryName))
-        {
-            file.Write(0, bytes);
-            file.Flush();
-        }
-        directory.Rename(TemporaryName, IsFinal ? Name : NextName);
-        directory.Flush();
+        TemporaryFile.Write(directory, TemporaryName, IsFinal ? Name : NextName, bytes, replaces: true);
         if (IsFinal && directory.Exists(NextName))
         {
             directory.Delete(NextName);

@@ -10,16 +10,13 @@ internal static class StoreFile
     public static void Create(IStorageDirectory directory, string name, int pageSizeBytes)
     {
         string temporary = name + ".new";
-        if (directory.Exists(temporary))
-            directory.Delete(temporary);
-        using (IStorageFile file = directory.Create(temporary))
+        using (IStorageFile file = TemporaryFile.Create(directory, temporary))
         {
             file.SetLength(PageFile.MetaAreaBytes);
             WriteMeta(file, Empty(pageSizeBytes));
             file.Flush();
         }
-        directory.RenameNew(temporary, name);
-        directory.Flush();
+        TemporaryFile.Commit(directory, temporary, name, replaces: false);
     }
 
     public static void WriteMeta(IStorageFile file, MetaPage meta)

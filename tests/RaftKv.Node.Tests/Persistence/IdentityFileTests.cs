@@ -38,6 +38,16 @@ public sealed class IdentityFileTests
     }
 
     [Fact]
+    public void A_crash_never_puts_the_leftover_of_an_earlier_attempt_in_place()
+    {
+        SimulatedDisk disk = new(new SplittableRandom(1));
+        disk.WriteFile(IdentityFile.TemporaryName, []);
+        new CrashExplorer(disk, new SplittableRandom(2)).Watch(crashed => Assert.Equal(Identity, IdentityFile.Read(crashed.Root) ?? Identity));
+
+        IdentityFile.Create(disk.Root, Identity);
+    }
+
+    [Fact]
     public void A_crash_at_any_operation_of_a_first_start_leaves_it_whole_or_absent()
     {
         for (int fatal = 1; ; fatal++)

@@ -66,6 +66,28 @@ public class StoreBackupTests
         Assert.InRange(refused, 100, 299);
     }
 
+    [Theory]
+    [InlineData("store.db.new")]
+    [InlineData("store.db.restore")]
+    public void A_crash_never_puts_the_leftover_of_an_earlier_attempt_in_place(string leftover)
+    {
+        var source = new SimulatedDisk(new SplittableRandom(1));
+        MvccStore.Open(source.Root, Options).Dispose();
+        byte[] copy = source.ReadFile(MvccStore.FileName);
+        var target = new SimulatedDisk(new SplittableRandom(2));
+        target.WriteFile(leftover, []);
+        new CrashExplorer(target, new SplittableRandom(3), statesMax: 32).Watch(crashed =>
+        {
+            using MvccStore store = MvccStore.Open(crashed.Root, Options);
+            Assert.Empty(store.Check().Defects);
+        });
+
+        MvccStore.Open(target.Root, Options).Dispose();
+        using StoreRestore restore = StoreRestore.Begin(target.Root, copy.Length);
+        restore.Write(0, copy);
+        restore.Complete();
+    }
+
     [Fact]
     public void A_piece_that_does_not_end_inside_the_copy_is_refused()
     {

@@ -84,6 +84,7 @@ internal sealed class DigitsMachine : ISnapshotMachine, IAttestedMachine
             file.Write(0, state);
             file.Flush();
         }
+        _directory.Flush();
         _directory.Rename(NewName, Name);
         _directory.Flush();
     }

@@ -29,9 +29,9 @@ public sealed class StoreRestore : IDisposable
     public static StoreRestore Begin(IStorageDirectory directory, long length, bool resume = false)
     {
         ArgumentNullException.ThrowIfNull(directory);
-        if (directory.Exists(TemporaryName) && !resume)
-            directory.Delete(TemporaryName);
-        IStorageFile file = directory.Exists(TemporaryName) ? directory.Open(TemporaryName) : directory.Create(TemporaryName);
+        IStorageFile file = resume && directory.Exists(TemporaryName)
+            ? directory.Open(TemporaryName)
+            : TemporaryFile.Create(directory, TemporaryName);
         try
         {
             if (file.Length != length)
@@ -74,8 +74,7 @@ public sealed class StoreRestore : IDisposable
     {
         if (!_isVerified)
             Verify();
-        _directory.Rename(TemporaryName, MvccStore.FileName);
-        _directory.Flush();
+        TemporaryFile.Commit(_directory, TemporaryName, MvccStore.FileName, replaces: true);
     }
 
     /// <summary>Ends the restore without replacing the store. A later restore can resume from the flushed parts.</summary>

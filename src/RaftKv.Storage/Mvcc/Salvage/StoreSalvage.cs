@@ -39,8 +39,7 @@ public static class StoreSalvage
         var counter = new EntryCounter(meta, progress);
         StoreSalvageReport report = Copy(file, meta, unusable, target, counter, keepsHistory: true)
             ?? Copy(file, meta, unusable, target, counter, keepsHistory: false)!;
-        target.RenameNew(TemporaryName, MvccStore.FileName);
-        target.Flush();
+        TemporaryFile.Commit(target, TemporaryName, MvccStore.FileName, replaces: false);
         return report;
     }
 

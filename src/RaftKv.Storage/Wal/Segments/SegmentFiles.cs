@@ -93,10 +93,8 @@ internal sealed class SegmentFiles(IStorageDirectory directory, WalOptions optio
         if (directory.Exists(copyName) || !directory.Exists(name))
             return directory.Exists(copyName) ? copyName : null;
         string unfinished = copyName + ".new";
-        if (directory.Exists(unfinished))
-            directory.Delete(unfinished);
         using (IStorageFile from = directory.Open(name))
-        using (IStorageFile to = directory.Create(unfinished))
+        using (IStorageFile to = TemporaryFile.Create(directory, unfinished))
         {
             SectorReader reader = new(from);
             byte[] piece = new byte[CopyBytes];
@@ -108,8 +106,7 @@ internal sealed class SegmentFiles(IStorageDirectory directory, WalOptions optio
             }
             to.Flush();
         }
-        directory.RenameNew(unfinished, copyName);
-        directory.Flush();
+        TemporaryFile.Commit(directory, unfinished, copyName, replaces: false);
         return copyName;
     }
 
