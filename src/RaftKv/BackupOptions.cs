@@ -56,6 +56,10 @@ public sealed record BackupOptions
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(Timeout))]
     public IConfigurationSection? TimeoutSection { get => null; set => Timeout = Read(value, Timeout); }
 
+    /// <summary>Lists the options, without any secret in <see cref="Folder"/>.</summary>
+    public override string ToString() => $"BackupOptions {{ Folder = {PathText.Redact(Folder)}, Target = {Target}, Interval = {Interval}, "
+        + $"FullInterval = {FullInterval}, Keep = {Keep}, Timeout = {Timeout} }}";
+
     internal IEnumerable<string> Mistakes()
     {
         const string Setting = "Backup:Folder";

@@ -44,6 +44,10 @@ public sealed record RestoreOptions
         }
     }
 
+    /// <summary>Lists the options, without any secret in <see cref="Folder"/>.</summary>
+    public override string ToString() =>
+        $"RestoreOptions {{ Folder = {PathText.Redact(Folder)}, Target = {Target}, Revision = {Revision}, Time = {Time}, History = {History} }}";
+
     internal IEnumerable<string> Mistakes()
     {
         const string Setting = "Restore:Folder";

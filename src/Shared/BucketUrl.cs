@@ -27,7 +27,7 @@ internal static class BucketUrl
         }
         catch (ArgumentException wrong)
         {
-            return $"{setting} is '{UrlText.Redact(url.Replace(" ", "%20", StringComparison.Ordinal)).Trim()}'. {wrong.Message}";
+            return $"{setting} is '{UrlText.RedactOne(url).Trim()}'. {wrong.Message}";
         }
     }
 

@@ -15,6 +15,10 @@ namespace RaftKv.Client.Tests;
 public sealed class SecurityTests
 {
     [Fact]
+    public void Credentials_are_printed_without_the_password() =>
+        Assert.EndsWith("User = root }", new EtcdCredentials { User = "root", Password = "secret" }.ToString(), StringComparison.Ordinal);
+
+    [Fact]
     public async Task Certificates_are_checked_and_shown()
     {
         using CertificateFolder files = new();

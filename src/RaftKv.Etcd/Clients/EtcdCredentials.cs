@@ -20,4 +20,8 @@ public sealed record EtcdCredentials
 
     /// <summary>The user's password.</summary>
     public string Password { get; init; } = "";
+
+    /// <summary>Lists the credentials without the password.</summary>
+    public override string ToString() =>
+        $"EtcdCredentials {{ TrustedRootsFile = {TrustedRootsFile}, CertificateFile = {CertificateFile}, KeyFile = {KeyFile}, User = {User} }}";
 }

@@ -8,7 +8,7 @@ internal static class PathText
     {
         if (string.IsNullOrWhiteSpace(path))
             return null;
-        if (path.Contains("AccountKey=", StringComparison.Ordinal) || path.Contains("SharedAccessSignature=", StringComparison.Ordinal))
+        if (IsConnectionString(path))
             return $"{setting} is a connection string, not a path. For backups, set AZURE_STORAGE_CONNECTION_STRING and write azblob://container.";
         return Problem(path) is { } problem ? UrlText.Redact($"{setting} is '{path.ReplaceLineEndings("\\n")}', which {problem}.") : null;
     }
@@ -19,6 +19,9 @@ internal static class PathText
     /// <param name="root">The folder at which a relative path begins; empty for the current directory.</param>
     public static string? MistakeUnlessPresent(string setting, string? path, string root = "") =>
         Mistake(setting, path) is { } mistake && !Path.Exists(Path.Combine(root, path!)) ? mistake : null;
+
+    /// <summary>A path as it may be printed: without the secret of a URL or connection string that was given in its place.</summary>
+    public static string? Redact(string? path) => path is null ? null : IsConnectionString(path) ? "…" : UrlText.RedactOne(path);
 
     /// <summary>Whether a path is a folder or lies below it. Symbolic links are not followed.</summary>
     public static bool IsInside(string path, string folder) => Path.GetRelativePath(folder, path) is var relative
@@ -36,6 +39,9 @@ internal static class PathText
             : null;
         return meant is null ? null : $"{meant}, or write './{path}' if you mean a local folder of that name";
     }
+
+    private static bool IsConnectionString(string path) =>
+        path.Contains("AccountKey=", StringComparison.Ordinal) || path.Contains("SharedAccessSignature=", StringComparison.Ordinal);
 
     private static bool IsOfWindows(string path) => path is ['\\', '\\', ..] || (path is [_, ':', '\\' or '/', ..] && char.IsAsciiLetter(path[0]));
 

@@ -4,9 +4,10 @@ namespace RaftKv;
 internal static class UrlText
 {
     /// <summary>Removes the user, the password and the query from each URL in a text, even from one that is malformed.</summary>
-    public static string Redact(string text) => string.Join(' ', text.Split(' ').Select(RedactWord));
+    public static string Redact(string text) => string.Join(' ', text.Split(' ').Select(RedactOne));
 
-    private static string RedactWord(string word)
+    /// <summary>The same for a text that is at most one URL, whose secret may contain spaces.</summary>
+    public static string RedactOne(string word)
     {
         int start = word.IndexOf(":/", StringComparison.Ordinal);
         if (start < 0)

@@ -22,6 +22,21 @@ public sealed class PlaceTests
     }
 
     [Theory]
+    [InlineData("s3://key:SECRET@bucket/orders", "s3://bucket/orders")]
+    [InlineData("s3://key:a SECRET@bucket/orders", "s3://bucket/orders")]
+    [InlineData("https://a.blob.core.windows.net/c?sv=1&sig=SECRET", "https://a.blob.core.windows.net/c")]
+    [InlineData("AccountName=a;AccountKey=SECRET", "…")]
+    [InlineData("/mnt/our backups", "/mnt/our backups")]
+    public void Options_are_printed_without_the_secret_of_their_folder(string folder, string printed)
+    {
+        foreach (string text in (string[])[new BackupOptions { Folder = folder }.ToString(), new RestoreOptions { Folder = folder }.ToString()])
+        {
+            Assert.Contains($"Options {{ Folder = {printed}, Target = , ", text, StringComparison.Ordinal);
+            Assert.DoesNotContain("SECRET", text, StringComparison.Ordinal);
+        }
+    }
+
+    [Theory]
     [InlineData("data/backups", true)]
     [InlineData("other/../data/a/b", true)]
     [InlineData("data-backups", false)]
