@@ -84,7 +84,10 @@ internal sealed class RestoredCluster : IDisposable
         Site.Cluster.RunUntil(() => first.IsCompleted || Machine.Store.Revision > 1);
         Site.Cluster.Run(random.Next(5000));
         Restart();
+        // Pieces are refused or time out while later ones are in flight.
+        Node.OverloadedUntilMicros = Site.Cluster.NowMicros + random.Next(300_000);
         Await(Begin());
+        Node.OverloadedUntilMicros = 0;
     }
 
     /// <summary>Copies the directory, as a snapshot of its volume does.</summary>

@@ -89,22 +89,25 @@ public sealed class SavingTests
     }
 
     [Theory]
-    [InlineData(1.0)]
-    [InlineData(15.6)]
-    public void A_job_rests_as_long_as_it_works_however_coarse_the_timer_is(double timerMilliseconds)
+    [InlineData(1, 1, 1.0, 2000)]
+    [InlineData(1, 1, 15.6, 2000)]
+    [InlineData(2, 1, 1.0, 1000)]
+    [InlineData(2, 30, 1.0, 50_000)]
+    public void A_job_rests_on_a_single_processor_and_after_slow_steps_however_coarse_the_timer_is(
+        int processors, int stepMilliseconds, double timerMilliseconds, int totalMilliseconds)
     {
         ManualTime time = new();
         TimeSpan timer = TimeSpan.FromMilliseconds(timerMilliseconds);
         long start = time.GetTimestamp();
-        BackupPace pace = new(time, rest => time.Advance(Math.Ceiling(rest / timer) * timer));
+        BackupPace pace = new(time, rest => time.Advance(Math.Ceiling(rest / timer) * timer), processors);
 
         for (int step = 0; step < 1000; step++)
         {
-            time.Advance(TimeSpan.FromMilliseconds(1));
+            time.Advance(TimeSpan.FromMilliseconds(stepMilliseconds));
             pace.Step();
         }
 
-        Assert.InRange(time.GetElapsedTime(start).TotalMilliseconds, 1950, 2050);
+        Assert.InRange(time.GetElapsedTime(start).TotalMilliseconds, totalMilliseconds - 50, totalMilliseconds + 50);
     }
 
     [Fact]

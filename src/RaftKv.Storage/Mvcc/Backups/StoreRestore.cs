@@ -11,10 +11,12 @@ namespace RaftKv.Storage.Mvcc;
 public sealed class StoreRestore : IDisposable
 {
     private const string TemporaryName = MvccStore.FileName + ".restore";
+    private const int WriteBackBytes = 4 << 20;
 
     private readonly IStorageDirectory _directory;
     private IStorageFile? _file;
     private bool _isVerified;
+    private long _writtenBackEnd;
 
     private StoreRestore(IStorageDirectory directory, IStorageFile file)
     {
@@ -46,7 +48,16 @@ public sealed class StoreRestore : IDisposable
     }
 
     /// <summary>Writes a part of the copy. It is durable after the next <see cref="Flush"/>.</summary>
-    public void Write(long offset, ReadOnlySpan<byte> piece) => File().Write(offset, piece);
+    public void Write(long offset, ReadOnlySpan<byte> piece)
+    {
+        File().Write(offset, piece);
+        // The disk works while the next parts arrive, so the final flush has little left to do.
+        long end = offset + piece.Length;
+        if (end - _writtenBackEnd < WriteBackBytes)
+            return;
+        File().BeginWriteBack(_writtenBackEnd, end - _writtenBackEnd);
+        _writtenBackEnd = end;
+    }
 
     /// <summary>Makes the parts written so far durable, so that an interrupted restore can resume after them.</summary>
     public void Flush() => File().Flush();

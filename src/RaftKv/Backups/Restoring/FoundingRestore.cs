@@ -19,6 +19,9 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
     private const string ScratchFolder = "restore";
     private const int PieceBytesMax = 1 << 20;
 
+    // One is written to the log and one is applied, while the next is read.
+    private const int PiecesInFlightMax = 2;
+
     // The source, the offset and the lengths.
     private const int CommandOverhead = 256;
 
@@ -126,17 +129,22 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
         (long offset, long sent) = (0, progress?.Offset ?? 0);
         using MvccReadTransaction view = store.BeginRead();
         long revision = plan.Newest + StoreRecovery.RevisionBump;
+        Queue<(LoadCommand, Task)> inFlight = new();
         Task sending = Task.CompletedTask;
         Stream(view, revision, memory.AnswerBytes, bytes =>
         {
-            // On the job's own thread each piece is applied before the next is read. A simulation cannot block here, so its pieces queue up.
+            // The job's own thread blocks here until there is room for the piece. A simulation cannot block, so its pieces queue up.
             for (int at = (int)Math.Clamp(sent - offset, 0, bytes.Length); at < bytes.Length; at += _pieceBytes)
-                sending = ProposeAsync(sending, new(source, offset + at, bytes.Slice(at, Math.Min(_pieceBytes, bytes.Length - at)).ToArray()));
+            {
+                ReadOnlyMemory<byte> piece = bytes.Slice(at, Math.Min(_pieceBytes, bytes.Length - at));
+                sending = EnqueueAsync(sending, inFlight, new(source, offset + at, piece.ToArray()));
+            }
             offset += bytes.Length;
             if (sending.IsCompleted)
                 sending.GetAwaiter().GetResult();
         });
         await sending.InPlace();
+        await ConfirmAsync(inFlight, left: 0).InPlace();
         Tell($"has restored the backup; the cluster begins at revision {revision}");
     }
 
@@ -171,10 +179,43 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
         take(entries.Written);
     }
 
-    // A member that has lost the leadership goes on, through the leader: to build the state again would take longer.
-    private async Task ProposeAsync(Task previous, LoadCommand piece)
+    private async Task EnqueueAsync(Task previous, Queue<(LoadCommand, Task)> inFlight, LoadCommand piece)
     {
         await previous.InPlace();
+        await ConfirmAsync(inFlight, left: PiecesInFlightMax - 1).InPlace();
+        if (!IsApplied(piece, out _))
+            inFlight.Enqueue((piece, TryProposeAsync(piece)));
+    }
+
+    private async Task TryProposeAsync(LoadCommand piece)
+    {
+        try
+        {
+            await node.ProposeAsync(CommandCodec.Write(piece), cancellationToken).InPlace();
+        }
+        catch (RaftKvException)
+        {
+            // The store's progress shows whether it was applied. If the failure lasts, the retry reports it.
+        }
+    }
+
+    // The store refuses all pieces that follow a missing one, so those are retried too before any other is sent.
+    private async Task ConfirmAsync(Queue<(LoadCommand, Task)> inFlight, int left)
+    {
+        while (inFlight.Count > left)
+        {
+            (LoadCommand piece, Task proposal) = inFlight.Dequeue();
+            await _threads.Wait(proposal);
+            if (IsPast(piece))
+                continue;
+            await RetryAsync(piece).InPlace();
+            left = 0;
+        }
+    }
+
+    // A member that has lost the leadership goes on, through the leader: to build the state again would take longer.
+    private async Task RetryAsync(LoadCommand piece)
+    {
         while (!IsPast(piece))
         {
             try
@@ -195,14 +236,16 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
         }
     }
 
+    private bool IsApplied(LoadCommand piece, out LoadProgress? progress) => !IsPending(out progress)
+        || (progress?.Offset >= piece.Offset + piece.Piece.Length && progress.Source.Span.SequenceEqual(piece.Source.Span));
+
+    // False only for the piece that the store expects next.
     private bool IsPast(LoadCommand piece)
     {
-        if (!IsPending(out LoadProgress? progress))
+        if (IsApplied(piece, out LoadProgress? progress))
             return true;
         if (progress is null || (progress.Offset == piece.Offset && progress.Source.Span.SequenceEqual(piece.Source.Span)))
             return false;
-        if (progress.Offset >= piece.Offset + piece.Piece.Length && progress.Source.Span.SequenceEqual(piece.Source.Span))
-            return true;
         throw new RaftKvException("Another leader restores the backup.", WriteOutcome.NotApplied) { Error = RaftKvError.Busy };
     }
 

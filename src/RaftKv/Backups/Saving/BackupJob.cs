@@ -22,7 +22,8 @@ internal sealed class BackupJob
     public BackupJob(IBackupTarget target, StoreReader reader, BackupThreads threads)
     {
         (_target, _reader, _threads, _start) = (target, reader, threads, threads.Time.GetTimestamp());
-        _pace = new BackupPace(threads.Time, threads.IsSimulated ? static _ => { } : length => _cancellation.Token.WaitHandle.WaitOne(length));
+        Action<TimeSpan> rest = threads.IsSimulated ? static _ => { } : length => _cancellation.Token.WaitHandle.WaitOne(length);
+        _pace = new BackupPace(threads.Time, rest, Environment.ProcessorCount);
     }
 
     /// <summary>Completes when the work has ended; null until <see cref="Start"/>.</summary>

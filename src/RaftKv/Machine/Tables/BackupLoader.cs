@@ -49,7 +49,7 @@ internal static class BackupLoader
     // All of a piece is judged before any of it is applied; null when the store would refuse a part.
     private static LoadProgress? Read(LoadProgress before, ReadOnlyMemory<byte> piece, List<BackupEntry> entries)
     {
-        ReadOnlyMemory<byte> rest = (byte[])[.. before.Rest.Span, .. piece.Span];
+        ReadOnlyMemory<byte> rest = before.Rest.IsEmpty ? piece : (byte[])[.. before.Rest.Span, .. piece.Span];
         (long Revision, int Order) next = (before.Revision, before.NextOrder);
         try
         {
