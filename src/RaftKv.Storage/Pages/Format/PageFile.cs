@@ -15,6 +15,9 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
     private const int PaddedBytesMax = 64 << 10;
 
     private readonly Lock _writing = new();
+
+    // Keeps the file from becoming shorter during a read, which may wait for the disk and so must not hold up writers.
+    private readonly Lock _shrinking = new();
     private byte[] _padded = [];
 
     public int PageSizeBytes => pageSizeBytes;
@@ -54,7 +57,7 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
     /// <summary>Reads bytes as they are, zeros behind the end of the file.</summary>
     public void ReadOrZero(long offset, Span<byte> destination)
     {
-        lock (_writing)
+        lock (_shrinking)
         {
             int there = (int)Math.Clamp(file.Length - offset, 0, destination.Length);
             if (there > 0)
@@ -107,6 +110,7 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
     /// <returns>Whether it is still longer.</returns>
     public bool CutTo(uint pageCount, long bytesMax)
     {
+        lock (_shrinking)
         lock (_writing)
         {
             if (file.Length > OffsetOf(pageCount))

@@ -1,3 +1,5 @@
+using RaftKv.Storage.Disk;
+
 namespace RaftKv.Backups;
 
 /// <summary>Backups in a folder, for its owner only. Every call has ended when it returns.</summary>
@@ -8,8 +10,8 @@ internal sealed class FolderTarget(string folder) : IBackupTarget
 
     private const int PieceBytes = 256 * 1024;
 
-    // One flush of a whole backup would hold up the log's, where both are on one disk.
-    private const long FlushBytes = 4 << 20;
+    // One flush of a whole backup would hold up the log's, where both are on one disk. Only Linux can write back without a flush.
+    private static readonly long FlushBytes = OperatingSystem.IsLinux() ? 512 << 10 : 4 << 20;
 
     private readonly string _folder = Path.GetFullPath(folder);
 
@@ -19,7 +21,9 @@ internal sealed class FolderTarget(string folder) : IBackupTarget
         string path = Path.Combine(_folder, name);
         try
         {
-            using (FileStream file = PrivateFiles.Create(path + Partial))
+            PrivateFiles.Create(path + Partial).Dispose();
+            using (IStorageDirectory directory = OsDirectory.Open(_folder))
+            using (IStorageFile file = directory.Open(name + Partial))
                 Copy(content, file);
             PrivateFiles.Move(path + Partial, path);
         }
@@ -53,19 +57,22 @@ internal sealed class FolderTarget(string folder) : IBackupTarget
 
     public override string ToString() => _folder;
 
-    private static void Copy(Stream content, FileStream file)
+    private static void Copy(Stream content, IStorageFile file)
     {
         byte[] piece = new byte[PieceBytes];
         long flushed = 0;
         // Whole pieces keep the writes aligned, which halves their cost in the page cache.
         while (content.ReadAtLeast(piece, piece.Length, throwOnEndOfStream: false) is > 0 and var read)
         {
-            file.Write(piece, 0, read);
-            if (file.Position - flushed < FlushBytes)
+            file.Write(file.Length, piece.AsSpan(0, read));
+            if (file.Length - flushed < FlushBytes)
                 continue;
-            PrivateFiles.Flush(file);
-            flushed = file.Position;
+            if (OperatingSystem.IsLinux())
+                file.BeginWriteBack(flushed, file.Length - flushed);
+            else
+                file.Flush();
+            flushed = file.Length;
         }
-        PrivateFiles.Flush(file);
+        file.Flush();
     }
 }

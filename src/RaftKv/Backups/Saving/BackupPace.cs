@@ -9,7 +9,7 @@ namespace RaftKv.Backups;
 /// <param name="processors">How many processors the process may use.</param>
 internal sealed class BackupPace(TimeProvider time, Action<TimeSpan> rest, int processors)
 {
-    // The longest step flushes a few MiB. A disk with capacity to spare does that within this time.
+    // A step writes at most a few MiB. A disk with capacity to spare does that within this time.
     private static readonly TimeSpan QuickStep = TimeSpan.FromMilliseconds(10);
     private static readonly TimeSpan RestMin = TimeSpan.FromMilliseconds(1);
     private static readonly TimeSpan RestMax = TimeSpan.FromMilliseconds(20);
