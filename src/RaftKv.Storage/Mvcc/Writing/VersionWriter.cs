@@ -16,7 +16,6 @@ internal sealed class VersionWriter(TreeStore store, WaitingVersions waiting)
     private readonly byte[] _old = GC.AllocateUninitializedArray<byte>(TreeLimits.CellBytesMax(store.PageSizeBytes));
     private readonly ReplacedVersions _replaced = new();
     private readonly PendingChanges _changes = new(store);
-    private readonly PendingRuns _runs = new(store.File);
     private byte[] _historyKey = [];
     private byte[] _historyEnd = [];
     private byte[] _leaseKey = [];
@@ -37,9 +36,7 @@ internal sealed class VersionWriter(TreeStore store, WaitingVersions waiting)
             return;
         }
         _replaced.Begin(1);
-        _runs.Clear();
         bool isMilestone = PutVersion(transaction, 0, key, value, (lease, revision, order), origin);
-        WriteRuns(transaction);
         _changes.Clear();
         PutRevision(transaction, 0, key, value.Length, (revision, order), isMilestone);
         _changes.Put(transaction);
@@ -54,7 +51,6 @@ internal sealed class VersionWriter(TreeStore store, WaitingVersions waiting)
         if (Puts.Count == 0)
             return;
         _replaced.Begin(Puts.Count);
-        _runs.Clear();
         foreach (PutBuffer.Place place in Puts.Sort())
         {
             ref PendingPut put = ref Puts[place.Index];
@@ -62,7 +58,6 @@ internal sealed class VersionWriter(TreeStore store, WaitingVersions waiting)
                 put.Origin);
             put = put with { IsMilestone = isMilestone };
         }
-        WriteRuns(transaction);
         _changes.Clear();
         for (int i = 0; i < Puts.Count; i++)
         {
@@ -72,13 +67,6 @@ internal sealed class VersionWriter(TreeStore store, WaitingVersions waiting)
         _changes.Put(transaction);
         _replaced.End();
         Puts.Clear();
-    }
-
-    private void WriteRuns(TreeTransaction transaction)
-    {
-        transaction.BeginChange(usesReserve: false);
-        _runs.Write();
-        transaction.EndChange();
     }
 
     private void PutRevision(TreeTransaction transaction, int put, ReadOnlySpan<byte> key, int valueLength, (long Revision, int Order) place,
@@ -124,9 +112,6 @@ internal sealed class VersionWriter(TreeStore store, WaitingVersions waiting)
             waiting.Put(transaction, key, _record.AsSpan(0, length));
         else
             store.Writer.PutFound(key, _record.AsSpan(0, length), isRun);
-        // A rule may read the old value, which can be of this very batch.
-        if (old.IsRun && Transient.Concern(key))
-            _runs.Write();
         if (exists)
             Supersede(transaction, put, key, old);
         bool isMilestone = record.Version % VersionFinder.MilestoneDistance == 0 && _replaced.IsHere(put);
@@ -316,7 +301,7 @@ internal sealed class VersionWriter(TreeStore store, WaitingVersions waiting)
         int length = record.WriteHeader(_record);
         if (isRun)
         {
-            _runs.Add(transaction, value).Write(_record.AsSpan(length));
+            transaction.WriteRun(value).Write(_record.AsSpan(length));
             return length + RunReference.Bytes;
         }
         value.CopyTo(_record.AsSpan(length));

@@ -204,18 +204,8 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
     /// <summary>Writes a large value to pages of its own. Nothing points to them yet, so a crash or a rollback loses nothing.</summary>
     public RunReference WriteRun(ReadOnlySpan<byte> value)
     {
-        RunReference run = TakeRun(value);
-        store.File.WriteRun(run.Page, value);
-        return run;
-    }
-
-    /// <summary>Takes the pages for a value, which the caller must write.</summary>
-    public RunReference TakeRun(ReadOnlySpan<byte> value)
-    {
         var run = new RunReference(0, PageChecksum.Of(value), value.Length);
-        run = run with { Page = store.Space.TakeRun(run.PageCount(store.PageSizeBytes), _usesReserve) };
-        ReserveRun(run);
-        return run;
+        return WriteRun(run with { Page = store.Space.TakeRun(run.PageCount(store.PageSizeBytes), _usesReserve) }, value);
     }
 
     /// <summary>Writes a value to another place before a page, if there is room; whether there was.</summary>
@@ -232,6 +222,13 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
         FreeRun(run);
         run = moved;
         return true;
+    }
+
+    private RunReference WriteRun(RunReference run, ReadOnlySpan<byte> value)
+    {
+        ReserveRun(run);
+        store.File.WriteRun(run.Page, value);
+        return run;
     }
 
     private void ReserveRun(RunReference run)
