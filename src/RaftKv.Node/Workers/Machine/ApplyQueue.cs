@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using RaftKv.Node.Driver;
 using RaftKv.Node.Persistence;
 using RaftKv.Node.Telemetry;
@@ -13,6 +14,7 @@ namespace RaftKv.Node.Workers;
 /// batches, or beside them on other threads when the machine allows it.
 /// </summary>
 /// <remarks>The queue holds pages whose bytes the core bounds until they are reported applied.</remarks>
+[SuppressMessage("Design", "CA1001", Justification = "StopAsync disposes of the delay.")]
 internal sealed class ApplyQueue : IApplySink
 {
     // A batch is cut here so that the first results of a long queue do not wait for the last.
