@@ -6,6 +6,7 @@ using RaftKv.Tests.Support;
 namespace RaftKv.WebConsole.Tests;
 
 /// <summary>The page in a real browser. With RAFTKV_SCREENSHOTS=1 the pictures of the documents are taken anew.</summary>
+[Long]
 [Collection(ShopProcess.Alone)]
 public sealed class BrowserTests
 {
