@@ -37,8 +37,11 @@ public sealed class TwoClustersTests : IAsyncDisposable
         await OpenAsync(2, 3);
 
         await Until.True(() => Said(33, "Node 2,").Length > 0 && Said(33, "Node 3,").Length > 0, "both say why they wait");
-        Assert.All(
-            (int[])[2, 3], member => Assert.Contains("stop member 1, recover", _stores[member].Status.NotReadyReason, StringComparison.Ordinal));
+
+        // The advice is added when a member has heard that the other is empty too, which may be after its first message.
+        await Until.True(
+            () => ((int[])[2, 3]).All(member => _stores[member].Status.NotReadyReason!.Contains("stop member 1, recover", StringComparison.Ordinal)),
+            "both advise a recovery from the survivor");
         Assert.All((int[])[2, 3], member => Assert.Equal(LogIndex.Zero, _stores[member].Status.Committed));
     }
 
