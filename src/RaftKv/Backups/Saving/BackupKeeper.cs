@@ -21,6 +21,9 @@ internal sealed class BackupKeeper : IDisposable
     // Closing waits so long for the threads, so that files are closed; one that hangs in the target is left behind.
     private static readonly TimeSpan StopPatience = TimeSpan.FromSeconds(2);
 
+    // If several stores are damaged, the leadership must not keep circling between them.
+    private static readonly TimeSpan StepDownPause = TimeSpan.FromMinutes(10);
+
     private readonly IRaftNode _node;
     private readonly KeyValueStateMachine _machine;
     private readonly StoreReader _reader;
@@ -34,6 +37,7 @@ internal sealed class BackupKeeper : IDisposable
     private BackupJob? _lastRound;
     private (DateTimeOffset? LastGood, long SeenAt) _seen;
     private Task _givingUp = Task.CompletedTask;
+    private long? _steppedDownAt;
     private bool _isWanted;
     private bool _isClosed;
     private (long Revision, long Since)? _holding;
@@ -256,6 +260,8 @@ internal sealed class BackupKeeper : IDisposable
         try
         {
             _state = await writer.RoundAsync(job, isLast).InPlace();
+            if (writer.HasFoundDamage && !isLast)
+                await StepDownAsync().InPlace();
         }
         catch (Exception e)
         {
@@ -263,6 +269,15 @@ internal sealed class BackupKeeper : IDisposable
             if (!job.IsCancelled && e is not RaftKvException { Error: not RaftKvError.Storage })
                 await FailAsync(writer, e.Message).InPlace();
         }
+    }
+
+    // Damage in a page that no request reads is never repaired, and would fail every full backup of this member.
+    private async Task StepDownAsync()
+    {
+        if (_steppedDownAt is { } at && _node.Time.GetElapsedTime(at) < StepDownPause)
+            return;
+        _steppedDownAt = _node.Time.GetTimestamp();
+        await _threads.Wait(_node.TransferLeadershipAsync());
     }
 
     private async Task FailAsync(BackupWriter writer, string failure)

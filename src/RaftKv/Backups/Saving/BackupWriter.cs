@@ -63,6 +63,9 @@ internal sealed class BackupWriter
     /// <summary>The jobs that run beside the rounds.</summary>
     public IEnumerable<BackupJob> Jobs => ((BackupJob?[])[Full, _check.Job]).OfType<BackupJob>();
 
+    /// <summary>Whether the last full backup found this member's store damaged.</summary>
+    public bool HasFoundDamage { get; private set; }
+
     private NodeId Self => _node.Status.NodeId;
 
     public BackupJob NewJob() => new(_settings.Target, _reader, _threads);
@@ -142,7 +145,7 @@ internal sealed class BackupWriter
     {
         if (_full is { Job.Running.IsCompleted: true } ended)
         {
-            _full = null;
+            (_full, HasFoundDamage) = (null, ended.HasFoundDamage);
             _rest = (_node.Time.GetTimestamp(), RestPerFull * ended.Job.Duration);
             if (ended.Job.Running!.Exception?.GetBaseException() is { } failure)
             {

@@ -21,11 +21,19 @@ internal sealed class FullBackup
     /// <summary>The last log entry in it.</summary>
     public long Index => _copy.Position.Index;
 
+    /// <summary>Whether the job has failed because this member's store is damaged. Valid once the job has ended.</summary>
+    public bool HasFoundDamage { get; private set; }
+
     // Pages are copied without being checked, and a restore would find a damaged one only after the good backups are gone. They are checked
     // afterwards, so that damage which occurs during the copy is found too.
-    public void Start() => Job.Start(() => Job.SaveAsync(Name, Pieces(), () => Job.Read(() => _copy.FindDefects(Job.Step)) is [var defect, ..]
-        ? $"this member's store is damaged: {defect}"
-        : null));
+    public void Start() => Job.Start(() => Job.SaveAsync(Name, Pieces(), FindDefect));
+
+    private string? FindDefect()
+    {
+        IReadOnlyList<string> defects = Job.Read(() => _copy.FindDefects(Job.Step));
+        HasFoundDamage = defects.Count > 0;
+        return HasFoundDamage ? $"this member's store is damaged: {defects[0]}" : null;
+    }
 
     private IEnumerable<ReadOnlyMemory<byte>> Pieces()
     {
