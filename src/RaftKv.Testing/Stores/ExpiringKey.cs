@@ -1,4 +1,5 @@
 using RaftKv.Raft;
+using RaftKv.Storage;
 using RaftKv.Storage.Mvcc;
 using RaftKv.Testing.Scenarios;
 using RaftKv.Testing.World;
@@ -89,11 +90,19 @@ internal sealed class ExpiringKey(KeyValueWorkload workload, string name, long m
         _isMisjudged |= !workload.AreAllSound;
         foreach (SimulatedNode node in workload.SoundMembers())
         {
-            using MvccReadTransaction view = ((KeyValueStateMachine)node.Machine!).Store.BeginRead();
-            if (view.Get(_key) is { } pair)
-                _revision ??= pair.ModRevision;
-            else if (view.Revision >= _revision)
-                return node.Id;
+            try
+            {
+                using MvccReadTransaction view = ((KeyValueStateMachine)node.Machine!).Store.BeginRead();
+                if (view.Get(_key) is { } pair)
+                    _revision ??= pair.ModRevision;
+                else if (view.Revision >= _revision)
+                    return node.Id;
+            }
+            catch (StorageFailedException) when (node.Disk.IsOff)
+            {
+                // The power went during this read, and the member may have had the key.
+                _isMisjudged = true;
+            }
         }
         if (_revision is null)
             _absentAt = workload.Now;

@@ -26,6 +26,10 @@ public sealed class PeersSimulationTests
     [InlineData(201)]
     public void A_leader_that_moved_is_recorded_although_its_followers_connected_without_a_probe(int seed) => Run(seed, seed, Steps, threads: 1);
 
+    [Long]
+    [Fact]
+    public void A_restored_copy_stays_apart_although_the_original_probes_it() => Run(5812, 5812, Steps, threads: 1);
+
     /// <summary>RAFTKV_SEEDS=FROM..TO names others.</summary>
     [Fact(Explicit = true)]
     public void So_it_is_for_ten_thousand_seeds()

@@ -127,5 +127,10 @@ internal sealed class SimulatedReplica : IPeerPort
     public void ReportClusters(PeerReport one, PeerReport other) =>
         throw new SimulationException($"Member {Node.Id} reports two clusters, at {one.Address} and {other.Address}.");
 
-    public void ReportDuplicate(PeerReport other) => throw new SimulationException($"Member {Node.Id} reports a duplicate at {other.Address}.");
+    // The report is true only if a restored copy of the deployment runs this member too.
+    public void ReportDuplicate(PeerReport other)
+    {
+        if (_world.Neighbor?.Running.Any(twin => twin.Node.Id == Node.Id && twin.Address == other.Address) != true)
+            throw new SimulationException($"Member {Node.Id} reports a duplicate at {other.Address}.");
+    }
 }

@@ -6,6 +6,7 @@ using RaftKv.Watch;
 namespace RaftKv.Tests.Watch;
 
 /// <summary>Watches of one member share what is read for them.</summary>
+[Collection(nameof(Limits.HeapTests))]
 public sealed class WatchHubTests
 {
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
