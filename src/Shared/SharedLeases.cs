@@ -67,8 +67,8 @@ internal sealed class SharedLeases(ILeases leases, TimeProvider time)
             }
             catch (RaftKvException gone) when (gone is { Error: RaftKvError.LeaseNotFound, Outcome: WriteOutcome.NotApplied })
             {
-                // Otherwise the missing lease is one that the caller named.
-                if (!await RenewAsync(ids, cancellationToken).InPlace())
+                // Only then is the missing lease certainly one that the caller named.
+                if (await RenewAsync(ids, cancellationToken).InPlace())
                     throw;
                 if (attempt == AttemptsMax)
                     throw TooSlow(gone);
@@ -118,16 +118,16 @@ internal sealed class SharedLeases(ILeases leases, TimeProvider time)
     }
 
     // After a write, this restarts the time on the leader, however long the write took and whatever the local clock says.
-    // Returns whether a lease is gone.
+    // Returns whether all were renewed.
     private async ValueTask<bool> RenewAsync(long[] ids, CancellationToken cancellationToken) =>
-        (await Task.WhenAll([.. ids.Distinct().Select(id => RenewAsync(id, cancellationToken))]).InPlace()).Contains(true);
+        !(await Task.WhenAll([.. ids.Distinct().Select(id => RenewAsync(id, cancellationToken))]).InPlace()).Contains(false);
 
     private async Task<bool> RenewAsync(long id, CancellationToken cancellationToken)
     {
         try
         {
             await leases.KeepAliveAsync(id, cancellationToken).InPlace();
-            return false;
+            return true;
         }
         catch (RaftKvException gone) when (gone.Error == RaftKvError.LeaseNotFound)
         {
@@ -136,7 +136,7 @@ internal sealed class SharedLeases(ILeases leases, TimeProvider time)
                 foreach (long rounded in _current.Where(entry => entry.Value.Id == id).Select(static entry => entry.Key).ToArray())
                     _current.Remove(rounded);
             }
-            return true;
+            return false;
         }
         catch (RaftKvException)
         {
