@@ -183,10 +183,10 @@ internal sealed class LivenessPhase(
     private static string Doing(NodeDriver driver) =>
         driver.IsRepairing ? "repairs its log" : driver.IsRebuilding ? "is being rebuilt" : driver.Role.ToString();
 
-    // One that never knew of a committed entry takes the group for one that was founded without it, and waits to be added.
-    // So does one whose new disk got its first state after the removal: nothing there says that it ever was a member.
+    // A node that never saw a committed entry assumes that the group was bootstrapped without it, and waits to be added.
+    // So does a node whose state is newer than its removal, because nothing on its disk says that it ever was a member.
     private bool IsToldOfLeaving(SimulatedNode node) => atlas.MayHaveLeft(node.Id) && node.Driver!.Status.Commit > LogIndex.Zero
-        && (!atlas.HasLostDisk(node.Id) || node.Driver!.Status.Configuration.IsMember(node.Id))
+        && (!(atlas.HasLostDisk(node.Id) || node.HasInstalledAsNonMember) || node.Driver!.Status.Configuration.IsMember(node.Id))
         && node.Driver!.Status.Configuration.Members().Any(known => atlas.IsMember(known) && run.Cluster.Node(known).IsWorking);
 
     private async Task ProbeAsync(SimulatedNode node, SortedSet<NodeId> served, long end)

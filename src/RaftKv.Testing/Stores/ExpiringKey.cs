@@ -104,7 +104,8 @@ internal sealed class ExpiringKey(KeyValueWorkload workload, string name, long m
                 _isMisjudged = true;
             }
         }
-        if (_revision is null)
+        // A damaged member is not read, but it may have applied the write and responded.
+        if (_revision is null && workload.AreAllReadable)
             _absentAt = workload.Now;
         return null;
     }

@@ -203,6 +203,9 @@ public sealed class KeyValueWorkload : Workload
     /// <summary>Whether every member's state can be believed.</summary>
     internal bool AreAllSound => Nodes.All(node => Trust(node).IsGiven);
 
+    /// <summary>Whether no running member has damaged files.</summary>
+    internal bool AreAllReadable => !Nodes.Any(node => node.IsWorking && IsDamaged(node));
+
     /// <summary>The members whose state can be believed.</summary>
     internal IEnumerable<SimulatedNode> SoundMembers() => Nodes.Where(node => node.IsWorking && !IsDamaged(node) && Trust(node).IsGiven);
 

@@ -31,7 +31,11 @@ internal sealed class ProcessObserver(SimulatedCluster cluster, SimulatedNode no
         }
     }
 
-    public void Installed(LogPosition position) => Note("took the state up to", position.Index.Value);
+    public void Installed(LogPosition position)
+    {
+        Note("took the state up to", position.Index.Value);
+        node.HasInstalledAsNonMember = !process.Core!.Status.Configuration.IsMember(node.Id);
+    }
 
     public void InstallFailed(string reason) => Note($"took no state: {reason}");
 

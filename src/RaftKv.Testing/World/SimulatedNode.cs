@@ -78,6 +78,9 @@ public sealed class SimulatedNode : INetworkMember
     /// <summary>Until this time the member refuses proposals as busy, or stops waiting for their results.</summary>
     internal long OverloadedUntilMicros { get; set; }
 
+    /// <summary>Whether the last snapshot that the node installed does not list it as a member.</summary>
+    internal bool HasInstalledAsNonMember { get; set; }
+
     internal bool IsPaused => _process is { IsPaused: true };
 
     /// <summary>Whether the member knows that its state is not the majority's and was not rebuilt since: it answers nothing from it.</summary>

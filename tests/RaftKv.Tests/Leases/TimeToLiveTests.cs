@@ -102,6 +102,25 @@ public sealed class TimeToLiveTests
         Assert.Equal((RaftKvError.LeaseNotFound, 1), (own.Error, await store.CountAsync(KeyRange.All)));
     }
 
+    [Fact]
+    public async Task A_write_whose_lease_is_gone_gets_a_new_one_even_if_the_lease_cannot_be_checked()
+    {
+        await using KeyValueStore store = await OpenAsync();
+        RaftKvException timeout = new("No leader responded.", WriteOutcome.NotApplied) { Error = RaftKvError.Timeout };
+        SharedLeases leases = new(new Interposed(store) { Before = call => call == "KeepAlive" ? throw timeout : Task.CompletedTask }, _time);
+        int attempts = 0;
+
+        await leases.WriteAsync([Minute], async ids =>
+        {
+            _time.Advance(Minute / 2);
+            if (attempts++ == 0)
+                await store.Leases.RevokeAsync(ids[0]);
+            return await store.PutAsync("k", "", new PutOptions { Lease = ids[0] });
+        }, default);
+
+        Assert.Equal((2, 1), (attempts, (await store.GetAsync("k"))!.Version));
+    }
+
     [Theory]
     [InlineData("Grant", false)]
     [InlineData("KeepAlive", true)]
