@@ -69,7 +69,7 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
     public void CheckWindow(double share)
     {
         TimeSpan least = share * (BackupSite.Keep - 1) * BackupSite.FullInterval;
-        SavedFile? gone = Target.Written.Find(file => file.DeletedAt - file.Time < least && IsRecorded(file));
+        SavedFile? gone = Target.Written.Find(file => file.DeletedAt - file.Time < least && IsRecorded(file) && !HasLostItsChanges(file));
         Require(gone is null, $"{gone?.Name} was deleted {(gone?.DeletedAt - gone?.Time)?.TotalSeconds} s after it was saved.");
     }
 
@@ -115,6 +115,10 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
     }
 
     private bool IsRecorded(SavedFile file) => file.Name is { } name && site.Ledger.Recorded.Contains(name);
+
+    // A full backup cannot be restored without the changes that have its ID, so it is not worth keeping after a fault has removed them.
+    private bool HasLostItsChanges(SavedFile file) => file.Name is { IsFull: true } full && Target.Written.Exists(changes =>
+        changes is { Name: { IsFull: false } name, DeletedAt: null } && name.Id == full.Id && !Target.Files.ContainsValue(changes));
 
     private SavedFile FileOf(RestorePoint point) => Target.Files[point.File];
 

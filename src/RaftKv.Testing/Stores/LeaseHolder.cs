@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using RaftKv.Leases;
 using RaftKv.Node;
 using RaftKv.Raft;
+using RaftKv.Storage;
 using RaftKv.Storage.Mvcc;
 using RaftKv.Testing.Scenarios;
 using RaftKv.Testing.World;
@@ -116,11 +117,18 @@ internal sealed class LeaseHolder(KeyValueWorkload workload, long id, long milli
         {
             KeyValueStateMachine machine = (KeyValueStateMachine)node.Machine!;
             LogIndex applied = machine.Applied.Index;
-            using MvccReadTransaction view = machine.Store.BeginRead();
-            if (view.GetBlob(_blob) is not null)
-                _seenAt ??= applied;
-            else if (applied >= _seenAt)
-                throw new SimulationException($"Member {node.Id} ended lease {id} while its holder could take it for alive.");
+            try
+            {
+                using MvccReadTransaction view = machine.Store.BeginRead();
+                if (view.GetBlob(_blob) is not null)
+                    _seenAt ??= applied;
+                else if (applied >= _seenAt)
+                    throw new SimulationException($"Member {node.Id} ended lease {id} while its holder could take it for alive.");
+            }
+            catch (StorageFailedException) when (node.Disk.IsOff)
+            {
+                // The member has lost power, and is checked again after its restart.
+            }
         }
     }
 
