@@ -10,7 +10,7 @@ internal static class PathText
             return null;
         if (IsConnectionString(path))
             return $"{setting} is a connection string, not a path. For backups, set AZURE_STORAGE_CONNECTION_STRING and write azblob://container.";
-        return Problem(path) is { } problem ? UrlText.Redact($"{setting} is '{path.ReplaceLineEndings("\\n")}', which {problem}.") : null;
+        return Problem(path) is { } problem ? $"{setting} is '{UrlText.RedactOne(path).ReplaceLineEndings("\\n")}', which {problem}." : null;
     }
 
     /// <summary>The same, but a path that exists is accepted: an earlier release may have stored data under that literal name.</summary>
@@ -37,7 +37,7 @@ internal static class PathText
                 + "Storage. Mount the storage and write the path of the mount point"
             : IsUnexpanded(path) ? "begins with ~ or a variable, and only a shell expands those. Write the full path"
             : null;
-        return meant is null ? null : $"{meant}, or write './{path}' if you mean a local folder of that name";
+        return meant is null ? null : $"{meant}, or write './{UrlText.RedactOne(path)}' if you mean a local folder of that name";
     }
 
     private static bool IsConnectionString(string path) =>

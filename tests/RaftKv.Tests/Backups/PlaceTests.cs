@@ -9,6 +9,7 @@ public sealed class PlaceTests
     [InlineData("azblob://container", "This URL needs the package RaftKv.Backups.AzureBlobs.")]
     [InlineData("https://example.org/c?sig=SECRET", "is a URL or a remote location")]
     [InlineData("gs://key:SECRET@bucket", "is a URL or a remote location")]
+    [InlineData("gs://key:a SECRET@bucket", "is a URL or a remote location")]
     [InlineData("AccountName=a;AccountKey=SECRET", "is a connection string")]
     public void A_URL_without_its_package_gets_one_error_without_its_secret(string url, string expected)
     {
