@@ -26,6 +26,10 @@ internal sealed class FullBackups : IMeasurement
         {
             foreach (int[][] some in Enumerable.Range(0, _keys).Chunk(PutsAtOnce).Chunk(32))
                 await Task.WhenAll(some.Select(puts => store.TransactAsync(Transaction.Always([.. puts.Select(Put)])).AsTask()));
+        }
+        // Opened again like the store that saves the backup, so that both start with an empty page cache.
+        await using (KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions { DataDirectory = member }))
+        {
             while (without.Count < options.Seconds)
                 without.Add(await WriteForASecondAsync(store, rate));
         }

@@ -48,6 +48,13 @@ public interface IStorageFile : IDisposable
     {
     }
 
+    /// <summary>
+    /// Hints that a range will not be read soon, so the system can evict it from its cache if it has been written back. By default, it does nothing.
+    /// </summary>
+    void Evict(long offset, long length)
+    {
+    }
+
     /// <summary>Makes all writes and length changes that completed before the call durable.</summary>
     /// <exception cref="StorageFailedException">This or an earlier flush failed, and the file can no longer be used.</exception>
     void Flush();

@@ -4,8 +4,8 @@ using Microsoft.Win32.SafeHandles;
 namespace RaftKv.Storage.Disk;
 
 /// <summary>
-/// The calls of the C library that .NET does not wrap, or wraps without telling what went wrong. Beside <see cref="WindowsRename"/> and
-/// <see cref="DiskFlush"/> nothing else in the house calls native code for files.
+/// The calls of the C library that .NET does not wrap, or wraps without telling what went wrong. Only <see cref="WindowsRename"/>,
+/// <see cref="DiskFlush"/> and <see cref="FileCache"/> also call native code for files.
 /// </summary>
 internal static partial class LibC
 {
@@ -24,7 +24,6 @@ internal static partial class LibC
     private const int Exclusive = 2;
     private const int AtOnce = 4;
     private const int Unlocked = 8;
-    private const int DontNeed = 4;
     private const int Data = 3;
     private const int Hole = 4;
     private const int WaitForWritesBegun = 1;
@@ -90,9 +89,6 @@ internal static partial class LibC
         while (error == Interrupted);
         return error;
     }
-
-    /// <summary>Asks the system to drop what it caches of a file and believes to be on the medium. It may decline.</summary>
-    public static void ForgetClean(SafeFileHandle file) => _ = PosixFAdvise(file, 0, 0, DontNeed);
 
     /// <summary>
     /// Where the last bytes end that the file system has data for; the length where it cannot tell. Linux only. Moves the file's position,
@@ -170,9 +166,6 @@ internal static partial class LibC
 
     [LibraryImport("libc", EntryPoint = "posix_fallocate")]
     private static partial int PosixFAllocate(SafeFileHandle file, long offset, long length);
-
-    [LibraryImport("libc", EntryPoint = "posix_fadvise")]
-    private static partial int PosixFAdvise(SafeFileHandle file, long offset, long length, int advice);
 
     [LibraryImport("libc", EntryPoint = "lseek", SetLastError = true)]
     private static partial long Seek(SafeFileHandle file, long offset, int whence);

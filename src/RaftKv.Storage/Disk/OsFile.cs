@@ -107,6 +107,12 @@ internal sealed class OsFile : IStorageFile
         _writtenBack = (offset, length);
     }
 
+    public void Evict(long offset, long length)
+    {
+        if (length > 0)
+            FileCache.Evict(_handle, offset, length);
+    }
+
     public void Flush()
     {
         ThrowIfFailed();
@@ -128,8 +134,7 @@ internal sealed class OsFile : IStorageFile
     private void Fail(Exception error)
     {
         _failed = true;
-        if (OperatingSystem.IsLinux())
-            LibC.ForgetClean(_handle);
+        FileCache.Evict(_handle, 0, 0);
         string what = $"Flushing {_path} failed, so its content on disk is unknown";
         throw new StorageFailedException($"{what}: {error.Message}", OsErrors.IsNoRoom(error) ? OsErrors.Translate(what, error) : error);
     }

@@ -38,7 +38,7 @@ internal sealed class FolderTarget(string folder) : IBackupTarget
     {
         try
         {
-            return Task.FromResult<Stream>(File.Open(Path.Combine(_folder, name), FileMode.Open, FileAccess.Read, FileShare.Read | FileShare.Delete));
+            return Task.FromResult<Stream>(new ReadOnceFile(Path.Combine(_folder, name)));
         }
         catch (DirectoryNotFoundException missing)
         {
@@ -60,7 +60,7 @@ internal sealed class FolderTarget(string folder) : IBackupTarget
     private static void Copy(Stream content, IStorageFile file)
     {
         byte[] piece = new byte[PieceBytes];
-        long flushed = 0;
+        (long flushed, long evicted) = (0, 0);
         // Whole pieces keep the writes aligned, which halves their cost in the page cache.
         while (content.ReadAtLeast(piece, piece.Length, throwOnEndOfStream: false) is > 0 and var read)
         {
@@ -71,7 +71,9 @@ internal sealed class FolderTarget(string folder) : IBackupTarget
                 file.BeginWriteBack(flushed, file.Length - flushed);
             else
                 file.Flush();
-            flushed = file.Length;
+            // The previous range has reached the disk now. Evicting it leaves the cache to the store, and makes the verification read the disk.
+            file.Evict(evicted, flushed - evicted);
+            (evicted, flushed) = (flushed, file.Length);
         }
         file.Flush();
     }

@@ -1,0 +1,23 @@
+using System.Runtime.InteropServices;
+using Microsoft.Win32.SafeHandles;
+
+namespace RaftKv;
+
+/// <summary>The operating system's cache of file contents.</summary>
+internal static partial class FileCache
+{
+    private const int DontNeed = 4;
+
+    /// <summary>Asks Linux to evict a range, as far as it has been written to the device. It may decline, and other systems are not asked.</summary>
+    /// <param name="file">The file.</param>
+    /// <param name="offset">The start of the range.</param>
+    /// <param name="length">Its length, or 0 for the rest of the file.</param>
+    public static void Evict(SafeFileHandle file, long offset, long length)
+    {
+        if (OperatingSystem.IsLinux())
+            _ = PosixFAdvise(file, offset, length, DontNeed);
+    }
+
+    [LibraryImport("libc", EntryPoint = "posix_fadvise")]
+    private static partial int PosixFAdvise(SafeFileHandle file, long offset, long length, int advice);
+}
