@@ -225,6 +225,7 @@ internal sealed class StoreParts
         {
             await Node.StopAsync(CloseMachineAsync).InPlace();
         }
+        backups.WarnIfUnsaved();
     }
 
     // Only after the node has stopped: until then, a caller may be waiting for a result.

@@ -32,4 +32,8 @@ internal static partial class BackupLog
     [LoggerMessage(237, LogLevel.Warning, "Backup:Folder {Folder} is inside the data directory {Directory}, so the backups are lost together with "
         + "the data. Use a folder on another disk, or a bucket")]
     public static partial void InsideDataDirectory(ILogger logger, string folder, string directory);
+
+    [LoggerMessage(238, LogLevel.Warning, "Node {Node} has stopped with no other leader, and revisions {First} to {Last} may be missing from the "
+        + "backup. Keep the data directories until the cluster has run again and saved them")]
+    public static partial void StoppedUnsaved(ILogger logger, NodeId node, long first, long last);
 }

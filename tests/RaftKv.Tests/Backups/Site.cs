@@ -102,7 +102,8 @@ internal sealed class Site : IAsyncDisposable
     }
 
     /// <summary>Gives the options of the members of one new cluster of three, by their places.</summary>
-    public Func<int, BackupOptions?, RestoreOptions?, KeyValueStoreOptions> Cluster(bool byPeers = false, int requestBytes = 1 << 20)
+    public Func<int, BackupOptions?, RestoreOptions?, KeyValueStoreOptions> Cluster(
+        bool byPeers = false, int requestBytes = 1 << 20, int tickMillis = 30)
     {
         ReservedPort[] ports = [new(), new(), new()];
         _ports.AddRange(ports);
@@ -118,7 +119,7 @@ internal sealed class Site : IAsyncDisposable
             Backup = backup,
             Restore = restore,
             RequestBytesMax = requestBytes,
-            TickInterval = TimeSpan.FromMilliseconds(30),
+            TickInterval = TimeSpan.FromMilliseconds(tickMillis),
             StopTimeout = TimeSpan.FromSeconds(1),
             LogSegmentBytes = 64 * 1024,
             LoggerFactory = Log,

@@ -121,6 +121,15 @@ internal sealed class BackupKeeper : IDisposable
         {
             BackupLog.LastUnsaved(_settings.Logger, status.NodeId, timeout);
         }
+        ReadState();
+    }
+
+    /// <summary>Called after the member has stopped. Warns if it knows of no other leader that could save its newest writes.</summary>
+    public void WarnIfUnsaved()
+    {
+        (RaftStatus last, long saved, long revision) = (_node.Status.Raft, Math.Max(1, _state.GoodRevision), _machine.Signal.Revision);
+        if (revision > saved && (last.Leader == NodeId.None || last.Leader == last.Self))
+            BackupLog.StoppedUnsaved(_settings.Logger, last.Self, saved + 1, revision);
     }
 
     public void Dispose()
