@@ -30,7 +30,18 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
     // Work that is over at once would make the turns follow each other as fast as the cluster writes.
     private static readonly TimeSpan TurnMin = TimeSpan.FromSeconds(1);
 
+    private static readonly TimeSpan ResignTimeMax = TimeSpan.FromSeconds(2);
+
     private static HoldOptions Usual { get; } = new();
+
+    /// <inheritdoc/>
+    /// <remarks>If the host's shutdown timeout has passed, the service gets two more seconds to pass its leadership on.</remarks>
+    public override async Task StopAsync(CancellationToken cancellationToken)
+    {
+        await base.StopAsync(cancellationToken).ConfigureAwait(false);
+        if (ExecuteTask is { IsCompleted: false } running)
+            await running.WaitAsync(ResignTimeMax, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
 
     /// <summary>Does the work while this replica is the leader.</summary>
     /// <param name="leadership">

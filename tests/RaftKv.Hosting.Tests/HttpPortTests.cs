@@ -9,6 +9,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
+using RaftKv.Coordination;
 using RaftKv.Node;
 using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
@@ -175,6 +176,42 @@ public sealed class HttpPortTests
     }
 
     [Fact]
+    public async Task A_replica_whose_requests_use_up_the_shutdown_timeout_still_passes_its_job_on()
+    {
+        TaskCompletionSource arrived = new();
+        TaskCompletionSource[] leads = [new(), new(), new()];
+        LastingJob[] jobs = new LastingJob[3];
+        await using HttpCluster cluster = new()
+        {
+            Configure = (member, builder) =>
+            {
+                WaitForEver(builder);
+                builder.Services.AddHostedService(
+                    provider => jobs[member - 1] = new LastingJob(provider.GetRequiredService<IKeyValueStore>(), leads[member - 1]));
+            },
+            Map = application => application.MapGet("/open", (HttpContext context) =>
+            {
+                arrived.SetResult();
+                return Task.Delay(Timeout.Infinite, context.RequestAborted);
+            }),
+        };
+        await cluster.StartFoundersAsync(3);
+        await cluster.UntilThreeVoteAsync();
+        await Until.True(() => leads.Any(static lead => lead.Task.IsCompleted), "a replica runs the job");
+        int holder = Array.FindIndex(leads, static lead => lead.Task.IsCompleted);
+        using HttpClient client = new();
+        Task<string> open = client.GetStringAsync(new Uri($"http://{cluster.Addresses[holder]}/open"), Token);
+        await arrived.Task.WaitAsync(Until.Patience, Token);
+
+        await cluster.StopAsync(holder + 1, new CancellationToken(canceled: true)).WaitAsync(Until.Patience, Token);
+
+        await Assert.ThrowsAsync<HttpRequestException>(() => open);
+        await Until.True(() => leads.Count(static lead => lead.Task.IsCompleted) == 2, "another replica runs the job");
+        // While there is still a quorum.
+        await Task.WhenAll(jobs.Select(static job => job.StopAsync(Token)));
+    }
+
+    [Fact]
     public async Task A_server_that_is_set_later_does_not_wait_for_the_members_either()
     {
         await using HttpCluster cluster = new()
@@ -306,6 +343,19 @@ public sealed class HttpPortTests
     private static void WaitForEver(WebApplicationBuilder builder) => builder.Services
         .Configure<HostOptions>(static host => host.ShutdownTimeout = Timeout.InfiniteTimeSpan)
         .Configure<RaftKvOptions>(static options => options.StopTimeout = new RaftKvOptions().StopTimeout);
+
+    // Its leadership does not expire during a test.
+    private sealed class LastingJob(IKeyValueStore store, TaskCompletionSource leads) : LeaderBackgroundService(store)
+    {
+        protected override TimeSpan TimeToLive => TimeSpan.FromHours(1);
+
+        protected override async Task LeadAsync(Leadership leadership, CancellationToken stoppingToken)
+        {
+            leads.TrySetResult();
+            await Task.Delay(Timeout.Infinite, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Store.PutAsync("progress", "saved", cancellationToken: CancellationToken.None);
+        }
+    }
 
     private sealed class LastWrite(IKeyValueStore store, Func<Task<bool>> writes) : IHostedService
     {

@@ -14,6 +14,9 @@ namespace RaftKv.Hosting.HttpPort;
 /// </remarks>
 internal sealed class DeferredStopServer : IServer
 {
+    // How long aborted requests get to end. Kestrel allows the same.
+    private static readonly TimeSpan AbortTime = TimeSpan.FromSeconds(1);
+
     private readonly IServer _kestrel;
     private readonly PeerEndpoint _endpoint;
     private readonly TimeSpan _shutdownTimeout;
@@ -52,18 +55,20 @@ internal sealed class DeferredStopServer : IServer
 
     public async Task StopAsync(CancellationToken cancellationToken)
     {
-        if (_endpoint.HasMembers)
+        if (!_endpoint.HasMembers)
         {
-            _deadline ??= new CancellationTokenSource(_shutdownTimeout);
-            await _endpoint.HandOverAsync(_shutdownTimeout).WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            Task drained = _endpoint.DrainAsync();
-            await drained.WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            if (drained.IsCompleted)
-                return;
+            await _kestrel.StopAsync(cancellationToken).ConfigureAwait(false);
+            return;
         }
-
-        // After the host's timeout, this aborts the remaining requests.
-        await _kestrel.StopAsync(cancellationToken).ConfigureAwait(false);
+        _deadline ??= new CancellationTokenSource(_shutdownTimeout);
+        await _endpoint.HandOverAsync(_shutdownTimeout).WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        Task drained = _endpoint.DrainAsync();
+        await drained.WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (drained.IsCompleted)
+            return;
+        // The host's timeout has passed. The members stay connected, because the remaining services still have to release their locks.
+        _endpoint.AbortRequests();
+        await drained.WaitAsync(AbortTime, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     // The services dispose of Kestrel, which waits for the end of its stop.

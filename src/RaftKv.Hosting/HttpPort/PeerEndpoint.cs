@@ -54,6 +54,9 @@ internal sealed class PeerEndpoint(IServiceProvider services) : IStartupFilter
     /// <inheritdoc cref="RequestDrain.DrainAsync"/>
     public Task DrainAsync() => _requests.DrainAsync();
 
+    /// <inheritdoc cref="RequestDrain.Abort"/>
+    public void AbortRequests() => _requests.Abort();
+
     public Action<IApplicationBuilder> Configure(Action<IApplicationBuilder> next) => application =>
     {
         application.Use((context, others) => IsOfMember(context) ? ServeAsync(context) : _requests.ServeAsync(context, others));

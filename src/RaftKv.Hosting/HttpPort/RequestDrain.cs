@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http;
@@ -6,6 +7,7 @@ using Microsoft.AspNetCore.Http.Features;
 namespace RaftKv.Hosting.HttpPort;
 
 /// <summary>Drains the application's own requests as Kestrel's stop would, while the port stays open for members.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "The token source has no timer, and late requests may still use it.")]
 internal sealed class RequestDrain
 {
     // REFUSED_STREAM tells an HTTP/2 client that the request was not processed and is safe to retry (RFC 9113, section 8.7).
@@ -15,6 +17,8 @@ internal sealed class RequestDrain
 
     // The connections that have carried a request of the application. The table is weak, so closed connections drop out.
     private readonly ConditionalWeakTable<IConnectionLifetimeNotificationFeature, object?> _connections = [];
+
+    private readonly CancellationTokenSource _abort = new();
 
     // The requests in flight, and one more until the drain begins.
     private int _requests = 1;
@@ -31,6 +35,9 @@ internal sealed class RequestDrain
         return _drained.Task;
     }
 
+    /// <summary>Aborts the requests that are still in flight.</summary>
+    public void Abort() => _abort.Cancel();
+
     public async Task ServeAsync(HttpContext context, RequestDelegate application)
     {
         IConnectionLifetimeNotificationFeature? connection = context.Features.Get<IConnectionLifetimeNotificationFeature>();
@@ -39,6 +46,7 @@ internal sealed class RequestDrain
         Interlocked.Increment(ref _requests);
         try
         {
+            using CancellationTokenRegistration abort = _abort.Token.UnsafeRegister(static context => ((HttpContext)context!).Abort(), context);
             if (Volatile.Read(ref _isDraining))
                 Refuse(context, connection);
             else
