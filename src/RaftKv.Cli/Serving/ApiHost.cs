@@ -7,6 +7,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using RaftKv.Cli.Settings;
 using RaftKv.Etcd;
+using RaftKv.Etcd.Calls;
 using RaftKv.WebConsole;
 
 namespace RaftKv.Cli;
@@ -43,6 +44,8 @@ internal static class ApiHost
         });
         builder.WebHost.ConfigureKestrel(ports.Listen);
         WebApplication app = builder.Build();
+        DirectCalls direct = app.Services.GetRequiredService<DirectCalls>();
+        app.Use(next => http => ClientPorts.ServesGrpc(http) ? direct.ServeAsync(http, next) : next(http)).UseRouting();
         ports.Restrict(app);
         app.MapEtcdApi();
         if (settings.ServesConsole)

@@ -64,6 +64,10 @@ internal sealed class ClientPorts(ServerSettings settings, EtcdTls? tls)
         }
     }
 
+    /// <summary>Whether a request has arrived at a port that serves gRPC.</summary>
+    public static bool ServesGrpc(HttpContext context) =>
+        context.Features.GetRequiredFeature<Listener>().Traffic is Listener.Everything or Listener.Grpc;
+
     public void Restrict(WebApplication app)
     {
         if (_hosts.Length > 0 || settings.Listeners.Any(listener => listener.Traffic != Listener.Everything))

@@ -17,7 +17,8 @@ internal sealed class CallGate(
     KeyValueStore store, MemberAlarms alarms, AccessRules rules, EtcdMetrics metrics, IOptions<EtcdApiOptions> options, TimeProvider time,
     MemberPublication publication, ILogger<CallGate> logger)
 {
-    private const string Keys = "/etcdserverpb.KV/";
+    /// <summary>The path prefix of the calls for keys.</summary>
+    public const string Keys = "/etcdserverpb.KV/";
 
     // Timers go by a coarser clock, and may end a call just before its deadline.
     private static readonly TimeSpan TimerSlack = TimeSpan.FromMilliseconds(20);
@@ -137,14 +138,14 @@ internal sealed class CallGate(
     {
         string method = context.Method;
         if (options.Value.SlowCallTime is { Ticks: > 0 } slow && took >= slow && _slowCalls.Allows(out long calls))
-            EtcdLog.SlowCall(logger, Milliseconds(took), context.Peer, method, calls);
+            ApiLog.SlowCall(logger, Milliseconds(took), context.Peer, method, calls);
         TimeSpan expected = options.Value.SlowRequestTime;
         if (took < expected || expected <= TimeSpan.Zero || !method.StartsWith(Keys, StringComparison.Ordinal))
             return;
         metrics.Calls.Slow.Add();
         string prefix = method == Reads[0] ? "read-only range " : "";
         if (_slowRequests.Allows(out long requests))
-            EtcdLog.SlowRequest(logger, Milliseconds(took), Milliseconds(expected), prefix, method[Keys.Length..], requests);
+            ApiLog.SlowRequest(logger, Milliseconds(took), Milliseconds(expected), prefix, method[Keys.Length..], requests);
     }
 
     private static string Milliseconds(TimeSpan time) => string.Create(CultureInfo.InvariantCulture, $"{time.TotalMilliseconds:0.###}ms");
@@ -160,7 +161,7 @@ internal sealed class CallGate(
             return EtcdStatus.Corrupt.Error();
         if (ErrorMap.Translate(met, Reads.Contains(context.Method)) is { } status)
             return status.Error();
-        EtcdLog.CallFailed(logger, context.Method, met);
+        ApiLog.CallFailed(logger, context.Method, met);
         return new Status(StatusCode.Unknown, $"etcdserver: {met.Message}").Error();
     }
 }

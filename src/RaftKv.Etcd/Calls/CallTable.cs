@@ -9,12 +9,12 @@ namespace RaftKv.Etcd.Calls;
 /// The calls of the API, each entered once for gRPC, JSON and metrics. gRPC could find them by itself, but that takes a compiled program half of
 /// the time of its start.
 /// </summary>
-internal sealed class CallTable(CallGate gate, JsonGateway gateway, EtcdMetrics metrics) : IServiceMethodProvider<CallTable>
+internal sealed class CallTable(CallGate gate, JsonGateway gateway, DirectCalls direct, CountedMarshallers marshallers, EtcdMetrics metrics)
+    : IServiceMethodProvider<CallTable>
 {
     private static readonly WriteOptions WithTrailers = new(WriteFlags.BufferHint);
 
     private readonly List<Action<ServiceMethodProviderContext<CallTable>>> _entries = [];
-    private readonly CountedMarshallers _marshallers = new(metrics.Calls);
 
     /// <summary>Adds a call with one request and one answer.</summary>
     /// <param name="path">The method's path in gRPC.</param>
@@ -26,6 +26,7 @@ internal sealed class CallTable(CallGate gate, JsonGateway gateway, EtcdMetrics 
     {
         metrics.Calls.Expect(path, "unary");
         gateway.Add(path, call, paths);
+        direct.Add(path, call);
         _entries.Add(context => context.AddUnaryMethod(
             Method<TRequest, TResponse>(MethodType.Unary, path), [], (_, request, caller) => gate.RunAsync(caller, request, call)));
     }
@@ -38,6 +39,7 @@ internal sealed class CallTable(CallGate gate, JsonGateway gateway, EtcdMetrics 
     {
         metrics.Calls.Expect(path, "unary");
         gateway.Add(path, call, paths);
+        direct.Add(path, call);
         _entries.Add(context => context.AddServerStreamingMethod(
             Method<TRequest, TResponse>(MethodType.ServerStreaming, path), [], async (_, request, responses, caller) =>
             {
@@ -94,6 +96,6 @@ internal sealed class CallTable(CallGate gate, JsonGateway gateway, EtcdMetrics 
         where TResponse : class, IMessage<TResponse>, new()
     {
         string[] parts = path.Split('/');
-        return new Method<TRequest, TResponse>(type, parts[^2], parts[^1], _marshallers.For<TRequest>(), _marshallers.For<TResponse>());
+        return new Method<TRequest, TResponse>(type, parts[^2], parts[^1], marshallers.For<TRequest>(), marshallers.For<TResponse>());
     }
 }

@@ -18,8 +18,6 @@ internal sealed class GatewayContext(HttpContext http, string method, DateTime d
     /// <summary>The request that the call came with.</summary>
     public HttpContext Http => http;
 
-    public HttpContext HttpContext => http;
-
     protected override string MethodCore => method;
 
     protected override string HostCore => http.Request.Host.Value ?? "";

@@ -51,7 +51,7 @@ internal sealed class ApiLimits(RequestAdmission? admission, ILogger<ApiLimits> 
         object? context = Detach(http.Target, "ServiceContext");
         object? limits = Detach(Detach(context, nameof(KestrelServerOptions)), nameof(KestrelServerLimits));
         if (Detach(limits, nameof(Http2Limits)) is null)
-            EtcdLog.LimitsKept(logger);
+            ApiLog.LimitsKept(logger);
         else
             Lift((KestrelServerLimits)limits!);
         return http;

@@ -35,7 +35,7 @@ internal sealed class ConnectionLimit(IOptions<EtcdApiOptions> options, ILogger<
             if (surplus is not null && (_warnedAt is not { } last || time.GetElapsedTime(last) > WarningInterval))
             {
                 _warnedAt = time.GetTimestamp();
-                EtcdLog.ConnectionsLimited(logger, options.Value.ConnectionsMax);
+                ApiLog.ConnectionsLimited(logger, options.Value.ConnectionsMax);
             }
         }
         connection.ConnectionClosed.Register(() =>

@@ -54,7 +54,7 @@ internal sealed class ServerCertificates
             verdict.Reason = CertificateChecks.Distrust(certificate, chain, errors)
                 ?? _files.Policy.Refuses?.Invoke(new TlsPeer(chain!, connection.RemoteEndPoint, wasDialed: false));
             if (verdict.Reason is { } refusal)
-                EtcdLog.ConnectionRejected(_logger, connection.RemoteEndPoint, refusal);
+                ApiLog.ConnectionRejected(_logger, connection.RemoteEndPoint, refusal);
             return true;
         };
         return options;
@@ -74,7 +74,7 @@ internal sealed class ServerCertificates
             catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException)
             {
                 if (_failure != e.Message)
-                    EtcdLog.CertificatesKept(_logger, _files.CertificateFile, e.Message);
+                    ApiLog.CertificatesKept(_logger, _files.CertificateFile, e.Message);
                 _failure = e.Message;
             }
             return _current;
@@ -87,7 +87,7 @@ internal sealed class ServerCertificates
     {
         (X509Certificate2 own, X509Certificate2Collection intermediates) = CertificateChecks.ReadOwn(_files.CertificateFile, _files.KeyFile);
         if (own.NotAfter < _time.GetUtcNow())
-            EtcdLog.CertificateExpired(_logger, _files.CertificateFile, own.NotAfter.ToUniversalTime());
+            ApiLog.CertificateExpired(_logger, _files.CertificateFile, own.NotAfter.ToUniversalTime());
         return (SslStreamCertificateContext.Create(own, intermediates, offline: true),
             _files.TrustedRootsFile is { } roots ? CertificateChecks.Trusting(CertificateChecks.ReadRoots(roots)) : null);
     }

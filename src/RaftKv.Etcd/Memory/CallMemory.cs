@@ -1,4 +1,3 @@
-using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using RaftKv.Etcd.Gateway;
 
@@ -11,9 +10,6 @@ internal static class CallMemory
     public const int SmallBytes = 16 * 1024;
 
     private static readonly TimeSpan PatienceMax = TimeSpan.FromSeconds(10);
-
-    public static HttpContext Http(this ServerCallContext context) =>
-        context is GatewayContext gateway ? gateway.HttpContext : context.GetHttpContext();
 
     /// <summary>How long a call waits for memory. Less than its client does, who is so told that nothing has happened.</summary>
     public static TimeSpan Patience(HttpContext http) => Patience(GatewayContext.Timeout(http.Request.Headers));

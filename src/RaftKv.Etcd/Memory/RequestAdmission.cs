@@ -82,10 +82,16 @@ internal sealed class RequestAdmission
         if (endpoint is RouteEndpointBuilder { RoutePattern.RawText: { } path, RequestDelegate: { } call }
             && (path.Contains("etcdserverpb.KV/", StringComparison.Ordinal) || path.EndsWith("raftkvpb.Writes/Write", StringComparison.Ordinal)))
         {
-            Allowance small = path.Contains("/Range", StringComparison.Ordinal) ? _smallReads : _smallWrites;
+            Allowance small = AllowanceOf(path);
             endpoint.RequestDelegate = http => ServeGrpcAsync(http, call, small);
         }
     }
+
+    /// <summary>The memory for a method's small requests.</summary>
+    public Allowance AllowanceOf(string path) => path.Contains("/Range", StringComparison.Ordinal) ? _smallReads : _smallWrites;
+
+    /// <summary>The memory that a gRPC request of a size needs.</summary>
+    public long CostOf(long bytes) => CallBytes + (GrpcCopies * Math.Min(bytes, _requestBytesMax)) + (LeaderCopies * Math.Min(bytes, WindowBytesMin));
 
     /// <summary>Waits until a request in JSON may be read.</summary>
     /// <returns>What it holds; null for a small one.</returns>
@@ -106,7 +112,7 @@ internal sealed class RequestAdmission
         try
         {
             long bytes = await PeekAsync(http, MessageLength).ConfigureAwait(false) ?? 0;
-            cost = CallBytes + (GrpcCopies * Math.Min(bytes, _requestBytesMax)) + (LeaderCopies * Math.Min(bytes, WindowBytesMin));
+            cost = CostOf(bytes);
             if (bytes > CallMemory.SmallBytes || !small.TryTake(cost))
             {
                 held = await TryReserveAsync(http, cost).ConfigureAwait(false);

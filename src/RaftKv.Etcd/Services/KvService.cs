@@ -2,6 +2,7 @@ using Grpc.Core;
 using Microsoft.Extensions.Options;
 using RaftKv.Etcd.Calls;
 using RaftKv.Etcd.Errors;
+using RaftKv.Etcd.Gateway;
 using RaftKv.Etcd.Members;
 using RaftKv.Etcd.Memory;
 using RaftKv.Etcd.Telemetry;

@@ -3,6 +3,7 @@ using System.Security.Cryptography;
 using Grpc.Core;
 using Microsoft.Extensions.Options;
 using RaftKv.Etcd.Errors;
+using RaftKv.Etcd.Gateway;
 using RaftKv.Etcd.Members;
 using RaftKv.Etcd.Memory;
 using RaftKv.Etcd.Snapshots;

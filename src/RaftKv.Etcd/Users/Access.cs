@@ -1,3 +1,4 @@
+using System.Security.Cryptography.X509Certificates;
 using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.Extensions.Options;
@@ -12,7 +13,6 @@ namespace RaftKv.Etcd.Users;
 /// <summary>Whether the user behind a call may do what it asks. While users do not count, only confidential keys are kept.</summary>
 internal sealed class Access(AuthStore auth, ITokens tokens, ConfidentialAccess confidential, IOptions<EtcdApiOptions> options)
 {
-    private const string CommonName = "x509_common_name";
     private const string Bearer = "Bearer ";
 
     /// <summary>Whether users count.</summary>
@@ -65,7 +65,7 @@ internal sealed class Access(AuthStore auth, ITokens tokens, ConfidentialAccess 
         }
         // The name in a client's certificate, which counts over gRPC only.
         if (options.Value.TakesUsersFromCertificates && context.Header(GatewayContext.Mark) is null
-            && context.AuthContext.FindPropertiesByName(CommonName).FirstOrDefault()?.Value is { Length: > 0 } common)
+            && context.Http().Connection.ClientCertificate?.GetNameInfo(X509NameType.SimpleName, forIssuer: false) is { Length: > 0 } common)
         {
             return AuthStore.FindUser(data, common) ?? throw EtcdStatus.PermissionDenied.Error();
         }

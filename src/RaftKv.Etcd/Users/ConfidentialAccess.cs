@@ -24,7 +24,7 @@ internal sealed class ConfidentialAccess(IEnumerable<ConfidentialPrefix> marked,
     {
         if (_keys.IsEmpty)
             return false;
-        HttpContext http = context is GatewayContext gateway ? gateway.Http : context.GetHttpContext();
+        HttpContext http = context.Http();
         return http.Connection.ClientCertificate is null && !EndpointAccess.IsAuthorized(http);
     }
 

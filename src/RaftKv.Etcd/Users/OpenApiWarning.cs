@@ -27,7 +27,7 @@ internal sealed class OpenApiWarning(
                 // A member that is behind may not have heard of the users yet.
                 await store.ReadBarrierAsync(stoppingToken).ConfigureAwait(false);
                 if (!users.Current.Enabled)
-                    EtcdLog.Open(logger);
+                    ApiLog.Open(logger);
                 return;
             }
             catch (RaftKvException)

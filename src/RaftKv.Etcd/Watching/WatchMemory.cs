@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using Grpc.Core;
+using RaftKv.Etcd.Gateway;
 using RaftKv.Etcd.Memory;
 using RaftKv.Watch;
 

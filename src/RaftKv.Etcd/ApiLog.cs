@@ -4,7 +4,7 @@ using Microsoft.Extensions.Logging;
 namespace RaftKv.Etcd;
 
 /// <summary>The log messages of the API.</summary>
-internal static partial class EtcdLog
+internal static partial class ApiLog
 {
     [LoggerMessage(100, LogLevel.Error, "{method} failed unexpectedly")]
     public static partial void CallFailed(ILogger logger, string method, Exception met);

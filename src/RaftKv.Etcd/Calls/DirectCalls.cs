@@ -1,0 +1,185 @@
+using System.Buffers;
+using System.Buffers.Binary;
+using System.Globalization;
+using System.IO.Pipelines;
+using System.Text;
+using Google.Protobuf;
+using Grpc.Core;
+using Microsoft.AspNetCore.Http;
+using RaftKv.Etcd.Gateway;
+using RaftKv.Etcd.Memory;
+
+namespace RaftKv.Etcd.Calls;
+
+/// <summary>
+/// Serves small gRPC calls for keys straight from the HTTP request, because routing and the gRPC library cost more CPU time than the store does. A
+/// request that is large, compressed or malformed, or that must wait for memory, is left untouched for the library.
+/// </summary>
+/// <remarks>Interceptors and gRPC's own telemetry do not see these calls, so only <c>raftkv</c> uses this, and applications do not.</remarks>
+internal sealed class DirectCalls(CallGate gate, RequestAdmission admission, CountedMarshallers marshallers, TimeProvider time)
+{
+    private const string ContentType = "application/grpc";
+    private const int PrefixBytes = 5;
+
+    private readonly Dictionary<string, TryStart> _calls = [];
+
+    // Consumes the body and starts the call, or returns null and leaves the body alone.
+    private delegate Task? TryStart(HttpContext http, ReadOnlySequence<byte> body);
+
+    /// <summary>Adds a unary call. Only those for keys are frequent enough to matter.</summary>
+    public void Add<TRequest, TResponse>(string path, Func<TRequest, ServerCallContext, Task<TResponse>> call)
+        where TRequest : class, IMessage<TRequest>, new()
+        where TResponse : class, IMessage<TResponse>
+    {
+        if (!path.StartsWith(CallGate.Keys, StringComparison.Ordinal))
+            return;
+        Allowance memory = admission.AllowanceOf(path);
+        _calls.Add(path, (http, body) =>
+        {
+            long cost = admission.CostOf(body.Length - PrefixBytes);
+            if (!memory.TryTake(cost))
+                return null;
+            if (TryParse<TRequest>(body.Slice(PrefixBytes)) is not { } request)
+            {
+                memory.Return(cost);
+                return null;
+            }
+            http.Request.BodyReader.AdvanceTo(body.End);
+            return RunAsync(http, path, request, call, (memory, cost));
+        });
+    }
+
+    /// <summary>Serves a request, or passes it on. Use it as middleware before routing.</summary>
+    public Task ServeAsync(HttpContext http, RequestDelegate next)
+    {
+        HttpRequest request = http.Request;
+        if (!_calls.TryGetValue(request.Path.Value ?? "", out TryStart? start) || request.ContentType is not (ContentType or $"{ContentType}+proto")
+            || !HttpMethods.IsPost(request.Method) || !HttpProtocol.IsHttp2(request.Protocol))
+        {
+            return next(http);
+        }
+        ValueTask<ReadResult> reading = ReadAsync(request.BodyReader);
+        return reading.IsCompletedSuccessfully ? Dispatch(http, reading.Result, start, next) : DispatchAsync(http, reading, start, next);
+    }
+
+    // Reads until the body has ended, or is known to be something other than one small message.
+    private static async ValueTask<ReadResult> ReadAsync(PipeReader reader)
+    {
+        ReadResult read = await reader.ReadAsync(CancellationToken.None).ConfigureAwait(false);
+        while (read is { IsCompleted: false, IsCanceled: false } && read.Buffer.Length <= Math.Max(PrefixBytes - 1, SmallLength(read.Buffer)))
+        {
+            reader.AdvanceTo(read.Buffer.Start, read.Buffer.End);
+            read = await reader.ReadAsync(CancellationToken.None).ConfigureAwait(false);
+        }
+        return read;
+    }
+
+    private static async Task DispatchAsync(HttpContext http, ValueTask<ReadResult> reading, TryStart start, RequestDelegate next)
+    {
+        ReadResult read;
+        try
+        {
+            read = await reading.ConfigureAwait(false);
+        }
+        catch (Exception gone) when (gone is OperationCanceledException or IOException)
+        {
+            http.Abort();
+            return;
+        }
+        await Dispatch(http, read, start, next).ConfigureAwait(false);
+    }
+
+    private static Task Dispatch(HttpContext http, ReadResult read, TryStart start, RequestDelegate next)
+    {
+        ReadOnlySequence<byte> body = read.Buffer;
+        if (read.IsCompleted && body.Length == SmallLength(body) && start(http, body) is { } call)
+            return call;
+        // Since .NET 10 this also takes back what was examined, so the next read does not wait for more.
+        http.Request.BodyReader.AdvanceTo(body.Start);
+        return next(http);
+    }
+
+    // The length of the first message with its prefix, or -1 unless it is known to be small and not compressed.
+    private static long SmallLength(ReadOnlySequence<byte> body)
+    {
+        SequenceReader<byte> prefix = new(body);
+        return prefix.TryRead(out byte flags) && flags == 0 && prefix.TryReadBigEndian(out int length) && length is >= 0 and <= CallMemory.SmallBytes
+            ? PrefixBytes + length
+            : -1;
+    }
+
+    private T? TryParse<T>(ReadOnlySequence<byte> payload) where T : class, IMessage, new()
+    {
+        try
+        {
+            return marshallers.Read<T>(payload);
+        }
+        catch (InvalidProtocolBufferException)
+        {
+            // The library parses it again, and reports the error.
+            return null;
+        }
+    }
+
+    private async Task RunAsync<TRequest, TResponse>(
+        HttpContext http, string path, TRequest request, Func<TRequest, ServerCallContext, Task<TResponse>> call, (Allowance From, long Bytes) held)
+        where TRequest : class
+        where TResponse : IMessage
+    {
+        // The gRPC library takes a timeout of zero for none.
+        TimeSpan? timeout = GatewayContext.Timeout(http.Request.Headers) is { Ticks: > 0 } given ? given : null;
+        using CancellationTokenSource? limit = timeout is null ? null : CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
+        limit?.CancelAfter(timeout.GetValueOrDefault());
+        DateTime deadline = timeout is { } allowed ? (time.GetUtcNow() + allowed).UtcDateTime : DateTime.MaxValue;
+        HttpResponse response = http.Response;
+        response.ContentType = ContentType;
+        try
+        {
+            TResponse message = await gate.RunAsync(new DirectContext(http, path, deadline, limit?.Token ?? http.RequestAborted), request, call)
+                .ConfigureAwait(false);
+            // A large range has written its response itself.
+            if (!response.HasStarted)
+            {
+                await response.StartAsync(CancellationToken.None).ConfigureAwait(false);
+                Write(message, response.BodyWriter);
+            }
+            response.AppendTrailer("grpc-status", "0");
+        }
+        catch (RpcException failed)
+        {
+            // A call that fails after its response has started resets the stream itself.
+            if (response.HasStarted)
+                return;
+            response.Headers.GrpcStatus = failed.StatusCode.ToString("D");
+            response.Headers.GrpcMessage = PercentEncode(failed.Status.Detail);
+        }
+        finally
+        {
+            held.From.Return(held.Bytes);
+        }
+    }
+
+    private void Write(IMessage message, PipeWriter body)
+    {
+        int size = message.CalculateSize();
+        Span<byte> prefix = body.GetSpan(PrefixBytes);
+        prefix[0] = 0;
+        BinaryPrimitives.WriteInt32BigEndian(prefix[1..], size);
+        body.Advance(PrefixBytes);
+        marshallers.Write(message, size, body);
+    }
+
+    // As gRPC over HTTP/2 specifies for Status-Message.
+    private static string PercentEncode(string text)
+    {
+        StringBuilder encoded = new(text.Length);
+        foreach (byte unit in Encoding.UTF8.GetBytes(text))
+        {
+            if (unit is >= (byte)' ' and <= (byte)'~' and not (byte)'%')
+                encoded.Append((char)unit);
+            else
+                encoded.Append(CultureInfo.InvariantCulture, $"%{unit:X2}");
+        }
+        return encoded.ToString();
+    }
+}

@@ -1,0 +1,135 @@
+using System.Buffers.Binary;
+using System.IO.Compression;
+using System.Net;
+using Google.Protobuf;
+using RaftKv.Etcd.Tests.Support;
+using RaftKv.Etcd.Wire;
+
+namespace RaftKv.Etcd.Tests;
+
+/// <summary>Source: <see cref="Calls.DirectCalls"/>. Clients cannot tell whether the gRPC library has served a call.</summary>
+public sealed class DirectCallsTests : IDisposable
+{
+    private const string Direct = "application/grpc";
+
+    // Valid for gRPC, but not one of the types that are served directly.
+    private const string ByLibrary = "application/grpc+other";
+
+    private static readonly byte[] Read = Frame(new RangeRequest { Key = ByteString.CopyFromUtf8("k") }.ToByteArray());
+
+    private readonly HttpClient _http = new();
+
+    [Fact]
+    public async Task Valid_and_malformed_requests_get_the_same_response_both_ways()
+    {
+        await using TestServer server = await TestServer.StartAsync();
+        foreach ((string key, int bytes) in (ValueTuple<string, int>[])[("k", 10), ("medium", 5000), ("large", 1 << 20)])
+        {
+            PutRequest put = new() { Key = ByteString.CopyFromUtf8(key), Value = ByteString.CopyFrom(new byte[bytes]) };
+            Assert.Equal("0", (await CallAsync(server, "Put", Direct, [Frame(put.ToByteArray())])).Code);
+        }
+
+        foreach ((string what, string method, byte[][] body, string? code, (string, string)? header) in Requests())
+        {
+            Response direct = await CallAsync(server, method, Direct, body, header);
+
+            Assert.Equal((what, await CallAsync(server, method, ByLibrary, body, header)), (what, direct));
+            Assert.Equal((what, code), (what, direct.Code));
+        }
+    }
+
+    [Fact]
+    [Long]
+    public async Task The_server_ends_a_call_at_its_deadline()
+    {
+        TestServer[] servers = await TestServer.StartThreeAsync(processes: 0);
+        await using TestServer survivor = servers[0];
+        await servers[1].DisposeAsync();
+        await servers[2].DisposeAsync();
+
+        Response response = await CallAsync(survivor, "Range", Direct, [Read], ("grpc-timeout", "100m"));
+
+        Assert.Equal(("4", "context deadline exceeded"), (response.Code, response.Message));
+    }
+
+    public void Dispose() => _http.Dispose();
+
+    private static IEnumerable<(string What, string Method, byte[][] Body, string? Code, (string, string)? Header)> Requests()
+    {
+        static byte[] Range(string key) => Frame(new RangeRequest { Key = ByteString.CopyFromUtf8(key) }.ToByteArray());
+        using MemoryStream compressed = new();
+        using (GZipStream gzip = new(compressed, CompressionLevel.Fastest, leaveOpen: true))
+            gzip.Write(Read.AsSpan(5));
+        byte[] zipped = [1, .. Frame(compressed.ToArray())[1..]];
+        return
+        [
+            ("a read", "Range", [Read], "0", null),
+            ("a value of several blocks", "Range", [Range("medium")], "0", null),
+            ("a streamed response", "Range", [Range("large")], "0", null),
+            ("the largest direct request", "Range", [Range(new string('k', (16 * 1024) - 3))], "0", null),
+            ("a larger request", "Range", [Range(new string('k', (16 * 1024) - 2))], "0", null),
+            ("byte by byte", "Range", [.. Read.Chunk(1)], "0", null),
+            ("an empty transaction", "Txn", [Frame([])], "0", null),
+            ("an error", "Range", [Frame([])], "3", null),
+            ("a missing lease", "Put", [Frame(new PutRequest { Key = ByteString.CopyFromUtf8("k"), Lease = 7 }.ToByteArray())], "5", null),
+            ("no body", "Range", [], "13", null),
+            ("half a prefix", "Range", [Read[..3]], "13", null),
+            ("half a message", "Range", [Read[..5], Read[5..^1]], "13", null),
+            ("a byte too many", "Range", [Read, [0]], "13", null),
+            ("two messages", "Range", [[.. Read, .. Read]], "13", null),
+            ("not protobuf", "Range", [Frame([0xFF, 0xFF])], "2", null),
+            ("a negative length", "Range", [[0, 0xFF, 0xFF, 0xFF, 0xFF]], "2", null),
+            ("compressed", "Range", [zipped], "0", ("grpc-encoding", "gzip")),
+            ("compressed without saying how", "Range", [zipped], "13", null),
+            ("not compressed after all", "Range", [Read], "0", ("grpc-encoding", "gzip")),
+            ("a distant deadline", "Range", [Read], "0", ("grpc-timeout", "99999999H")),
+            ("an invalid deadline", "Range", [Read], "0", ("grpc-timeout", "soon")),
+            ("a deadline of zero", "Range", [Read], "0", ("grpc-timeout", "0n")),
+        ];
+    }
+
+    private static byte[] Frame(byte[] message)
+    {
+        byte[] frame = [0, 0, 0, 0, 0, .. message];
+        BinaryPrimitives.WriteInt32BigEndian(frame.AsSpan(1), message.Length);
+        return frame;
+    }
+
+    private async Task<Response> CallAsync(TestServer server, string method, string type, byte[][] body, (string Name, string Value)? header = null)
+    {
+        using HttpRequestMessage request = new(HttpMethod.Post, $"{server.Url}/etcdserverpb.KV/{method}")
+        {
+            Version = HttpVersion.Version20,
+            VersionPolicy = HttpVersionPolicy.RequestVersionExact,
+            Content = new Parts(body) { Headers = { { "content-type", type } } },
+        };
+        if (header is var (name, value))
+            request.Headers.Add(name, value);
+        using HttpResponseMessage response = await _http.SendAsync(request);
+        string? Find(string field) => response.TrailingHeaders.Concat(response.Headers).FirstOrDefault(pair => pair.Key == field).Value?.Single();
+        return new Response(
+            response.Content.Headers.ContentType?.MediaType, Convert.ToBase64String(await response.Content.ReadAsByteArrayAsync()),
+            Find("grpc-status"), Find("grpc-message"), response.TrailingHeaders.Any());
+    }
+
+    private sealed record Response(string? Type, string Body, string? Code, string? Message, bool HasTrailers);
+
+    // Each part is sent in a frame of its own.
+    private sealed class Parts(byte[][] parts) : HttpContent
+    {
+        protected override async Task SerializeToStreamAsync(Stream stream, TransportContext? context)
+        {
+            foreach (byte[] part in parts)
+            {
+                await stream.WriteAsync(part);
+                await stream.FlushAsync();
+            }
+        }
+
+        protected override bool TryComputeLength(out long length)
+        {
+            length = 0;
+            return false;
+        }
+    }
+}
