@@ -23,7 +23,8 @@ app.MapHealthChecks("/health/quorum", new()
     ResultStatusCodes = { [HealthStatus.Degraded] = StatusCodes.Status503ServiceUnavailable },
 });
 app.MapPut("/{key}/{value}", async (string key, string value, IKeyValueStore store) => (await store.PutAsync(key, value)).Revision);
-app.MapGet("/{key}", async (string key, IKeyValueStore store) => (await store.GetAsync(key))?.ValueText);
+app.MapGet("/{key}", async (string key, IKeyValueStore store) =>
+    await store.GetAsync(key) is { } found ? Results.Text(found.ValueText) : Results.NotFound());
 app.Run();
 
 static bool IsNotHealthCheck(HttpContext http) => !http.Request.Path.StartsWithSegments("/health");
