@@ -22,8 +22,9 @@ internal static partial class BackupLog
         + "not write. This is expected if its data directories were put back from a copy. If they were cloned, give the clone its own target")]
     public static partial void Diverged(ILogger logger, NodeId node, string? target, string file);
 
-    [LoggerMessage(235, LogLevel.Warning, "Node {Node} stops without a last backup, which did not complete within {Timeout}")]
-    public static partial void LastUnsaved(ILogger logger, NodeId node, TimeSpan timeout);
+    [LoggerMessage(235, LogLevel.Warning, "Node {Node} has stopped as the last leader, and revisions {First} to {Last} may be missing from the "
+        + "backup. Keep the data directories until the cluster has run again and saved them")]
+    public static partial void LastUnsaved(ILogger logger, NodeId node, long first, long last);
 
     [LoggerMessage(236, LogLevel.Warning, "Node {Node} ignores the setting Restore, because its store has been written to (revision {Revision}). "
         + "To restore the backup, stop all members and start them with empty data directories")]
@@ -32,8 +33,4 @@ internal static partial class BackupLog
     [LoggerMessage(237, LogLevel.Warning, "Backup:Folder {Folder} is inside the data directory {Directory}, so the backups are lost together with "
         + "the data. Use a folder on another disk, or a bucket")]
     public static partial void InsideDataDirectory(ILogger logger, string folder, string directory);
-
-    [LoggerMessage(238, LogLevel.Warning, "Node {Node} has stopped with no other leader, and revisions {First} to {Last} may be missing from the "
-        + "backup. Keep the data directories until the cluster has run again and saved them")]
-    public static partial void StoppedUnsaved(ILogger logger, NodeId node, long first, long last);
 }

@@ -52,27 +52,31 @@ public sealed class SavingTests
         await store.DisposeAsync();
 
         Assert.Equal(revision, RestorePoint.Find(site.Newest).Revision);
-        Assert.Equal(0, Said(site, "may be missing from the backup"));
+        Assert.Equal(0, Said(site, "may be missing"));
     }
 
-    [Fact]
+    [Theory]
     [Long]
-    public async Task A_leader_that_stops_after_its_quorum_warns_of_what_it_could_not_save()
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_leader_that_stops_after_its_quorum_warns_only_if_it_cannot_save(bool targetFails)
     {
         await using Site site = new();
+        MemoryTarget target = new();
         // A new leader would save at once, so the ticks are long enough to keep the first one.
-        Func<int, BackupOptions?, RestoreOptions?, KeyValueStoreOptions> cluster = site.Cluster(tickMillis: 400);
-        BackupOptions rarely = site.Backup with { Interval = TimeSpan.FromHours(1) };
+        Func<int, BackupOptions?, RestoreOptions?, KeyValueStoreOptions> cluster = site.Cluster(tickMillis: 400, stopSeconds: 4);
+        BackupOptions rarely = site.Backup with { Folder = null, Target = target, Interval = TimeSpan.FromHours(1) };
         KeyValueStore[] members = await Task.WhenAll(Enumerable.Range(0, 3).Select(place => site.OpenAsync(cluster(place, rarely, null))));
         await Until.True(() => members.All(member => member.BackupStatus!.LastGood is not null), "the first backup is saved");
         long revision = await Site.PutAsync(members[0], "key");
         KeyValueStore leader = members.Single(member => member.Leader == member.Status.NodeId);
+        target.BeforeWrite = _ => targetFails ? throw new IOException("No space left on device") : Task.CompletedTask;
 
         await Task.WhenAll(members.Except([leader]).Select(follower => follower.DisposeAsync().AsTask()));
-        Assert.Equal(0, Said(site, "may be missing from the backup"));
         await leader.DisposeAsync();
 
-        Assert.Equal(1, Said(site, $"revisions 2 to {revision} may be missing from the backup"));
+        Assert.Equal(targetFails ? 1 : 0, Said(site, $"revisions 2 to {revision} may be missing"));
+        Assert.Equal(targetFails ? 1 : revision, RestorePoint.Find(new RestoreOptions { Target = target }).Revision);
     }
 
     [Fact]

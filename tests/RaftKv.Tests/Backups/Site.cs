@@ -103,7 +103,7 @@ internal sealed class Site : IAsyncDisposable
 
     /// <summary>Gives the options of the members of one new cluster of three, by their places.</summary>
     public Func<int, BackupOptions?, RestoreOptions?, KeyValueStoreOptions> Cluster(
-        bool byPeers = false, int requestBytes = 1 << 20, int tickMillis = 30)
+        bool byPeers = false, int requestBytes = 1 << 20, int tickMillis = 30, int stopSeconds = 1)
     {
         ReservedPort[] ports = [new(), new(), new()];
         _ports.AddRange(ports);
@@ -120,7 +120,7 @@ internal sealed class Site : IAsyncDisposable
             Restore = restore,
             RequestBytesMax = requestBytes,
             TickInterval = TimeSpan.FromMilliseconds(tickMillis),
-            StopTimeout = TimeSpan.FromSeconds(1),
+            StopTimeout = TimeSpan.FromSeconds(stopSeconds),
             LogSegmentBytes = 64 * 1024,
             LoggerFactory = Log,
         };

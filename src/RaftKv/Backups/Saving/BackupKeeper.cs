@@ -3,6 +3,7 @@ using RaftKv.Commands;
 using RaftKv.Machine;
 using RaftKv.Node;
 using RaftKv.Raft;
+using RaftKv.Storage;
 using RaftKv.Records;
 
 namespace RaftKv.Backups;
@@ -40,6 +41,7 @@ internal sealed class BackupKeeper : IDisposable
     private long? _steppedDownAt;
     private bool _isWanted;
     private bool _isClosed;
+    private volatile bool _wasLastLeader;
     private (long Revision, long Since)? _holding;
     private volatile BackupState _state = new();
 
@@ -102,6 +104,7 @@ internal sealed class BackupKeeper : IDisposable
         while (_node.Status is { StopReason: null, Raft.Role: Role.Leader } early && !Leads(early) && _node.Time.GetElapsedTime(start) < formatTime)
             await Task.Delay(FormatPause, _node.Time).InPlace();
         RaftNodeStatus status = _node.Status;
+        NoteLeader(status);
         lock (_lock)
         {
             if (!_isClosed && Leads(status) && _givingUp.IsCompleted && (_writer is null || _writer.Term == status.Raft.Term))
@@ -119,17 +122,20 @@ internal sealed class BackupKeeper : IDisposable
         }
         catch (TimeoutException)
         {
-            BackupLog.LastUnsaved(_settings.Logger, status.NodeId, timeout);
+            // WarnIfUnsaved reports what is missing, unless a successor takes over.
         }
         ReadState();
     }
 
-    /// <summary>Called after the member has stopped. Warns if it knows of no other leader that could save its newest writes.</summary>
+    /// <summary>Called after the member has stopped. Warns if it was the last leader, and has not saved its newest writes.</summary>
     public void WarnIfUnsaved()
     {
-        (RaftStatus last, long saved, long revision) = (_node.Status.Raft, Math.Max(1, _state.GoodRevision), _machine.Signal.Revision);
-        if (revision > saved && (last.Leader == NodeId.None || last.Leader == last.Self))
-            BackupLog.StoppedUnsaved(_settings.Logger, last.Self, saved + 1, revision);
+        RaftNodeStatus status = _node.Status;
+        NoteLeader(status);
+        // Without a quorum, a file can be saved but not recorded. A restore finds it anyway.
+        long saved = Math.Max(Math.Max(1, _state.GoodRevision), _writer?.SavedRevision ?? 0);
+        if (_wasLastLeader && _machine.Signal.Revision is var revision && revision > saved)
+            BackupLog.LastUnsaved(_settings.Logger, status.NodeId, saved + 1, revision);
     }
 
     public void Dispose()
@@ -187,6 +193,7 @@ internal sealed class BackupKeeper : IDisposable
     private void Pass()
     {
         RaftNodeStatus status = _node.Status;
+        NoteLeader(status);
         bool leads = Leads(status);
         lock (_lock)
         {
@@ -214,6 +221,12 @@ internal sealed class BackupKeeper : IDisposable
                 job.Start(() => RunAsync(writer, job, isLast: false));
             }
         }
+    }
+
+    private void NoteLeader(RaftNodeStatus status)
+    {
+        if (status.Raft.Leader != NodeId.None)
+            _wasLastLeader = status.Raft.Leader == status.NodeId;
     }
 
     private bool IsDue(BackupWriter writer) =>
@@ -266,27 +279,37 @@ internal sealed class BackupKeeper : IDisposable
 
     private async Task RunAsync(BackupWriter writer, BackupJob job, bool isLast)
     {
+        bool isDamaged;
         try
         {
             _state = await writer.RoundAsync(job, isLast).InPlace();
-            if (writer.HasFoundDamage && !isLast)
-                await StepDownAsync().InPlace();
+            isDamaged = writer.HasFoundDamage;
         }
         catch (Exception e)
         {
+            isDamaged = e is RaftKvException { Error: RaftKvError.Storage, InnerException: StorageCorruptException or StorageIoException };
             // The target is the application's code. Failures of the cluster are reported by requests, and show here as a growing age.
             if (!job.IsCancelled && e is not RaftKvException { Error: not RaftKvError.Storage })
                 await FailAsync(writer, e.Message).InPlace();
         }
+        if (isDamaged && !isLast)
+            await StepDownAsync().InPlace();
     }
 
-    // Damage in a page that no request reads is never repaired, and would fail every full backup of this member.
+    // Damage in a page that no write needs is never repaired, and would fail every backup of this member.
     private async Task StepDownAsync()
     {
         if (_steppedDownAt is { } at && _node.Time.GetElapsedTime(at) < StepDownPause)
             return;
         _steppedDownAt = _node.Time.GetTimestamp();
-        await _threads.Wait(_node.TransferLeadershipAsync());
+        try
+        {
+            await _threads.Wait(_node.TransferLeadershipAsync());
+        }
+        catch (RaftKvException)
+        {
+            // No other member can lead now. The damage is logged, and the backup shows as overdue.
+        }
     }
 
     private async Task FailAsync(BackupWriter writer, string failure)

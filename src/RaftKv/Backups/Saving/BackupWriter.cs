@@ -45,6 +45,7 @@ internal sealed class BackupWriter
     private bool _hasSaved;
     private (long Since, TimeSpan Time) _rest;
     private string? _fullFailure;
+    private string? _unrecordedFailure;
     private bool _isPruningDue;
 
     public BackupWriter(
@@ -65,6 +66,9 @@ internal sealed class BackupWriter
 
     /// <summary>Whether the last full backup found this member's store damaged.</summary>
     public bool HasFoundDamage { get; private set; }
+
+    /// <summary>The newest revision that this leader knows to be restorable, even if that could not be recorded.</summary>
+    public long SavedRevision { get; private set; }
 
     private NodeId Self => _node.Status.NodeId;
 
@@ -90,6 +94,7 @@ internal sealed class BackupWriter
             if (await IsAuditDueAsync(job, state, isBusy, isLast).InPlace())
                 (state, audit) = await AuditAsync(job, state).InPlace();
             state = await SaveAsync(job, state, audit, began, isLast).InPlace();
+            SavedRevision = state.GoodRevision;
             if (isLast && (state.Last, state.Full) == (before.Last, before.Full))
                 return before;
             state = await _record.WriteAsync(state with { Failure = _fullFailure, FailedAt = _fullFailure is null ? null : began }).InPlace();
@@ -122,7 +127,16 @@ internal sealed class BackupWriter
     /// <exception cref="RaftKvException">The report cannot be committed.</exception>
     public Task<BackupState> FailAsync(string failure)
     {
-        BackupState state = _reader.Read(BackupState.Read);
+        BackupState state;
+        try
+        {
+            state = _reader.Read(BackupState.Read);
+        }
+        catch (RaftKvException unreadable) when (unreadable.Error == RaftKvError.Storage)
+        {
+            _unrecordedFailure = Announce(failure, _unrecordedFailure);
+            throw;
+        }
         return _record.WriteAsync(state with { Failure = Announce(failure, state.Failure), FailedAt = _settings.Now });
     }
 
