@@ -1,4 +1,5 @@
 using RaftKv.Node.Tests.Support;
+using RaftKv.Node.Workers;
 using RaftKv.Raft;
 
 namespace RaftKv.Node.Tests.Runtime;
@@ -43,6 +44,19 @@ public sealed class SameNodeIdTests
         await cluster[1].ProposeAsync(BitConverter.GetBytes(1), Token);
         await cluster[2].ReadBarrierAsync(Token);
         await Until.True(() => IsSaid(cluster, "member 1 at"), "the second process is told");
+    }
+
+    [Fact]
+    public void The_status_shows_a_conflict_by_the_time_it_is_logged()
+    {
+        RecordingLogger log = new();
+        ClusterConflicts conflicts = new(new NodeId(2), "orders", log, new ManualTime(), static () => null);
+        string? status = null;
+        log.Logged = () => status = conflicts.Present;
+
+        conflicts.ReportDuplicate("the other one connects to member 1", isProbed: false);
+
+        Assert.Equal($"Node 2: {status}", Assert.Single(log.Lines(SameNodeId)));
     }
 
     private static bool IsSaid(TestCluster cluster, string text) => cluster.Log.Lines(SameNodeId).Any(

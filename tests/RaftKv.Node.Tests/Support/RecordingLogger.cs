@@ -8,6 +8,9 @@ internal sealed class RecordingLogger : ILogger, ILoggerFactory
 {
     private readonly ConcurrentQueue<(EventId Id, string Text)> _lines = new();
 
+    /// <summary>Runs after each line, on the thread that logs it.</summary>
+    public Action? Logged { get; set; }
+
     public string[] Lines(int eventId) => [.. _lines.Where(line => line.Id.Id == eventId).Select(line => line.Text)];
 
     public IDisposable? BeginScope<TState>(TState state)
@@ -16,8 +19,11 @@ internal sealed class RecordingLogger : ILogger, ILoggerFactory
     public bool IsEnabled(LogLevel logLevel) => true;
 
     public void Log<TState>(
-        LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter) =>
+        LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
+    {
         _lines.Enqueue((eventId, formatter(state, exception)));
+        Logged?.Invoke();
+    }
 
     public void AddProvider(ILoggerProvider provider)
     {

@@ -79,8 +79,10 @@ internal sealed class ClusterConflicts(NodeId self, string clusterId, ILogger lo
                 _reports.Clear();
             _reports[key] = (time.GetTimestamp(), report);
         }
+        // The status comes first, so that whoever reacts to the log entry finds the conflict there.
+        Seen(report);
         log(logger, self, report);
-        return Seen(report);
+        return report;
     }
 
     private string Seen(string report) => (_last = new Sighting(report, time.GetTimestamp())).Report;
