@@ -3,8 +3,8 @@ using RaftKv.Commands;
 using RaftKv.Machine;
 using RaftKv.Node;
 using RaftKv.Raft;
-using RaftKv.Storage;
 using RaftKv.Records;
+using RaftKv.Storage;
 
 namespace RaftKv.Backups;
 
