@@ -47,7 +47,7 @@ public sealed class KeyTests(Homes homes)
     public async Task A_put_keeps_the_value_or_the_lease_of_a_key_that_exists(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
-        long lease = (await store.Leases.GrantAsync(TimeSpan.FromMinutes(1))).Id;
+        long lease = (await store.Leases.GrantAsync(Homes.LeaseTime)).Id;
         await store.PutAsync("keep/a", "1", new PutOptions { Lease = lease });
         await store.PutAsync("keep/a", "2", new PutOptions { KeepsLease = true });
         await store.PutAsync("keep/a", "", new PutOptions { KeepsValue = true, Lease = lease });

@@ -89,7 +89,7 @@ public sealed partial class TypedTests(Homes homes)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         await Task.WhenAll(Enumerable.Range(0, 10).Select(_ => store.UpdateAsync("short", Type, static old => new((old?.Cents ?? 0) + 1)).AsTask()));
-        long lease = (await store.Leases.GrantAsync(TimeSpan.FromMinutes(10))).Id;
+        long lease = (await store.Leases.GrantAsync(Homes.LeaseTime)).Id;
         await store.PutAsync("short", "", new() { Lease = lease, KeepsValue = true });
 
         Assert.Equal(new Account(20), await store.UpdateAsync("short", Type, static old => new(old!.Cents * 2)));
@@ -133,7 +133,7 @@ public sealed partial class TypedTests(Homes homes)
     {
         IKeyValueStore store = await homes.OpenAsync(Home.Server);
         RaftKvClient client = (RaftKvClient)store;
-        long id = (await store.Leases.GrantAsync(TimeSpan.FromMinutes(10))).Id;
+        long id = (await store.Leases.GrantAsync(Homes.LeaseTime)).Id;
         byte[] bytes = [1];
 
         await store.PutAsync("new/1", "v", new() { Lease = id });

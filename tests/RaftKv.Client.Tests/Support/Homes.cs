@@ -31,6 +31,9 @@ public enum Home
 /// <summary>One store of each kind, for all tests. Each test has keys of its own.</summary>
 public sealed class Homes : IAsyncDisposable
 {
+    /// <summary>For a lease that a test leaves behind. If it expired, its deletions would add a revision in the middle of another test.</summary>
+    public static readonly TimeSpan LeaseTime = TimeSpan.FromDays(1);
+
     private static readonly string[] Flags = ["--experimental-watch-progress-notify-interval=100ms"];
 
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("raftkv-client-");
