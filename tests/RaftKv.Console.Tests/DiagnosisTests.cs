@@ -99,6 +99,18 @@ public sealed class DiagnosisTests
     }
 
     [Fact]
+    public void A_tolerance_that_no_finding_explains_needs_another_look()
+    {
+        ClusterFacts facts = Three(committed: 10);
+        Assert.True(Diagnosis.IsConclusive(facts, null));
+
+        facts.Answers[0].Health = new HealthFacts(FailuresTolerated: 0, Absent: [], Activity: "");
+
+        Assert.Empty(Diagnosis.Of(facts, null));
+        Assert.False(Diagnosis.IsConclusive(facts, null));
+    }
+
+    [Fact]
     public void Facts_of_another_release_are_read_with_what_they_lack_and_add()
     {
         ClusterFacts facts = ClusterFacts.Parse(

@@ -19,8 +19,10 @@ public sealed class EmbeddedToolTests
     public async Task One_address_is_enough_to_see_all_members_move_the_leader_and_change_who_belongs()
     {
         await using EmbeddedMembers cluster = await new EmbeddedMembers().StartAsync(3);
-        JsonNode status = JsonNode.Parse(await cluster.SucceedAsync("status", "--voters=3", "-o", "json"))!;
-        Assert.Equal(("raftkv", 3, 1), ((string?)status["cluster"], status["members"]!.AsArray().Count, (int?)status["failuresTolerated"]));
+        async Task<JsonNode> StatusAsync() => JsonNode.Parse(await cluster.SucceedAsync("status", "--voters=3", "-o", "json"))!;
+        JsonNode status = await StatusAsync();
+        Assert.Equal(("raftkv", 3), ((string?)status["cluster"], status["members"]!.AsArray().Count));
+        await Until.True(async () => (int?)(await StatusAsync())["failuresTolerated"] == 1, "the leader counts all members");
 
         // The first member is asked each time: as leader, and as follower.
         foreach (int next in (int[])[1, 2, 2, 3])

@@ -30,7 +30,7 @@ internal sealed class ClusterExamination(IOperatedCluster cluster, ToolOutput ou
             IReadOnlyList<Finding> findings = Diagnosis.Of(facts, earlier);
             if (withHashes)
                 hashed = [.. facts.Answers.Where(answer => answer.Hash is not null).Select(answer => facts.NameOf(answer.Id))];
-            if (look == LooksMax || (!findings.Any(finding => MayPass.Contains(finding.Check)) && IsConclusive(facts, earlier)))
+            if (look == LooksMax || (!findings.Any(finding => MayPass.Contains(finding.Check)) && Diagnosis.IsConclusive(facts, earlier)))
                 return (facts, findings, hashed);
             // Hashes that were equal are not made again.
             withHashes &= findings.Any(finding => finding.Check == Checks.Hash);
@@ -39,11 +39,6 @@ internal sealed class ClusterExamination(IOperatedCluster cluster, ToolOutput ou
             await Task.Delay(Diagnosis.LagInterval, cancellationToken).ConfigureAwait(false);
         }
     }
-
-    // Under load somebody is always a little behind, and only earlier facts tell whether for long.
-    private static bool IsConclusive(ClusterFacts facts, ClusterFacts? earlier) =>
-        facts.FindLeader() is not null && facts.Members.All(member => facts.AnswerOf(member.Id) is not null)
-        && (earlier?.FindLeader() is not null || facts.Members.All(member => AvailabilityChecks.EntriesBehind(facts, facts, member.Id) == 0));
 
     // One member speaks for all that it reaches. Those that are cut off from it speak for themselves.
     private async Task<ClusterFacts> LookAsync(MemberView[] reached, bool withHashes, CancellationToken cancellationToken)
