@@ -146,12 +146,12 @@ public sealed class ExampleTests : IDisposable
 
     private Task<string> SilosAsync(int replica) => SendUntilServedAsync(replica, "silos");
 
-    // Each acknowledged increment must be there. One that failed may be there too.
+    // Each acknowledged increment must be there. One that failed may be there too, or arrive in a later round: Orleans may forward it.
     private Task CountAsync(params int[] replicas) => Task.WhenAll(Enumerable.Range(0, Grains).Select(async grain =>
     {
-        _failures[grain] = 0;
         int count = int.Parse(await SendUntilServedAsync(replicas[grain % replicas.Length], $"{grain}", grain), CultureInfo.InvariantCulture);
         Assert.InRange(count, _counts[grain] + 1, _counts[grain] + 1 + _failures[grain]);
+        _failures[grain] -= count - _counts[grain] - 1;
         _counts[grain] = count;
     }));
 
