@@ -25,18 +25,16 @@ internal sealed class MembershipTable(ProviderStore store, string clusterId) : I
 
     public async Task<MembershipTableData> ReadAll()
     {
-        Dictionary<string, KeyValue> table =
-            (await store.ListAsync(KeyRange.Prefix(_root)).ConfigureAwait(false)).ToDictionary(static pair => pair.KeyText);
+        Dictionary<string, KeyValue> table = await ReadKeysAsync().ConfigureAwait(false);
         List<Tuple<MembershipEntry, string>> rows = [];
-        foreach (KeyValue row in table.Values.Where(pair => pair.KeyText.StartsWith(RowPrefix, StringComparison.Ordinal)))
+        foreach ((MembershipEntry entry, long revision) in RowsOf(table))
         {
-            MembershipEntry entry = RowJson.Read(row, RowJson.Default.SiloRow).ToEntry();
             if (table.TryGetValue(HeartbeatKey(entry), out KeyValue? heartbeat)
                 && RowJson.Read(heartbeat, RowJson.Default.DateTime) is var time && time > entry.IAmAliveTime)
             {
                 entry.IAmAliveTime = time;
             }
-            rows.Add(Tuple.Create(entry, ProviderStore.ETagOf(row.ModRevision)));
+            rows.Add(Tuple.Create(entry, ProviderStore.ETagOf(revision)));
         }
         KeyValue? version = table.GetValueOrDefault(VersionKey);
         int number = version is null ? 0 : RowJson.Read(version, RowJson.Default.Int32);
@@ -59,6 +57,21 @@ internal sealed class MembershipTable(ProviderStore store, string clusterId) : I
     public Task UpdateIAmAlive(MembershipEntry entry) => store.WriteAsync(
         Transaction.When(Exists(entry)).Then(Operation.Put(HeartbeatKey(entry), entry.IAmAliveTime, RowJson.Default.DateTime)), HeartbeatKey(entry));
 
+    /// <summary>Records that a silo's host is shutting down. Unlike a change of status, this write cannot conflict with another silo's.</summary>
+    public Task AnnounceShutdownAsync(SiloAddress silo)
+    {
+        MembershipEntry entry = new() { SiloAddress = silo };
+        return store.WriteAsync(Transaction.When(Exists(entry)).Then(Operation.Put(ShutdownKey(entry), "")), ShutdownKey(entry));
+    }
+
+    /// <summary>Whether a silo has begun to shut down, and has not finished.</summary>
+    public async Task<bool> HasStoppingSiloAsync()
+    {
+        Dictionary<string, KeyValue> table = await ReadKeysAsync().ConfigureAwait(false);
+        return RowsOf(table).Any(row => row.Entry.Status is SiloStatus.ShuttingDown or SiloStatus.Stopping
+            || (row.Entry.Status != SiloStatus.Dead && table.ContainsKey(ShutdownKey(row.Entry))));
+    }
+
     public async Task CleanupDefunctSiloEntries(DateTimeOffset beforeDate)
     {
         foreach ((MembershipEntry entry, string etag) in (await ReadAll().ConfigureAwait(false)).Members)
@@ -67,7 +80,7 @@ internal sealed class MembershipTable(ProviderStore store, string clusterId) : I
             if (entry.Status != SiloStatus.Dead || updates.Max() >= beforeDate.UtcDateTime)
                 continue;
             Transaction removal = Transaction.When(ProviderStore.Matches(RowKey(entry), etag))
-                .Then(Operation.Delete(RowKey(entry)), Operation.Delete(HeartbeatKey(entry)));
+                .Then(Operation.Delete(RowKey(entry)), Operation.Delete(HeartbeatKey(entry)), Operation.Delete(ShutdownKey(entry)));
             await store.WriteAsync(removal, RowKey(entry)).ConfigureAwait(false);
         }
     }
@@ -81,7 +94,16 @@ internal sealed class MembershipTable(ProviderStore store, string clusterId) : I
 
     private string HeartbeatKey(MembershipEntry entry) => $"{_root}heartbeats/{entry.SiloAddress.ToParsableString()}";
 
+    private string ShutdownKey(MembershipEntry entry) => $"{_root}shutdowns/{entry.SiloAddress.ToParsableString()}";
+
     private Compare Exists(MembershipEntry entry) => Compare.Version(RowKey(entry)).Greater(0);
+
+    private async Task<Dictionary<string, KeyValue>> ReadKeysAsync() =>
+        (await store.ListAsync(KeyRange.Prefix(_root)).ConfigureAwait(false)).ToDictionary(static pair => pair.KeyText);
+
+    private IEnumerable<(MembershipEntry Entry, long Revision)> RowsOf(Dictionary<string, KeyValue> table) => table.Values
+        .Where(pair => pair.KeyText.StartsWith(RowPrefix, StringComparison.Ordinal))
+        .Select(static row => (RowJson.Read(row, RowJson.Default.SiloRow).ToEntry(), row.ModRevision));
 
     private async Task<bool> WriteRowAsync(MembershipEntry entry, TableVersion version, params Compare[] conditions)
     {

@@ -40,6 +40,23 @@ public sealed class SiloLifetimeTests
     }
 
     [Fact]
+    public async Task Cleanup_leaves_no_key_of_a_stopped_silo()
+    {
+        await using TestStore test = await TestStore.StartAsync();
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
+        AddSilo(builder).AddSingleton(test.Store);
+        using IHost host = builder.Build();
+        await host.StartAsync();
+        await host.StopAsync();
+        SiloAddress silo = host.Services.GetRequiredService<ILocalSiloDetails>().SiloAddress;
+        Assert.Contains($"orleans/default/members/default/shutdowns/{silo.ToParsableString()}", await test.KeysAsync());
+
+        await host.Services.GetRequiredService<IMembershipTable>().CleanupDefunctSiloEntriesAsync(DateTimeOffset.MaxValue);
+
+        Assert.Equal(["orleans/default/members/default/version"], await test.KeysAsync());
+    }
+
+    [Fact]
     public async Task A_silo_waits_for_the_cluster_and_a_client_finds_it_and_receives_its_storage_errors()
     {
         await using TestStore test = await TestStore.StartAsync();
@@ -86,6 +103,39 @@ public sealed class SiloLifetimeTests
         Assert.False(stop.IsCompleted);
         await table.DeleteMembershipTableEntriesAsync("default");
         await stop;
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_stopped_silo_keeps_its_store_open_for_a_silo_that_is_still_active_in_a_stopping_host(bool isSignalled)
+    {
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
+        AddStore(builder, new MemoryDirectory());
+        AddSilo(builder);
+        using IHost fast = builder.Build();
+        await fast.StartAsync();
+        builder = Host.CreateEmptyApplicationBuilder(null);
+        SlowService drain = new();
+        AddSilo(builder).AddSingleton(fast.Services.GetRequiredService<IKeyValueStore>()).AddSingleton<IHostedService>(drain);
+        using IHost slow = builder.Build();
+        await slow.StartAsync();
+        IMembershipTable table = slow.Services.GetRequiredService<IMembershipTable>();
+
+        Task? slowStop = isSignalled ? null : slow.StopAsync();
+        if (isSignalled)
+            slow.Services.GetRequiredService<IHostApplicationLifetime>().StopApplication();
+        else
+            await drain.Stopping.Task;
+        await fast.Services.GetRequiredService<Silo>().StopAsync(CancellationToken.None);
+        Task fastStop = fast.StopAsync();
+
+        MembershipEntry active = (await table.ReadAllAsync()).Members.Single(row => row.Item1.Status == SiloStatus.Active).Item1;
+        for (int beat = 0; beat < 200; beat++)
+            await table.UpdateIAmAliveAsync(active);
+        Assert.False(fastStop.IsCompleted);
+        drain.MayStop.SetResult();
+        await Task.WhenAll(slowStop ?? slow.StopAsync(), fastStop);
     }
 
     [Fact]
@@ -138,5 +188,21 @@ public sealed class SiloLifetimeTests
         IReadOnlyList<IPEndPoint> ports = FreePorts.Pick(2);
         return builder.UseOrleans(silo => silo.ConfigureEndpoints(IPAddress.Loopback, ports[0].Port, ports[1].Port)
             .UseRaftKvClustering().UseRaftKvReminderService().AddRaftKvGrainStorageAsDefault()).Services;
+    }
+
+    // Services stop in reverse order, so this one delays the shutdown of a silo that was added before it.
+    private sealed class SlowService : IHostedService
+    {
+        public TaskCompletionSource Stopping { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public TaskCompletionSource MayStop { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+        public Task StopAsync(CancellationToken cancellationToken)
+        {
+            Stopping.SetResult();
+            return MayStop.Task.WaitAsync(cancellationToken);
+        }
     }
 }
