@@ -15,8 +15,9 @@ namespace RaftKv.Orleans.Providers;
 internal sealed partial class JointShutdown(
     MembershipTable table, ILocalSiloDetails silo, IHostApplicationLifetime lifetime, ILogger<KeyValueStore> logger) : IHostedLifecycleService
 {
-    // A silo that was killed while it stopped keeps its status until it is declared dead.
-    private static readonly TimeSpan WaitTimeMax = TimeSpan.FromSeconds(10);
+    // The default ShutdownTimeout, which is how long another silo may need. A host can have no timeout, so the wait needs its own limit: a silo
+    // that was killed while it stopped keeps its status until it is declared dead.
+    private static readonly TimeSpan WaitTimeMax = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(100);
 
     // Null until the silo has started.

@@ -105,6 +105,24 @@ public sealed class SiloLifetimeTests
         await stop;
     }
 
+    [Fact]
+    public async Task A_shutdown_that_times_out_before_another_silo_has_stopped_closes_the_store_without_an_error()
+    {
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
+        AddStore(builder, new MemoryDirectory());
+        AddSilo(builder);
+        using IHost host = builder.Build();
+        await host.StartAsync();
+        IMembershipTable table = host.Services.GetRequiredService<IMembershipTable>();
+        await host.Services.GetRequiredService<Silo>().StopAsync(CancellationToken.None);
+        MembershipEntry killed = new() { SiloAddress = SiloAddress.New(FreePorts.Pick(1)[0], 1), Status = SiloStatus.ShuttingDown };
+        Assert.True(await table.InsertRowAsync(killed, (await table.ReadAllAsync()).Version.Next()));
+
+        await host.StopAsync(new CancellationToken(canceled: true));
+
+        Assert.True(host.Services.GetRequiredService<KeyValueStore>().Completion.IsCompletedSuccessfully);
+    }
+
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
