@@ -85,15 +85,10 @@ public sealed class SiloLifetimeTests
     [Fact]
     public async Task A_stopped_silo_keeps_its_store_open_while_another_silo_is_stopping()
     {
-        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
-        AddStore(builder, new MemoryDirectory());
-        AddSilo(builder);
-        using IHost host = builder.Build();
+        using IHost host = BuildSiloWithStore();
         await host.StartAsync();
         IMembershipTable table = host.Services.GetRequiredService<IMembershipTable>();
-        await host.Services.GetRequiredService<Silo>().StopAsync(CancellationToken.None);
-        MembershipEntry other = new() { SiloAddress = SiloAddress.New(FreePorts.Pick(1)[0], 1), Status = SiloStatus.ShuttingDown };
-        Assert.True(await table.InsertRowAsync(other, (await table.ReadAllAsync()).Version.Next()));
+        MembershipEntry other = await StopSiloAndInsertStoppingRowAsync(host);
 
         Task stop = host.StopAsync();
 
@@ -108,15 +103,9 @@ public sealed class SiloLifetimeTests
     [Fact]
     public async Task A_shutdown_that_times_out_before_another_silo_has_stopped_closes_the_store_without_an_error()
     {
-        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
-        AddStore(builder, new MemoryDirectory());
-        AddSilo(builder);
-        using IHost host = builder.Build();
+        using IHost host = BuildSiloWithStore();
         await host.StartAsync();
-        IMembershipTable table = host.Services.GetRequiredService<IMembershipTable>();
-        await host.Services.GetRequiredService<Silo>().StopAsync(CancellationToken.None);
-        MembershipEntry killed = new() { SiloAddress = SiloAddress.New(FreePorts.Pick(1)[0], 1), Status = SiloStatus.ShuttingDown };
-        Assert.True(await table.InsertRowAsync(killed, (await table.ReadAllAsync()).Version.Next()));
+        await StopSiloAndInsertStoppingRowAsync(host);
 
         await host.StopAsync(new CancellationToken(canceled: true));
 
@@ -128,12 +117,9 @@ public sealed class SiloLifetimeTests
     [InlineData(false)]
     public async Task A_stopped_silo_keeps_its_store_open_for_a_silo_that_is_still_active_in_a_stopping_host(bool isSignalled)
     {
-        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
-        AddStore(builder, new MemoryDirectory());
-        AddSilo(builder);
-        using IHost fast = builder.Build();
+        using IHost fast = BuildSiloWithStore();
         await fast.StartAsync();
-        builder = Host.CreateEmptyApplicationBuilder(null);
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
         SlowService drain = new();
         AddSilo(builder).AddSingleton(fast.Services.GetRequiredService<IKeyValueStore>()).AddSingleton<IHostedService>(drain);
         using IHost slow = builder.Build();
@@ -196,6 +182,23 @@ public sealed class SiloLifetimeTests
         OptionsValidationException refusal = await Assert.ThrowsAsync<OptionsValidationException>(() => host.StartAsync());
 
         Assert.Contains("Call AddRaftKv or AddRaftKvClient", refusal.Message, StringComparison.Ordinal);
+    }
+
+    private static IHost BuildSiloWithStore()
+    {
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
+        AddStore(builder, new MemoryDirectory());
+        AddSilo(builder);
+        return builder.Build();
+    }
+
+    private static async Task<MembershipEntry> StopSiloAndInsertStoppingRowAsync(IHost host)
+    {
+        IMembershipTable table = host.Services.GetRequiredService<IMembershipTable>();
+        await host.Services.GetRequiredService<Silo>().StopAsync(CancellationToken.None);
+        MembershipEntry other = new() { SiloAddress = SiloAddress.New(FreePorts.Pick(1)[0], 1), Status = SiloStatus.ShuttingDown };
+        Assert.True(await table.InsertRowAsync(other, (await table.ReadAllAsync()).Version.Next()));
+        return other;
     }
 
     private static RaftKvBuilder AddStore(HostApplicationBuilder builder, MemoryDirectory disk) =>
