@@ -39,8 +39,8 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable
     private readonly CallRunner _calls;
     private readonly SharedReads _reads;
     private readonly Writer _writer;
-    private readonly ExpiringWrites _expiring;
-    private readonly WatchHub _watches;
+    private readonly RemoteExpiringWrites _expiring;
+    private readonly RemoteWatchHub _watches;
     private readonly CacheDeclarer _caches;
     private readonly PresentRevision _present;
     private int _isClosed;
@@ -60,11 +60,11 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable
         _reads = new SharedReads(_calls);
         _caches = new CacheDeclarer(_calls, log);
         _writer = new Writer(_calls, read.RequestTimeout, read.AnswerBytesMax, _stopping.Token);
-        _watches = new WatchHub(_connections, _login, read.WatchBufferBytes, _metrics, log, _stopping.Token);
+        _watches = new RemoteWatchHub(_connections, _login, read.WatchBufferBytes, _metrics, log, _stopping.Token);
         _present = new PresentRevision(async range =>
             (await RangeAsync(KeyRange.Single(range.Start), CountOnly).ConfigureAwait(false)).Revision + 1);
         Leases = new RemoteLeases(_calls);
-        _expiring = new ExpiringWrites(_writer, new SharedLeases(Leases, Node.ContinuousClock.Instance));
+        _expiring = new RemoteExpiringWrites(_writer, new SharedLeases(Leases, Node.ContinuousClock.Instance));
         Administration = new ClusterAdministration(_connections, _calls, _login);
     }
 

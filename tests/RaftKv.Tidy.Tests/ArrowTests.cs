@@ -15,10 +15,10 @@ public sealed class ArrowTests
         ["RaftKv.Hosting"] = ["RaftKv"],
         ["RaftKv.FusionCache"] = ["RaftKv.Hosting"],
         ["RaftKv.Orleans"] = ["RaftKv.Hosting"],
-        ["RaftKv.EtcdFiles"] = [],
-        ["RaftKv.Etcd"] = ["RaftKv", "RaftKv.Client", "RaftKv.EtcdFiles"],
+        ["RaftKv.EtcdFiles"] = ["RaftKv.Node"],
+        ["RaftKv.Etcd"] = ["RaftKv.Hosting", "RaftKv.Client", "RaftKv.EtcdFiles"],
         ["RaftKv.Client"] = ["RaftKv"],
-        ["RaftKv.Console"] = ["RaftKv"],
+        ["RaftKv.Console"] = ["RaftKv.Hosting"],
         ["RaftKv.OpenTelemetry"] = [],
         ["RaftKv.Backups.S3"] = ["RaftKv"],
         ["RaftKv.Backups.AzureBlobs"] = ["RaftKv"],
@@ -65,24 +65,26 @@ public sealed class ArrowTests
     }
 
     [Fact]
-    public void Internals_are_visible_only_to_a_projects_own_tests_and_along_the_arrows()
+    public void Source_files_are_compiled_into_one_project_except_those_that_both_leaves_need()
+    {
+        string[] shared = [.. Repository.Files("src/Shared/").Select(file => "../" + file["src/".Length..]).Order(StringComparer.Ordinal)];
+        foreach (string project in Repository.Files("src/", ".csproj"))
+        {
+            bool isLeaf = Path.GetFileNameWithoutExtension(project) is "RaftKv.Raft" or "RaftKv.Storage";
+            Assert.Equal(isLeaf ? shared : [], Items(project, "Compile").Order(StringComparer.Ordinal));
+        }
+    }
+
+    [Fact]
+    public void Internals_are_visible_only_along_the_arrows_and_to_the_tests_of_those_projects()
     {
         List<string> wrong = [];
         foreach (string project in Repository.Files("src/", ".csproj"))
         {
             string name = Path.GetFileNameWithoutExtension(project);
-            string tests = name switch
-            {
-                // The program has no test project. Its flags and commands are enumerated beside the settings of applications.
-                "RaftKv.Cli" => "RaftKv.Hosting.Tests",
-                // The simulation of object upgrades needs the internals of both the store and the simulator.
-                "RaftKv.Testing" => "RaftKv.Tests",
-                // The backup targets are tested against emulators in network namespaces.
-                "RaftKv.Backups.S3" => "RaftKv.Network.Tests",
-                _ => $"{name}.Tests",
-            };
-            wrong.AddRange(Items(project, "InternalsVisibleTo").Where(friend => friend != tests && !Reaches(friend, name))
-                .Select(friend => $"{project} -> {friend}"));
+            IEnumerable<string> users = Allowed.Keys.Where(user => Reaches(user, name));
+            string[] friends = [.. users, .. users.Append(name).Select(TestsOf)];
+            wrong.AddRange(Items(project, "InternalsVisibleTo").Except(friends).Select(friend => $"{project} -> {friend}"));
         }
 
         Offenders.None(wrong);
@@ -99,6 +101,17 @@ public sealed class ArrowTests
             .Except(Repository.Files("samples/Aspire/"))
             .Where(project => !solution.Contains(project, StringComparison.Ordinal)));
     }
+
+    private static string TestsOf(string project) => project switch
+    {
+        // The program has no test project. Its flags and commands are enumerated beside the settings of applications.
+        "RaftKv.Cli" => "RaftKv.Hosting.Tests",
+        // The simulation of object upgrades needs the internals of both the store and the simulator.
+        "RaftKv.Testing" => "RaftKv.Tests",
+        // The backup targets are tested against emulators in network namespaces.
+        "RaftKv.Backups.S3" => "RaftKv.Network.Tests",
+        _ => $"{project}.Tests",
+    };
 
     private static bool Reaches(string from, string to) => Allowed.GetValueOrDefault(from, []).Any(next => next == to || Reaches(next, to));
 

@@ -83,7 +83,7 @@ public sealed partial class SourceTests
     public void Folders_are_at_most_two_levels_deep_and_files_carry_their_main_types_name()
     {
         List<string> wrong = [];
-        foreach (string file in Repository.Files("src/", ".cs").Where(file => !file.StartsWith("src/Shared/", StringComparison.Ordinal)))
+        foreach (string file in Repository.Files("src/", ".cs"))
         {
             if (file.Split('/').Length > 5)
                 wrong.Add($"{file}: too deep");

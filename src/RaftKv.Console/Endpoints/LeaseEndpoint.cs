@@ -5,6 +5,7 @@ using Microsoft.AspNetCore.Routing;
 using RaftKv.Diagnostics;
 using RaftKv.Leases;
 using RaftKv.WebConsole.Answers;
+using LeaseAnswer = RaftKv.WebConsole.Answers.LeaseAnswer;
 
 namespace RaftKv.WebConsole.Endpoints;
 

@@ -20,7 +20,7 @@ internal sealed class JsonRequestReader<T>(PipeReader body, int bytesMax) : IAsy
         {
             ReadResult read = await body.ReadAsync(cancellationToken).ConfigureAwait(false);
             ReadOnlySequence<byte> buffer = read.Buffer;
-            if (JsonValues.First(buffer, read.IsCompleted) is { } value)
+            if (JsonFraming.First(buffer, read.IsCompleted) is { } value)
             {
                 byte[] json = value.ToArray();
                 body.AdvanceTo(value.End);

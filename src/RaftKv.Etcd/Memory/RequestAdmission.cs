@@ -190,7 +190,7 @@ internal sealed class RequestAdmission
 
     // The body of a WebSocket does not end with its request.
     private static long? JsonLength(ReadOnlySequence<byte> body) =>
-        body.Length > CallMemory.SmallBytes ? long.MaxValue : JsonValues.First(body, isLast: false)?.Length;
+        body.Length > CallMemory.SmallBytes ? long.MaxValue : JsonFraming.First(body, isLast: false)?.Length;
 
     private static long? MessageLength(ReadOnlySequence<byte> body)
     {

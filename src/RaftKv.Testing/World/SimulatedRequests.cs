@@ -180,22 +180,22 @@ internal sealed class SimulatedRequests(
     {
         private readonly Pending<CommandResult> _pending = pending;
 
-        protected override void Succeed(CommandResult result) => _pending.Succeed(result);
+        protected internal override void Succeed(CommandResult result) => _pending.Succeed(result);
 
-        protected override void Fail(RaftKvException reason) => _pending.Fail(reason);
+        protected internal override void Fail(RaftKvException reason) => _pending.Fail(reason);
     }
 
     private sealed class Read(Pending<bool> pending) : ReadInput
     {
-        protected override void Succeed() => pending.Succeed(true);
+        protected internal override void Succeed() => pending.Succeed(true);
 
-        protected override void Fail(RaftKvException reason) => pending.Fail(reason);
+        protected internal override void Fail(RaftKvException reason) => pending.Fail(reason);
     }
 
     private sealed class Transfer(NodeId? target, Pending<NodeId> pending) : TransferInput(target)
     {
-        protected override void Succeed(NodeId leader) => pending.Succeed(leader);
+        protected internal override void Succeed(NodeId leader) => pending.Succeed(leader);
 
-        protected override void Fail(RaftKvException reason) => pending.Fail(reason);
+        protected internal override void Fail(RaftKvException reason) => pending.Fail(reason);
     }
 }

@@ -22,13 +22,13 @@ internal sealed class SimulatedSnapshot(IMachineSnapshot snapshot, long id, Acti
             input(new StateClosedInput(Position));
     }
 
-    protected override void Admit(Configuration configuration)
+    protected internal override void Admit(Configuration configuration)
     {
         IsAdmitted = true;
         Description = new SnapshotDescription { Id = id, Position = Position, Configuration = configuration, Length = snapshot.Length };
     }
 
-    protected override void Refuse()
+    protected internal override void Refuse()
     {
     }
 }

@@ -1,5 +1,3 @@
-using RaftKv.Leases;
-
 namespace RaftKv.Transactions;
 
 /// <summary>What may be sent. The limits come from the options; the rules on overlapping writes are etcd's.</summary>
@@ -8,11 +6,28 @@ internal sealed class RequestRules(int keyBytesMax, int requestBytesMax, int tra
     // Within what every version reads from the log.
     private const int NestingMax = 250;
 
+    public static readonly TimeSpan TimeToLiveMax = TimeSpan.FromSeconds(9_000_000_000);
+
     /// <summary>A key is at most this long.</summary>
     public int KeyBytesMax => keyBytesMax;
 
     /// <summary>A request is at most as large as this once encoded; checked on the encoded form.</summary>
     public int RequestBytesMax => requestBytesMax;
+
+    /// <exception cref="InvalidRequestException">The put cannot have this time to live.</exception>
+    public static void CheckTimeToLive(TimeSpan? timeToLive, long lease, bool keepsLease)
+    {
+        if (timeToLive is null)
+            return;
+        if (timeToLive <= TimeSpan.Zero || timeToLive > TimeToLiveMax)
+        {
+            throw new InvalidRequestException(RequestError.TimeToLiveOutOfRange,
+                $"TimeToLive is {timeToLive}, but must be positive and at most {TimeToLiveMax.TotalSeconds:0} s. "
+                + "Use null for a key that does not expire.");
+        }
+        if (lease != 0 || keepsLease)
+            throw new InvalidRequestException(RequestError.Contradiction, "TimeToLive is set, so the put must not set Lease or KeepsLease.");
+    }
 
     public void CheckKey(ReadOnlyMemory<byte> key)
     {
@@ -52,7 +67,7 @@ internal sealed class RequestRules(int keyBytesMax, int requestBytesMax, int tra
             throw new InvalidRequestException(RequestError.Contradiction, "KeepsValue is set, so the put's value must be empty.");
         if (put.KeepsLease && put.Lease != 0)
             throw new InvalidRequestException(RequestError.Contradiction, "KeepsLease is set, so the put's Lease must be 0.");
-        SharedLeases.Check(put.TimeToLive, put.Lease, put.KeepsLease);
+        CheckTimeToLive(put.TimeToLive, put.Lease, put.KeepsLease);
     }
 
     public static void CheckLimit(int limit)

@@ -12,7 +12,7 @@ public sealed class SimulatedMembership : MembershipInput
     }
 
     /// <summary>Whether it has ended. One whose member crashed never does.</summary>
-    public bool IsOver => Succeeded || Failure is not null;
+    public new bool IsOver => Succeeded || Failure is not null;
 
     /// <summary>Whether the change was made.</summary>
     public bool Succeeded { get; private set; }
@@ -21,8 +21,8 @@ public sealed class SimulatedMembership : MembershipInput
     public RaftKvException? Failure { get; private set; }
 
     /// <inheritdoc/>
-    protected override void Succeed() => Succeeded = true;
+    protected internal override void Succeed() => Succeeded = true;
 
     /// <inheritdoc/>
-    protected override void Fail(RaftKvException reason) => Failure = reason;
+    protected internal override void Fail(RaftKvException reason) => Failure = reason;
 }

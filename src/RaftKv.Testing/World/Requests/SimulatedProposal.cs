@@ -12,7 +12,7 @@ public sealed class SimulatedProposal : ProposalInput
     }
 
     /// <summary>Whether it has ended. If its member crashed, it never ends, and its outcome is unknown.</summary>
-    public bool IsOver => Result is not null || Failure is not null;
+    public new bool IsOver => Result is not null || Failure is not null;
 
     /// <summary>The machine's answer; null unless it was applied.</summary>
     public CommandResult? Result { get; private set; }
@@ -21,8 +21,8 @@ public sealed class SimulatedProposal : ProposalInput
     public RaftKvException? Failure { get; private set; }
 
     /// <inheritdoc/>
-    protected override void Succeed(CommandResult result) => Result = result;
+    protected internal override void Succeed(CommandResult result) => Result = result;
 
     /// <inheritdoc/>
-    protected override void Fail(RaftKvException reason) => Failure = reason;
+    protected internal override void Fail(RaftKvException reason) => Failure = reason;
 }

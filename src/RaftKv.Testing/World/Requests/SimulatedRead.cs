@@ -10,7 +10,7 @@ public sealed class SimulatedRead : ReadInput
     internal SimulatedRead(Action serve) => _serve = serve;
 
     /// <summary>Whether it has ended. One whose member crashed never does.</summary>
-    public bool IsOver => Succeeded || Failure is not null;
+    public new bool IsOver => Succeeded || Failure is not null;
 
     /// <summary>Whether the member had caught up, so that the read ran.</summary>
     public bool Succeeded { get; private set; }
@@ -19,12 +19,12 @@ public sealed class SimulatedRead : ReadInput
     public RaftKvException? Failure { get; private set; }
 
     /// <inheritdoc/>
-    protected override void Succeed()
+    protected internal override void Succeed()
     {
         Succeeded = true;
         _serve();
     }
 
     /// <inheritdoc/>
-    protected override void Fail(RaftKvException reason) => Failure = reason;
+    protected internal override void Fail(RaftKvException reason) => Failure = reason;
 }

@@ -12,7 +12,7 @@ public sealed class SimulatedTransfer : TransferInput
     }
 
     /// <summary>Whether it has ended. One whose member crashed never does.</summary>
-    public bool IsOver => Leader is not null || Failure is not null;
+    public new bool IsOver => Leader is not null || Failure is not null;
 
     /// <summary>The new leader; null unless there is one.</summary>
     public NodeId? Leader { get; private set; }
@@ -21,8 +21,8 @@ public sealed class SimulatedTransfer : TransferInput
     public RaftKvException? Failure { get; private set; }
 
     /// <inheritdoc/>
-    protected override void Succeed(NodeId leader) => Leader = leader;
+    protected internal override void Succeed(NodeId leader) => Leader = leader;
 
     /// <inheritdoc/>
-    protected override void Fail(RaftKvException reason) => Failure = reason;
+    protected internal override void Fail(RaftKvException reason) => Failure = reason;
 }

@@ -4,7 +4,7 @@ using System.Text.Json;
 namespace RaftKv.Etcd.Gateway;
 
 /// <summary>Finds where a value ends in a body that is still arriving.</summary>
-internal static class JsonValues
+internal static class JsonFraming
 {
     /// <summary>The first whole value; null when there is none yet, or no more.</summary>
     /// <exception cref="Grpc.Core.RpcException">It is no JSON.</exception>

@@ -13,7 +13,7 @@ namespace RaftKv.Client.Watching;
 /// Servers look at a stream's token when a watch is created. Watches that run stay on their stream after it has run out: on a new one a quiet watch
 /// would have to go on from its last change, which may be compacted by then. Later watches form a new group.
 /// </remarks>
-internal sealed class WatchHub(
+internal sealed class RemoteWatchHub(
     ConnectionSet connections, Login login, int bufferBytes, ClientMetrics metrics, ILogger log, CancellationToken stopping)
 {
     // Guards the groups and their watches too.

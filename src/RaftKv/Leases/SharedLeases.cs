@@ -22,21 +22,6 @@ internal sealed class SharedLeases(ILeases leases, TimeProvider time)
     // By the rounded time to live, of which there are about 500.
     private readonly Dictionary<long, Shared> _current = [];
 
-    /// <exception cref="InvalidRequestException">The put cannot have this time to live.</exception>
-    public static void Check(TimeSpan? timeToLive, long lease, bool keepsLease)
-    {
-        if (timeToLive is null)
-            return;
-        if (timeToLive <= TimeSpan.Zero || timeToLive > ILeases.TimeToLiveMax)
-        {
-            throw new InvalidRequestException(RequestError.TimeToLiveOutOfRange,
-                $"TimeToLive is {timeToLive}, but must be positive and at most {ILeases.TimeToLiveMax.TotalSeconds:0} s. "
-                + "Use null for a key that does not expire.");
-        }
-        if (lease != 0 || keepsLease)
-            throw new InvalidRequestException(RequestError.Contradiction, "TimeToLive is set, so the put must not set Lease or KeepsLease.");
-    }
-
     /// <summary>Returns a lease that lasts at least the given time from now, as long as this process's clock runs at the cluster's rate.</summary>
     /// <param name="timeToLive">The time.</param>
     /// <param name="isNew">Whether the last lease for that time was found to be gone.</param>

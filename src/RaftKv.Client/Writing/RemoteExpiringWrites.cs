@@ -5,13 +5,13 @@ using RaftKv.Transactions;
 namespace RaftKv.Client.Writing;
 
 /// <summary>Sends puts and transactions with a lease in place of each <see cref="PutOptions.TimeToLive"/>, which the etcd API lacks.</summary>
-internal sealed class ExpiringWrites(Writer writer, SharedLeases leases)
+internal sealed class RemoteExpiringWrites(Writer writer, SharedLeases leases)
 {
     public ValueTask<SessionResult> PutAsync(PutRequest request, PutOptions? options, CancellationToken cancellationToken)
     {
         if (options?.TimeToLive is not { } timeToLive)
             return writer.WriteAsync(new SessionWrite { Put = request }, cancellationToken);
-        SharedLeases.Check(timeToLive, options.Lease, options.KeepsLease);
+        RequestRules.CheckTimeToLive(timeToLive, options.Lease, options.KeepsLease);
         return leases.WriteAsync(
             [timeToLive],
             ids => writer.WriteAsync(new SessionWrite { Put = new PutRequest(request) { Lease = ids[0] } }, cancellationToken),
@@ -23,7 +23,7 @@ internal sealed class ExpiringWrites(Writer writer, SharedLeases leases)
         List<TimeSpan> lifetimes = [];
         foreach ((PutOperation put, _) in Expiring(transaction, request))
         {
-            SharedLeases.Check(put.TimeToLive, put.Lease, put.KeepsLease);
+            RequestRules.CheckTimeToLive(put.TimeToLive, put.Lease, put.KeepsLease);
             lifetimes.Add(put.TimeToLive!.Value);
         }
         if (lifetimes.Count == 0)
