@@ -34,6 +34,9 @@ internal sealed class ReleasedFiles : IDisposable
     /// <summary>The releases that had <c>Peers</c>, replicated objects, continuous backups and log stores.</summary>
     public static TheoryData<string> ReleasesWithObjects() => [.. Commits().Where(commit => commit is not ("6e1a41e" or "7cecf6b"))];
 
+    /// <summary>The releases that had failure records, migrations, expiring keys and the Orleans providers.</summary>
+    public static TheoryData<string> ReleasesWithShops() => [.. Commits().Where(commit => commit is not ("6e1a41e" or "7cecf6b" or "4ad1ca47"))];
+
     /// <summary>Opens one of a release's archives.</summary>
     public static ZipArchive Open(string release, string archive) => ZipFile.OpenRead(Path.Combine(Folder, release, archive));
 

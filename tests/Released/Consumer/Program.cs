@@ -9,3 +9,4 @@ SimulationUse.Run();
 await CoordinationUse.RunAsync(Path.Combine(directory, "coordination"));
 await HostingUse.RunAsync(Path.Combine(directory, "hosting"));
 await ObjectUse.RunAsync(Path.Combine(directory, "objects"));
+await ShopUse.RunAsync(Path.Combine(directory, "shop"));

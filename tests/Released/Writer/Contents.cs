@@ -1,7 +1,6 @@
 using System.Globalization;
 using System.Text;
 using RaftKv.Client;
-using RaftKv.Client.Administration;
 using RaftKv.Leases;
 using RaftKv.Watch;
 
@@ -55,7 +54,7 @@ internal static class Contents
         StringBuilder text = new(await DescribeWithLeasesAsync(root));
         foreach (string user in await root.Administration.Users.ListAsync())
             text.Append(CultureInfo.InvariantCulture, $"user {user}: {string.Join(' ', await root.Administration.Users.ListRolesAsync(user))}\n");
-        foreach (ClusterMember member in await root.Administration.ListMembersAsync())
+        foreach (Client.Administration.ClusterMember member in await root.Administration.ListMembersAsync())
             text.Append(CultureInfo.InvariantCulture, $"member {member.Id:x} {member.Name}: {string.Join(' ', member.PeerUrls)}\n");
         return text.ToString();
     }

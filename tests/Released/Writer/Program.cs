@@ -14,6 +14,7 @@ await ServerWriter.WriteAsync(target);
 await ApplicationWriter.WriteAsync(target);
 await ObjectWriter.WriteAsync(target);
 await BackupWriter.WriteAsync(target);
+await ShopWriter.WriteAsync(target);
 
 // These replicas use the ports of the cluster below, so they stop first.
 KeyValueStore[] replicas =
