@@ -3,7 +3,7 @@
 # Arguments go to dotnet pack, such as -p:RepositoryUrl=... where the checkout has no remote.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-last_release=4ad1ca47
+last_release=dc9170f0
 output=$PWD/artifacts/release
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT

@@ -5,7 +5,7 @@ using RaftKv;
 using RaftKv.Hosting;
 using RaftKv.Node;
 
-// A replica for tests/RaftKv.Network.Tests. It uses only what release 4ad1ca47 has, so that it can be built against that too.
+// A replica for tests/RaftKv.Network.Tests. It uses only what the last release has, so that it can be built against that too.
 WebApplicationBuilder builder = WebApplication.CreateBuilder(args);
 RaftKvBuilder raftKv = builder.AddRaftKv(static options => options.LogSegmentBytes = 64 * 1024);
 if (builder.Configuration.GetValue<bool>("UseHttpPort"))

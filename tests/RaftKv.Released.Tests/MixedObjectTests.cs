@@ -31,7 +31,11 @@ public sealed class MixedObjectTests
                 {
                     await replica("sell");
                     await replica("snapshot");
-                    await Assert.ThrowsAsync<ArgumentOutOfRangeException>(() => replica("fail"));
+                    Exception failed = await Assert.ThrowsAnyAsync<Exception>(() => replica("fail"));
+                    // While two builds run, another replica may record the failure before the sender has applied the command.
+                    Assert.True(
+                        failed is ArgumentOutOfRangeException || failed.Message.Contains("threw on another replica", StringComparison.Ordinal),
+                        failed.ToString());
                     await replica("sell");
                     sold += 2;
                     Assert.All(await Task.WhenAll(replicas.Select(other => other("read"))), read => Assert.Equal($"{sold}", read));
