@@ -1,6 +1,5 @@
-using System.Buffers.Binary;
 using System.ComponentModel;
-using System.Security.Cryptography;
+using RaftKv.Node.Threads;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
 
@@ -19,7 +18,7 @@ public interface IRaftNode
     TimeProvider Time => TimeProvider.System;
 
     /// <summary>Returns a random number for use as a unique ID. In a simulation, the seed determines it.</summary>
-    long DrawNumber() => BinaryPrimitives.ReadInt64LittleEndian(RandomNumberGenerator.GetBytes(sizeof(long)));
+    long DrawNumber() => Scheduler.Of(Time).NextRandom();
 
     /// <summary>The node's status, at most one tick out of date. A change of role or leader shows immediately.</summary>
     RaftNodeStatus Status { get; }
@@ -59,7 +58,7 @@ public interface IRaftNode
     /// <summary>Waits for a leader change that is newer than the one that the caller knows, and returns the newest.</summary>
     /// <param name="known">The last change that the caller received. With null, the call returns the current one immediately.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
-    /// <remarks>No change follows <see cref="LeaderChangeReason.MemberStopped"/>. Simulated members do not support this method.</remarks>
+    /// <remarks>No change follows <see cref="LeaderChangeReason.MemberStopped"/>.</remarks>
     Task<LeaderChange> WaitForLeaderChangeAsync(LeaderChange? known, CancellationToken cancellationToken = default) =>
         Task.FromException<LeaderChange>(new NotSupportedException("This member does not report leader changes."));
 

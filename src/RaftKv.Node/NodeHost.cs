@@ -170,7 +170,7 @@ public sealed class NodeHost : IAsyncDisposable
     {
         NodeId[] founding = FoundingConfiguration.Members(group, members, _options);
         Reserve(group, "is already running on this host");
-        GroupParts Open() => Opening.Guard(() => new GroupParts(group, founding, _options, _parts, openMachine, ownsHost: false));
+        GroupParts Open() => Opening.Guard(() => new GroupParts(group, founding, _options, _parts, openMachine, ownsHost: false)).RequireFormat();
         try
         {
             GroupParts parts = await TrackAsync(Open, cancellationToken).InPlace();

@@ -260,7 +260,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
         {
             host = Opening.Guard(() => HostParts.Open(options));
             return Opening.Guard(() => new GroupParts(
-                default, host.Options.AllMembers(), host.Options, host, host.Machine(default, openMachine), ownsHost: true));
+                default, host.Options.AllMembers(), host.Options, host, host.Machine(default, openMachine), ownsHost: true)).RequireFormat();
         }
         catch
         {
@@ -322,6 +322,9 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
 
     private RaftKvException Refusal(RaftKvError error, string message)
     {
+        // A stopped node never frees its memory or its disk, so a caller that retried Busy or NoSpace would retry in vain.
+        if (error != RaftKvError.TooLarge && Status.StopReason is { } reason)
+            return new RaftKvException(reason.Message, WriteOutcome.NotApplied, null, reason) { Error = reason.Error };
         _parts.Host.Metrics.Refused(error);
         return new RaftKvException(message, WriteOutcome.NotApplied, Leader) { Error = error };
     }

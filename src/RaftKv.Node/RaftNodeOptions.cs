@@ -24,6 +24,7 @@ namespace RaftKv.Node;
 public sealed class RaftNodeOptions
 {
     private readonly ConfiguredOptions _configured = new();
+    private readonly LogFormatRange? _formats;
     private NodeId _nodeId = new(1);
     private bool _ignoresPeers;
     private readonly IReadOnlyDictionary<NodeId, EndPoint> _members = new Dictionary<NodeId, EndPoint>();
@@ -417,7 +418,16 @@ public sealed class RaftNodeOptions
         TimeSpan.FromTicks(Math.Max(TcpTransportOptions.SilenceTimeoutDefault.Ticks, 2 * ElectionTicks * TickInterval.Ticks));
 
     /// <summary>The log formats that this build speaks.</summary>
-    internal LogFormatRange Formats => LibraryFormat.With(FormatMin, FormatMax);
+    internal LogFormatRange Formats { get => _formats ?? LibraryFormat.With(FormatMin, FormatMax); init => _formats = value; }
+
+    /// <summary>How many members vote if membership is automatic, and otherwise 0.</summary>
+    internal int AutomaticVoters { get => FindsPeers ? Voters : field; init; }
+
+    /// <inheritdoc cref="Driver.NodeDriverOptions.ReleaseEntriesMin"/>
+    internal long ReleaseEntriesMin { get; init; } = Driver.NodeDriverOptions.ReleaseEntriesMinDefault;
+
+    /// <inheritdoc cref="Driver.INodeProbe"/>
+    internal Driver.INodeProbe? Probe { get; init; }
 
     /// <summary>The members' numbers, this one's at least.</summary>
     internal NodeId[] AllMembers() => Members.Count > 0 ? [.. Members.Keys] : [NodeId];

@@ -102,9 +102,6 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <inheritdoc cref="StoreParts.GivenLeaseTime"/>
     internal TimeProvider? GivenLeaseTime => _parts.GivenLeaseTime;
 
-    /// <inheritdoc cref="StoreParts.HasOneThread"/>
-    internal bool HasOneThread => _parts.HasOneThread;
-
     /// <inheritdoc cref="StoreParts.HeldLeases"/>
     internal Func<int, long[]>? HeldLeases { get => _parts.HeldLeases; set => _parts.HeldLeases = value; }
 

@@ -45,7 +45,8 @@ internal sealed class StoreParts
         {
             AllowCompaction = Backups is null ? null : Backups.AllowCompaction,
         };
-        GivenLeaseTime = options.LeaseTimeProvider ?? (options.TimeProvider == TimeProvider.System || HasOneThread ? null : options.TimeProvider);
+        TimeProvider? leaseTime = options.LeaseTimeProvider ?? (options.TimeProvider == TimeProvider.System ? null : options.TimeProvider);
+        GivenLeaseTime = leaseTime == node.Time ? null : leaseTime;
         Leases = new StoreLeases(node, machine, Reader, Proposer, options.RequestTimeout, GivenLeaseTime);
         Expiring = new ExpiringWrites(Rules, Proposer, new SharedLeases(Leases, GivenLeaseTime ?? node.Time));
         Watches = new WatchHub(Reader, machine.Signal, Memory, node.Time, machine.Waiting);
@@ -107,9 +108,6 @@ internal sealed class StoreParts
     /// <summary>The application's clock for leases, which a test may advance; null when leases use the member's clock.</summary>
     public TimeProvider? GivenLeaseTime { get; }
 
-    /// <summary>Whether everything runs on one thread, as in a simulation.</summary>
-    public bool HasOneThread => Machine.Waiting == TaskCreationOptions.None;
-
     /// <summary>Lists at most the given number of leases that this process holds for locks and elections; null before the first.</summary>
     public Func<int, long[]>? HeldLeases { get; set; }
 
@@ -155,7 +153,7 @@ internal sealed class StoreParts
     public Task CloseAsync()
     {
         Interlocked.CompareExchange(ref _closingSince, Math.Max(1, _options.MemberTime.GetTimestamp()), 0);
-        return Backups is null || HasOneThread ? Node.StopAsync(CloseMachineAsync) : SaveAndStopAsync(Backups);
+        return Backups is null ? Node.StopAsync(CloseMachineAsync) : SaveAndStopAsync(Backups);
     }
 
     private ObjectHost HostObjects() => new()

@@ -127,6 +127,52 @@ public sealed class TestKitTests
     }
 
     [Fact]
+    public async Task A_caller_that_has_awaited_a_read_at_a_follower_may_block_on_a_write()
+    {
+        MemoryCluster cluster = await MemoryCluster.StartAsync();
+        KeyValueStore leader = await cluster.WaitForLeaderAsync();
+
+        // A pool thread has no synchronization context, so the caller continues wherever the library lets it.
+        await Task.Run(async () =>
+        {
+            for (int round = 0; round < 20; round++)
+            {
+                foreach (KeyValueStore follower in cluster.Members.Where(member => member != leader))
+                {
+                    await follower.GetAsync("k");
+                    follower.PutAsync("k", $"{round}").AsTask().GetAwaiter().GetResult();
+                }
+            }
+        }).WaitAsync(Until.Patience);
+
+        Assert.Equal(40, (await leader.GetAsync("k"))!.Version);
+
+        // Not in a using block: a blocked member would keep a failed test from ending.
+        await cluster.DisposeAsync();
+    }
+
+    [Fact]
+    public async Task Advancing_the_clock_from_a_pool_thread_expires_keys_in_a_cluster_as_with_one_member()
+    {
+        FakeTimeProvider time = new();
+        await using MemoryCluster cluster = await MemoryCluster.StartAsync(leaseTime: time);
+
+        await Task.Run(async () =>
+        {
+            foreach (KeyValueStore member in Enumerable.Repeat(cluster.Members, 5).SelectMany(static members => members))
+            {
+                await member.PutAsync("leased", "", new() { Lease = (await member.Leases.GrantAsync(TenSeconds)).Id });
+                await member.PutAsync("expiring", "", new() { TimeToLive = TenSeconds });
+                Assert.Equal(2, await member.CountAsync(KeyRange.All));
+
+                time.Advance(2 * TenSeconds);
+
+                Assert.Equal(0, await member.CountAsync(KeyRange.All));
+            }
+        }).WaitAsync(Until.Patience);
+    }
+
+    [Fact]
     public async Task A_cluster_in_memory_goes_on_through_a_partition_and_restarts()
     {
         FakeTimeProvider time = new();

@@ -43,10 +43,23 @@ public sealed class CommandApplier(
     {
         ArgumentNullException.ThrowIfNull(pages);
         _answers = Spares<AnswerList>.Take();
+        return ApplyAfter(LogIndex.Zero, pages);
+    }
+
+    /// <summary>Continues with the pages of the last call, after the machine has rejected a batch without changing anything.</summary>
+    internal AppliedInput Resume(IReadOnlyList<ReadOnlyMemory<Entry>> pages) => ApplyAfter(_applied, pages);
+
+    private AppliedInput ApplyAfter(LogIndex taken, IReadOnlyList<ReadOnlyMemory<Entry>> pages)
+    {
         foreach (ReadOnlyMemory<Entry> page in pages)
         {
             foreach (Entry entry in page.Span)
+            {
+                if (entry.Index <= taken)
+                    continue;
                 Add(entry);
+                _applied = entry.Index;
+            }
         }
         ApplyCommands();
         return new AppliedInput(pages[^1].Span[^1].Position, _answers);
@@ -76,7 +89,6 @@ public sealed class CommandApplier(
     private void Add(Entry entry)
     {
         Invariant.Check(entry.Index == _applied.Next);
-        _applied = entry.Index;
         if (entry.Kind == EntryKind.Configuration && ConfigurationCodec.TryDecode(entry.Payload.Span, out Configuration configuration))
             _format = configuration.Format;
         // A witness gets commands without their payloads.

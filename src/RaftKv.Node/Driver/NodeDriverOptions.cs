@@ -8,6 +8,8 @@ namespace RaftKv.Node.Driver;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class NodeDriverOptions
 {
+    internal const long ReleaseEntriesMinDefault = 4096;
+
     /// <summary>This member.</summary>
     public required NodeId Self { get; init; }
 
@@ -119,7 +121,7 @@ public sealed class NodeDriverOptions
 
     /// <summary>How many entries at least are given up at a time, so that the log is not cut by single entries.</summary>
     /// <value>Entries; default 4,096; at least 1. Fewer go when they have some megabytes together.</value>
-    public long ReleaseEntriesMin { get; init; } = 4096;
+    public long ReleaseEntriesMin { get; init; } = ReleaseEntriesMinDefault;
 
     /// <summary>Whether the disk has little room left: then the log is given up as soon as that is safe.</summary>
     internal Func<bool>? IsShortOfRoom { get; init; }

@@ -17,11 +17,16 @@ internal static class FoundingCheck
     /// <param name="record">Who is on record; null for nobody.</param>
     /// <param name="named">The members that the options name for the group.</param>
     /// <param name="options">The options.</param>
+    /// <param name="disk">The identity of this member's disk.</param>
     /// <param name="tellUnknown">Hears of members that are named and not on record, where that does no harm.</param>
     /// <exception cref="RaftKvException">They do not fit; nothing was changed.</exception>
-    public static void Require(MembersOnRecord? record, NodeId[] named, RaftNodeOptions options, Action<string> tellUnknown)
+    public static void Require(MembersOnRecord? record, NodeId[] named, RaftNodeOptions options, long disk, Action<string> tellUnknown)
     {
-        if (record is not { AreFounders: true } || options.FindsPeers)
+        if (record is not { AreFounders: true } || options.AutomaticVoters > 0)
+            return;
+
+        // A member that has replaced its disk may have installed a snapshot from the time when the group had only its first members.
+        if (!record.Present.Admits(options.NodeId, disk))
             return;
         NodeId[] members = record.Present.Members();
         string directory = options.DataDirectory ?? options.Storage!.Path;

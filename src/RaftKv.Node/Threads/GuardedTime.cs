@@ -3,6 +3,8 @@ namespace RaftKv;
 /// <summary>Another clock, whose timers hand what they throw to an owner. Left alone, it would end the host's process.</summary>
 internal sealed class GuardedTime(TimeProvider clock, Action<Exception> failed) : TimeProvider
 {
+    public TimeProvider Clock => clock;
+
     public override long TimestampFrequency => clock.TimestampFrequency;
 
     public override TimeZoneInfo LocalTimeZone => clock.LocalTimeZone;

@@ -7,19 +7,19 @@ namespace RaftKv.Node.Threads;
 /// </summary>
 internal sealed class OwnThread : SynchronizationContext
 {
-    private static readonly OwnThread _mark = new();
-
     private OwnThread()
     {
     }
 
+    public static OwnThread Mark { get; } = new();
+
     /// <summary>Marks the present thread until the result is disposed of.</summary>
-    public static Stay Enter() => new(Current);
+    public static Stay Enter() => new(Mark);
 
     /// <summary>Starts a thread that is marked for all its life.</summary>
     public static void Start(string name, Action run) => new Thread(() =>
     {
-        SetSynchronizationContext(_mark);
+        SetSynchronizationContext(Mark);
         run();
     })
     { IsBackground = true, Name = name }.UnsafeStart();
@@ -47,10 +47,10 @@ internal sealed class OwnThread : SynchronizationContext
     {
         private readonly SynchronizationContext? _before;
 
-        public Stay(SynchronizationContext? before)
+        public Stay(SynchronizationContext? context)
         {
-            _before = before;
-            SetSynchronizationContext(_mark);
+            _before = Current;
+            SetSynchronizationContext(context);
         }
 
         public void Dispose() => SetSynchronizationContext(_before);

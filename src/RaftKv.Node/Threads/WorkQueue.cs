@@ -4,8 +4,11 @@ namespace RaftKv.Node.Threads;
 /// Work in order: one thread of a pool at a time takes everything queued at once and works on it together. Whoever queues bounds how
 /// much can wait.
 /// </summary>
-/// <remarks>The first exception ends the queue for good; what is queued afterwards is dropped.</remarks>
-internal sealed class WorkQueue<T>(WorkerPool pool, Action<List<T>> work, Action<Exception> failed) : IPoolWork, IQuickWork
+/// <remarks>
+/// The work may pause (<see cref="Executor.PauseAsync"/>); later items wait for it. The first exception ends the queue permanently, and items that
+/// are queued afterwards are dropped.
+/// </remarks>
+internal sealed class WorkQueue<T>(Executor pool, Func<List<T>, ValueTask> work, Action<Exception> failed) : IPoolWork, IQuickWork
 {
     private readonly Lock _lock = new();
     private readonly TaskCompletionSource _ended = new();
@@ -13,6 +16,19 @@ internal sealed class WorkQueue<T>(WorkerPool pool, Action<List<T>> work, Action
     private List<T> _taken = [];
     private bool _scheduled;
     private bool _stopping;
+
+    /// <summary>Creates a queue whose work never pauses.</summary>
+    public WorkQueue(Executor pool, Action<List<T>> work, Action<Exception> failed)
+        : this(
+            pool,
+            items =>
+            {
+                work(items);
+                return ValueTask.CompletedTask;
+            },
+            failed)
+    {
+    }
 
     /// <summary>Completes when nothing is worked on any more: it was stopped, or it failed.</summary>
     public Task Ended => _ended.Task;
@@ -51,7 +67,7 @@ internal sealed class WorkQueue<T>(WorkerPool pool, Action<List<T>> work, Action
     public void Begin() => pool.Add(this);
 
     /// <summary>Works on the only item on the caller's thread. If more have been queued meanwhile, the pool takes them all.</summary>
-    public void RunHere() => Run(itemsMax: 1);
+    public void RunHere() => _ = RunAsync(itemsMax: 1);
 
     /// <summary>Finishes what is queued and takes nothing more; completes when that is done.</summary>
     public Task StopAsync()
@@ -66,9 +82,9 @@ internal sealed class WorkQueue<T>(WorkerPool pool, Action<List<T>> work, Action
         return _ended.Task;
     }
 
-    void IPoolWork.Run() => Run(int.MaxValue);
+    void IPoolWork.Run() => _ = RunAsync(int.MaxValue);
 
-    private void Run(int itemsMax)
+    private async Task RunAsync(int itemsMax)
     {
         lock (_lock)
         {
@@ -78,8 +94,10 @@ internal sealed class WorkQueue<T>(WorkerPool pool, Action<List<T>> work, Action
         try
         {
             if (_taken.Count > 0)
-                work(_taken);
+                await work(_taken).InPlace();
             _taken.Clear();
+            if (IsMoreQueued())
+                pool.Add(this);
         }
         catch (Exception e)
         {
@@ -88,10 +106,9 @@ internal sealed class WorkQueue<T>(WorkerPool pool, Action<List<T>> work, Action
                 _stopping = true;
                 _queued.Clear();
             }
-            failed(e);
+            Unhandled.Report(e, failed);
+            _ended.TrySetResult();
         }
-        if (IsMoreQueued())
-            pool.Add(this);
     }
 
     private bool IsMoreQueued()

@@ -4,10 +4,7 @@ namespace RaftKv.Node.Threads;
 /// A few threads of their own for work that may block, apart from the process's thread pool. A thread starts when there is work and
 /// none is free; beyond the usual number, when all of them have been stuck for a while.
 /// </summary>
-/// <remarks>
-/// Each queue stands here once at most, so there is as much as there are queues. Whoever adds other work bounds it by <see cref="Waiting"/>.
-/// </remarks>
-internal sealed class WorkerPool
+internal sealed class WorkerPool : Executor
 {
     // So many pieces of work may be stuck at a time before the others have to wait for them.
     private const int StuckMax = 256;
@@ -26,17 +23,12 @@ internal sealed class WorkerPool
     // Whether a thread took work since the last look.
     private bool _isMoving;
 
-    private readonly SynchronizationContext? _home;
-
     /// <summary>Makes a pool; its threads start with the first work.</summary>
     /// <param name="name">The name of its threads.</param>
     /// <param name="threadsMax">The usual number of threads.</param>
     /// <param name="isHome">Whether code that begins here and awaits with <c>ConfigureAwait(true)</c> goes on here.</param>
     public WorkerPool(string name, int threadsMax, bool isHome = false)
-    {
-        (_name, _threadsMax) = (name, threadsMax);
-        _home = isHome ? new Home(this) : null;
-    }
+        : base(isHome) => (_name, _threadsMax) = (name, threadsMax);
 
     /// <summary>How many threads with nothing to do are kept.</summary>
     /// <value>Default all.</value>
@@ -45,45 +37,24 @@ internal sealed class WorkerPool
     /// <summary>Takes what a piece of work throws; the thread goes on with the next.</summary>
     public Action<Exception>? Failed { get; init; }
 
-    /// <summary>How many pieces of work wait for a thread, as of some moment.</summary>
-    public int Waiting => _ready.Count;
+    public override int Waiting => _ready.Count;
 
-    public void Add(IPoolWork work) => Add(new Job(static work => ((IPoolWork)work!).Run(), work));
-
-    public void Add(Action work) => Add(new Job(static work => ((Action)work!)(), work));
-
-    private void Add(Job work)
+    protected override void Add(Job job)
     {
         Signal? idle;
         lock (_lock)
         {
-            _ready.Enqueue(work);
+            _ready.Enqueue(job);
             if (!_idle.TryPop(out idle) && _threads < _threadsMax)
                 StartThread();
         }
         idle?.Set();
     }
 
-    /// <summary>Begins something here that goes on here after each <c>await</c>; completes with it.</summary>
-    public Task RunAsync(Func<Task> begin) => RunAsync(async () =>
-    {
-        await begin().ConfigureAwait(true);
-        return true;
-    });
-
-    /// <inheritdoc cref="RunAsync"/>
-    public Task<T> RunAsync<T>(Func<Task<T>> begin)
-    {
-        Invariant.Check(_home is not null);
-        TaskCompletionSource<T> over = new();
-        Add(() => _ = FollowAsync(begin, over));
-        return over.Task;
-    }
-
     /// <summary>
     /// Called now and then: starts one more thread if work waits and none was taken since the last time. It ends when it finds nothing to do.
     /// </summary>
-    public void Relieve()
+    public override void Relieve()
     {
         lock (_lock)
         {
@@ -93,8 +64,7 @@ internal sealed class WorkerPool
         }
     }
 
-    /// <summary>Ends the threads once nothing is left to do; completes when they have ended.</summary>
-    public Task StopAsync()
+    public override Task StopAsync()
     {
         lock (_lock)
         {
@@ -108,18 +78,6 @@ internal sealed class WorkerPool
         return _ended.Task;
     }
 
-    private static async Task FollowAsync<T>(Func<Task<T>> begin, TaskCompletionSource<T> over)
-    {
-        try
-        {
-            over.SetResult(await begin().ConfigureAwait(true));
-        }
-        catch (Exception e)
-        {
-            over.SetException(e);
-        }
-    }
-
     private void StartThread()
     {
         OwnThread.Start(_name, Run);
@@ -128,8 +86,8 @@ internal sealed class WorkerPool
 
     private void Run()
     {
-        if (_home is not null)
-            SynchronizationContext.SetSynchronizationContext(_home);
+        if (Home is not null)
+            SynchronizationContext.SetSynchronizationContext(Home);
         Signal wake = new();
         while (Take(wake) is { } work)
         {
@@ -168,18 +126,5 @@ internal sealed class WorkerPool
         }
         _ended.TrySetResult();
         return null;
-    }
-
-    private readonly struct Job(SendOrPostCallback work, object? state)
-    {
-        public void Run() => work(state);
-    }
-
-    // Marks the threads as OwnThread does.
-    private sealed class Home(WorkerPool pool) : SynchronizationContext
-    {
-        public override void Post(SendOrPostCallback d, object? state) => pool.Add(new Job(d, state));
-
-        public override SynchronizationContext CreateCopy() => this;
     }
 }

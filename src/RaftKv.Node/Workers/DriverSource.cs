@@ -10,7 +10,7 @@ internal sealed class DriverSource(
 {
     private static readonly long InflightBytesMax = new RaftOptions { Self = default }.InflightBytesMax;
 
-    private readonly SplittableRandom _random = new((ulong)RandomNumber.Next());
+    private readonly SplittableRandom _random = new((ulong)host.Scheduler.NextRandom());
 
     /// <summary>Whether this member belongs to the group by the last driver made, as far as its own log can tell.</summary>
     public bool IsAdmitted { get; private set; }
@@ -18,16 +18,14 @@ internal sealed class DriverSource(
     /// <summary>The disk identity that the last driver made states.</summary>
     public long Disk { get; private set; }
 
-    /// <exception cref="RaftKvException">This build does not speak the group's format, or the log cannot be mended.</exception>
+    /// <exception cref="RaftKvException">The log cannot be repaired.</exception>
     public NodeDriver Open()
     {
         GroupDamage damage = store.Repair.Examine(options.NodeId, machine.Durable);
         bool isWhole = damage.IsNone && !store.Replacement.IsDistrusted;
         RaftRestore restored = isWhole ? store.Restore(options.NodeId, machine.Applied) : store.Repair.RestoreMeanwhile(machine.Applied);
-        if (FormatGate.Refusal(restored.ConfigurationAt(restored.Last), options.Formats, options.NodeId) is { } refusal)
-            throw refusal;
         // Each driver is another run of the member: what the one before asked for is not answered to this one.
-        long session = RandomNumber.Next();
+        long session = host.Scheduler.NextRandom();
         machine.Applier.Begin(session, restored);
         long incarnation = Disk = store.Incarnation(host.Incarnation);
         RaftCore core = new(CoreOptions(session, incarnation), restored, _random);
@@ -45,8 +43,8 @@ internal sealed class DriverSource(
             ReplaceVoterTicks = SilenceTicks(options.ReplaceVoterAfter),
             RemoveMemberTicks = SilenceTicks(options.RemoveMemberAfter),
             AdmittedAt = store.AdmittedAt(options.NodeId),
-            IsRemoved = !options.FindsPeers && store.Repair.IsRemoved(options.NodeId, machine.Applied),
-            Voters = options.FindsPeers ? options.Voters : 0,
+            IsRemoved = options.AutomaticVoters == 0 && store.Repair.IsRemoved(options.NodeId, machine.Applied),
+            Voters = options.AutomaticVoters,
             Zone = options.Zone,
             Ordinal = options.FindsPeers ? HostOrdinal.Of(Environment.MachineName) : null,
             MembersChanged = configuration => host.Follow(id, configuration),
@@ -60,10 +58,12 @@ internal sealed class DriverSource(
             MachineDurable = machine.Durable,
             GivesState = machine.GivesState,
             LogBytesKeptMax = options.LogBytesKeptMax,
+            ReleaseEntriesMin = options.ReleaseEntriesMin,
             IsShortOfRoom = () => !host.Log.HasRoom || machine.Room is { IsShort: true },
         };
         IsAdmitted = driverOptions.AdmittedAt is not null || !isWhole;
-        return new NodeDriver(driverOptions, core, log, machine.Sink, host.Transport, publisher);
+        INodeObserver observer = options.Probe?.Intercept(publisher, core, driverOptions) ?? publisher;
+        return new NodeDriver(driverOptions, core, log, machine.Sink, host.Transport, observer);
     }
 
     // A shorter silence than two election timeouts may be a pause.
@@ -75,7 +75,7 @@ internal sealed class DriverSource(
         Group = id,
         Session = session,
         Incarnation = incarnation,
-        GroupIdentity = RandomNumber.Next() | 1,
+        GroupIdentity = host.Scheduler.NextRandom() | 1,
         ElectionTicks = options.ElectionTicks,
         HeartbeatTicks = options.HeartbeatTicks,
         ElectionDelayTicks = options.ElectionDelayTicks,

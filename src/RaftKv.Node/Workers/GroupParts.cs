@@ -43,21 +43,19 @@ internal sealed class GroupParts : ICarriedGroup, IAsyncDisposable
         ProposalLimit = new RequestLimit(options.PendingProposalsMax, host.Memory.Requests);
         ReadLimit = new RequestLimit(options.PendingReadsMax, host.Memory.Requests);
         EntryStore store = new(host.Log, id, FoundingConfiguration.Of(members, options));
-        CompareMembers(store.MembersOnRecord, members, options);
+        CompareMembers(store, members, options);
         IStateMachine machine = openMachine(store);
         _revisions = machine as IRevisionedMachine;
         Envelopes = machine.KeepsCommands ? null : host.Envelopes;
         CommitTimer timer = new(host.Metrics);
-        _log = new GroupLogSink(host.Disk, store, host.Transport, host.ReadBudget, timer, Publisher, Post);
+        _log = new GroupLogSink(host.Disk, store, host.Transport, host.ReadBudget, timer, Publisher, host.Scheduler, Post);
         _machine = new GroupMachine(machine, options, host.Services, _log, Publisher, timer, Post);
         LeaseClock? lease = options.LeaseReads ? new LeaseClock(host.Time, options.TickInterval) : null;
         _drivers = new DriverSource(id, options, host, store, _machine, _log, Publisher);
-        _runner = new GroupRunner(_drivers.Open, _machine.BeginApply, Publisher, ProposalLimit, lease, host.Memory.Entries);
+        _runner = new GroupRunner(_drivers.Open, _machine.BeginApply, Publisher, ProposalLimit, lease, host.Memory.Entries, options.Probe);
         _runner.Publish();
         if (options.JoinThrough is not null && !_drivers.IsAdmitted)
             _joining = new Joining(this, host.Transport, host.Services, options, options.Address ?? host.ListenEndPoint!);
-        RaftNodeStatus start = Publisher.Status;
-        NodeLog.Started(host.Logger, options.NodeId, id, options.ClusterId, start.Raft.Term, start.Raft.Last, start.Applied);
     }
 
     public GroupId Id { get; }
@@ -65,6 +63,9 @@ internal sealed class GroupParts : ICarriedGroup, IAsyncDisposable
     public HostParts Host => _host;
 
     public StatusPublisher Publisher { get; }
+
+    /// <inheritdoc cref="GroupRunner.Driver"/>
+    public NodeDriver Driver => _runner.Driver;
 
     public RaftNodeStatus Status => Publisher.Status;
 
@@ -92,8 +93,14 @@ internal sealed class GroupParts : ICarriedGroup, IAsyncDisposable
 
     public bool IsShortOfRoom => _machine.Room is { } room && (room.IsShort || !_host.Log.HasRoom);
 
+    /// <summary>Returns this group, unless its log has a format that this build does not support.</summary>
+    /// <exception cref="RaftKvException"><see cref="RaftKvError.FormatNotSpoken"/>.</exception>
+    public GroupParts RequireFormat() => _runner.StopReason is { Error: RaftKvError.FormatNotSpoken } refusal ? throw refusal : this;
+
     public void Start()
     {
+        RaftNodeStatus start = Status;
+        NodeLog.Started(_host.Logger, start.NodeId, Id, _host.Options.ClusterId, start.Raft.Term, start.Raft.Last, start.Applied);
         _host.Join(this);
         _host.Loop.Join(Id, _runner);
         _ = _host.WorkThreads.RunAsync(CloseWhenStoppedAsync);
@@ -106,6 +113,12 @@ internal sealed class GroupParts : ICarriedGroup, IAsyncDisposable
         Post(TickInput.Instance);
         if (_host.Fault is { } fault)
             Post(new FaultInput(fault));
+    }
+
+    public void Post(NodeInput input)
+    {
+        _host.Options.Probe?.Posting(input);
+        _host.Loop.Post(_runner, input);
     }
 
     public void Post(RequestInput request, bool isAlone) => _host.Loop.Post(_runner, request, isAlone);
@@ -148,14 +161,15 @@ internal sealed class GroupParts : ICarriedGroup, IAsyncDisposable
             await closeMachine().InPlace();
     }
 
-    private void CompareMembers(MembersOnRecord? record, NodeId[] named, RaftNodeOptions options)
+    private void CompareMembers(EntryStore store, NodeId[] named, RaftNodeOptions options)
     {
-        FoundingCheck.Require(record, named, options, unknown => NodeLog.MembersUnknown(_host.Logger, options.NodeId, Id, unknown));
+        MembersOnRecord? record = store.MembersOnRecord;
+        FoundingCheck.Require(
+            record, named, options, store.Incarnation(_host.Incarnation),
+            unknown => NodeLog.MembersUnknown(_host.Logger, options.NodeId, Id, unknown));
         foreach (Configuration known in record?.All ?? [])
             _host.Register.Follow(Id, known);
     }
-
-    private void Post(NodeInput input) => _host.Loop.Post(_runner, input);
 
     // A group that faulted releases what it holds by itself.
     private async Task CloseWhenStoppedAsync()

@@ -24,8 +24,8 @@ internal sealed class HostParts : IObservedHost
 
     private readonly NodeId _self;
     private readonly DataDirectory _directory;
-    private readonly WorkerPool _loopThread;
-    private readonly WorkerPool _diskThread;
+    private readonly Executor _loopThread;
+    private readonly Executor _diskThread;
     private readonly TimeSpan _tickInterval;
     private readonly TimeProvider _time;
     private readonly TaskCompletionSource<RaftKvException> _faulted = new();
@@ -38,37 +38,37 @@ internal sealed class HostParts : IObservedHost
     private long _lookedAt;
     private bool _isLogShort;
 
-    private HostParts(
-        RaftNodeOptions options, DataDirectory directory, NodeIdentity identity, WriteAheadLog log, Socket? listener, List<Socket> others)
+    /// <summary>Creates a host over an open directory and log, and owns them from then on. Nothing runs before <see cref="Start"/>.</summary>
+    public HostParts(RaftNodeOptions options, DataDirectory directory, long incarnation, WriteAheadLog log, Socket? listener, List<Socket> others)
     {
-        Options = options;
-        Incarnation = identity.WithLog(log.Identity);
+        (Options, Incarnation, Scheduler) = (options, incarnation, Scheduler.Of(options.TimeProvider));
         (_self, _directory) = (options.NodeId, directory);
         _time = new GuardedTime(ThreadTime.For(options.TimeProvider), Fail);
         _tickInterval = options.TickInterval;
         ILogger logger = options.LoggerFactory?.CreateLogger(NodeLog.Category) ?? NullLogger.Instance;
         Log = log;
         Memory = new MemoryBudget(options.MemoryBytesMax, options.PayloadBytesMax);
-        // The job comes first: Linux shows only 15 characters of a thread's name.
-        string member = $"{options.ClusterId}/{options.NodeId}";
-        _loopThread = new WorkerPool($"RaftKv loop {member}", 1) { Failed = Fail };
-        Loop = new NodeLoop(_loopThread, Memory.Received, Memory.Entries);
+        Executor Create(ExecutorKind kind) => Scheduler.CreateExecutor(kind, $"{options.ClusterId}/{options.NodeId}", Fail);
+        _loopThread = Create(ExecutorKind.Loop);
+        Loop = new NodeLoop(_loopThread, Scheduler, Memory.Received, Memory.Entries);
         Services = new HostServices(
             options.NodeId,
-            ApplyThreads: new WorkerPool($"RaftKv apply {member}", Environment.ProcessorCount) { Failed = Fail },
-            CheckpointThreads: new WorkerPool($"RaftKv checkpoint {member}", Environment.ProcessorCount) { Failed = Fail },
-            WorkThreads: new WorkerPool($"RaftKv work {member}", Environment.ProcessorCount, isHome: true) { Failed = Fail },
-            _time, new NodeMetrics(options), logger);
-        ReadBudget = new ReadBudget(Memory.Reads, options.PayloadBytesMax, WorkThreads);
+            Create(ExecutorKind.Apply),
+            Create(ExecutorKind.Checkpoint),
+            Create(ExecutorKind.Work),
+            _time,
+            new NodeMetrics(options),
+            logger);
+        ReadBudget = new ReadBudget(Memory.Reads, options.PayloadBytesMax, WorkThreads, Scheduler.Processors);
         ListenEndPoint = listener?.LocalEndPoint as IPEndPoint;
         Peers = new PeerRegistry(options.NodeId, options.Members);
         long since = IdentityFile.WrittenAt(directory.Root);
         _conflicts = new ClusterConflicts(options.NodeId, options.ClusterId, logger, _time, () => History(since));
-        Register = new MemberRegister(options.NodeId, options.ClusterId, RandomNumber.Next() | 1, _conflicts);
+        Register = new MemberRegister(options.NodeId, options.ClusterId, Scheduler.NextRandom() | 1, _conflicts);
         Discovery = options.FindsPeers ? new DiscoveryWorker(options, directory.Root, listener, Services, _conflicts) : null;
         Transport = OpenTransport(options, listener, others);
-        ReadThreads = new WorkerPool($"RaftKv read {member}", Environment.ProcessorCount) { Failed = Fail };
-        _diskThread = new WorkerPool($"RaftKv log {member}", 1) { Failed = Fail };
+        ReadThreads = Create(ExecutorKind.Read);
+        _diskThread = Create(ExecutorKind.Log);
         CatchUpPace pace = new(options.CatchUpBytesPerSecond, _time);
         Disk = new DiskWorker(_diskThread, log, Transport, Metrics, pace, _time, full => TellOfRoom(options.NodeId, full), Fail);
         Metrics.Observe(this);
@@ -115,12 +115,14 @@ internal sealed class HostParts : IObservedHost
     public DiskWorker Disk { get; }
 
     /// <inheritdoc cref="HostServices.WorkThreads"/>
-    public WorkerPool WorkThreads => Services.WorkThreads;
+    public Executor WorkThreads => Services.WorkThreads;
 
     /// <summary>For reads of a machine that follow a barrier.</summary>
-    public WorkerPool ReadThreads { get; }
+    public Executor ReadThreads { get; }
 
-    public EnvelopePool Envelopes { get; } = new();
+    public EnvelopePool Envelopes { get; init; } = new();
+
+    public Scheduler Scheduler { get; }
 
     public TimeProvider Time => _time;
 
@@ -176,9 +178,10 @@ internal sealed class HostParts : IObservedHost
             // A store that ran alone and now finds peers keeps its number, 1, and may have the only log there is.
             bool hasJoined = options.FindsPeers ? identity.NodeId.Value != 1 && options.Voters > 1 : options.FoundsNothing;
             directory.PlaceLog(identity, logOptions);
-            OpenedLog log = directory.OpenLog(logOptions, hasJoined ? 2 : options.Members.Count - 1, RandomNumber.Next());
+            long opening = Scheduler.Of(options.TimeProvider).NextRandom();
+            OpenedLog log = directory.OpenLog(logOptions, hasJoined ? 2 : options.Members.Count - 1, opening);
             opened.Push(log.Log);
-            HostParts parts = new(options, directory, identity, log.Log, listener, others);
+            HostParts parts = new(options, directory, identity.WithLog(log.Log.Identity), log.Log, listener, others);
             if (log.Unreadable is { } unreadable)
                 NodeLog.LogSetAside(parts.Logger, options.NodeId, unreadable.Message);
             return parts;
@@ -202,7 +205,7 @@ internal sealed class HostParts : IObservedHost
     /// </summary>
     public void Forget(GroupId group)
     {
-        GroupNumbers.Forget(Log, group, RandomNumber.Next() | 1);
+        GroupNumbers.Forget(Log, group, Scheduler.NextRandom() | 1);
         _directory.DeleteStore(group);
     }
 
@@ -371,7 +374,7 @@ internal sealed class HostParts : IObservedHost
             Time = _time,
             Logger = Logger,
             Failed = Fail,
-            Seed = (ulong)RandomNumber.Next(),
+            Seed = (ulong)Scheduler.NextRandom(),
         },
         receiver);
 }

@@ -15,13 +15,15 @@ namespace RaftKv.Node.Workers;
 /// <param name="Logger">Takes log messages.</param>
 internal sealed record HostServices(
     NodeId Self,
-    WorkerPool ApplyThreads,
-    WorkerPool CheckpointThreads,
-    WorkerPool WorkThreads,
+    Executor ApplyThreads,
+    Executor CheckpointThreads,
+    Executor WorkThreads,
     TimeProvider Time,
     NodeMetrics Metrics,
     ILogger Logger)
 {
+    public Scheduler Scheduler { get; } = Scheduler.Of(Time);
+
     /// <summary>Says that there is little room on the disk, and why, or with null that there is enough again.</summary>
     public void TellOfShortage(string? why)
     {

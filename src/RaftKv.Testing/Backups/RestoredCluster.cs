@@ -52,6 +52,7 @@ internal sealed class RestoredCluster : IDisposable
     public KeyValueStore Store => _store ??= KeyValueStore.Over(Node.Requests!, Machine, new KeyValueStoreOptions
     {
         ClusterId = _name, Peers = HasDrawnId ? null : "replicas:7000", Backup = Site.Options(Node), TimeProvider = Site.Clock(Node),
+        LeaseTimeProvider = Node.Requests!.Time,
     });
 
     public ReplicatedObject<Tally> Tally => _tally ??= Backups.Tally.Open(Store);
@@ -133,8 +134,7 @@ internal sealed class RestoredCluster : IDisposable
         _tally?.Dispose();
         if (_store is not null)
             _ = _store.DisposeAsync().AsTask();
-        else
-            _machine?.Dispose();
+        _machine?.Dispose();
         (_machine, _store, _tally) = (null, null, null);
     }
 

@@ -80,8 +80,9 @@ public sealed class KeyValueWorkload : Workload
         _backups?.Close(member);
         if (_stores.Remove(member, out (IRaftNode, KeyValueStore Store) open))
             _ = open.Store.DisposeAsync().AsTask();
-        else
-            ((KeyValueStateMachine)machine).Dispose();
+
+        // The store would wait for readers of the process that has ended.
+        ((KeyValueStateMachine)machine).Dispose();
     }
 
     /// <inheritdoc/>
@@ -246,6 +247,7 @@ public sealed class KeyValueWorkload : Workload
         WatchCacheBytes = 4096,
         Backup = _backups?.Site.Options(node),
         TimeProvider = _backups?.Site.Clock(node) ?? TimeProvider.System,
+        LeaseTimeProvider = node.Requests!.Time,
     };
 
     private Task BackupAsync(string[] step, SimulatedNode node, SplittableRandom random)

@@ -58,10 +58,9 @@ public abstract class ObjectWorkload<TState> : Workload
             open.Object.Dispose();
             _ = open.Store.DisposeAsync().AsTask();
         }
-        else
-        {
-            ((KeyValueStateMachine)machine).Dispose();
-        }
+
+        // The store would wait for readers of the process that has ended.
+        ((KeyValueStateMachine)machine).Dispose();
     }
 
     /// <inheritdoc/>

@@ -31,14 +31,12 @@ internal sealed class RemoteClient(KeyValueWorkload workload, SimulatedNode firs
     private SimulatedNode _at = first;
     private ClientSession? _session;
 
-    public TimeProvider Time { get; } = new WorldClock(workload);
+    public TimeProvider Time { get; } = new WorldClock(workload, random);
 
     /// <summary>How many responses came from members with a distorted state.</summary>
     public long MisleadingResponses { get; private set; }
 
     public ILeases Leases => throw new NotSupportedException();
-
-    public long DrawNumber() => (long)random.NextUInt64();
 
     public async ValueTask<PutResult> PutAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options = null, CancellationToken cancellationToken = default) =>

@@ -2,86 +2,125 @@ using RaftKv.Node;
 using RaftKv.Node.Driver;
 using RaftKv.Node.Persistence;
 using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+using RaftKv.Storage;
 
 namespace RaftKv.Testing.World;
 
-/// <summary>Notes what a simulated process tells of itself, and lets the checks know.</summary>
-internal sealed class ProcessObserver(SimulatedCluster cluster, SimulatedNode node, SimulatedProcess process) : INodeObserver
+/// <summary>Passes a driver's events on to the runtime, adds them to the trace, and checks them.</summary>
+internal sealed class ProcessObserver(SimulatedCluster cluster, SimulatedNode node, ProcessProbe probe, INodeObserver runtime) : INodeObserver
 {
     public void Happened(RaftEvent happening)
     {
+        runtime.Happened(happening);
         switch (happening)
         {
             case RoleChanged role:
-                Note(Words(role.Current), role.Term.Value);
+                probe.Note(Words(role.Current), role.Term.Value);
                 if (role is { Previous: Role.PreCandidate, Current: Role.Candidate })
-                    cluster.Checks.Elections.Campaigns(node.Id, process.Core!, role.Term);
+                    probe.Check(() => cluster.Checks.Elections.Campaigns(node.Id, probe.Core, role.Term));
                 break;
             case LeaderChanged leader:
-                Note("knows leader", leader.Leader.Value);
-                process.Requests?.LeaderChanged(leader.Leader);
+                probe.Note("knows leader", leader.Leader.Value);
                 break;
             case ConfigurationChanged changed:
-                Note(nameof(ConfigurationChanged), changed.Term.Value);
-                cluster.Checks.Follows(node, changed.Configuration);
+                probe.Note(nameof(ConfigurationChanged), changed.Term.Value);
+                probe.Check(() => cluster.Checks.Follows(node, changed.Configuration));
                 break;
             default:
-                Note(happening.GetType().Name, happening.Term.Value);
+                probe.Note(happening.GetType().Name, happening.Term.Value);
                 break;
         }
     }
 
     public void Installed(LogPosition position)
     {
-        Note("took the state up to", position.Index.Value);
-        node.HasInstalledAsNonMember = !process.Core!.Status.Configuration.IsMember(node.Id);
+        runtime.Installed(position);
+        probe.Note("took the state up to", position.Index.Value);
+        node.HasInstalledAsNonMember = !probe.Core.Status.Configuration.IsMember(node.Id);
     }
 
-    public void InstallFailed(string reason) => Note($"took no state: {reason}");
+    public void InstallFailed(string reason)
+    {
+        runtime.InstallFailed(reason);
+        probe.Note($"took no state: {reason}");
+    }
 
-    public void LogDamaged(GroupDamage damage) => Note($"lacks {damage.Places}");
+    public void LogDamaged(GroupDamage damage)
+    {
+        runtime.LogDamaged(damage);
+        probe.Note($"lacks {damage.Places}");
+    }
 
-    public void Stalled(string reason) => Note($"expects no leader: {reason}");
+    public void Stalled(string reason)
+    {
+        runtime.Stalled(reason);
+        probe.Note($"expects no leader: {reason}");
+    }
 
     public void MembershipDecided(string decision)
     {
-        Note($"decides: {decision}");
-        DecisionCheck.Require(cluster, process.Core!, decision);
+        runtime.MembershipDecided(decision);
+        probe.Note($"decides: {decision}");
+        probe.Check(() => DecisionCheck.Require(cluster, probe.Core, decision));
     }
 
-    public void LogMended() => Note("has its log");
+    public void NotAdmitted(Configuration members) => runtime.NotAdmitted(members);
 
-    public void FormatActivated(LogFormat format, LogIndex index) => Note($"writes {format} from", index.Value);
+    public void HealthChanged(ClusterHealth health) => runtime.HealthChanged(health);
 
-    public void StateConfirmed(LogPosition position) => Note("is sound at", position.Index.Value);
+    public void LogMended()
+    {
+        runtime.LogMended();
+        probe.Note("has its log");
+    }
+
+    public void FormatActivated(LogFormat format, LogIndex index)
+    {
+        runtime.FormatActivated(format, index);
+        probe.Note($"writes {format} from", index.Value);
+    }
+
+    public void StateConfirmed(LogPosition position)
+    {
+        runtime.StateConfirmed(position);
+        probe.Note("is sound at", position.Index.Value);
+    }
 
     public void StateDiverged(LogPosition position, string slice)
     {
-        Note($"differs {slice}, as of", position.Index.Value);
+        runtime.StateDiverged(position, slice);
+        probe.Note($"differs {slice}, as of", position.Index.Value);
         node.IsIsolated = true;
-        cluster.StateJudged?.Invoke(node, StateVerdict.Diverged);
+        probe.Check(() => cluster.StateJudged?.Invoke(node, StateVerdict.Diverged));
     }
 
     public void StateDisputed(LogPosition position, string held)
     {
-        Note($"does not know who is right: {held}");
-        cluster.StateJudged?.Invoke(node, StateVerdict.Disputed);
+        runtime.StateDisputed(position, held);
+        probe.Note($"does not know who is right: {held}");
+        probe.Check(() => cluster.StateJudged?.Invoke(node, StateVerdict.Disputed));
     }
 
-    public void StateDamaged(LogPosition position, string damage) => Note($"cannot read its state: {damage}");
+    public void StateDamaged(LogPosition position, string damage)
+    {
+        runtime.StateDamaged(position, damage);
+        probe.Note($"cannot read its state: {damage}");
+    }
 
     public void StateRebuilt(LogPosition position)
     {
-        Note("was rebuilt up to", position.Index.Value);
+        runtime.StateRebuilt(position);
+        probe.Note("was rebuilt up to", position.Index.Value);
         node.IsIsolated = false;
     }
 
     public void Stopped(RaftKvException reason)
     {
-        Note($"stopped: {reason.Message}");
-        process.Requests?.End(reason.Error == RaftKvError.Stopped ? null : reason);
+        runtime.Stopped(reason);
+        probe.Note($"stopped: {reason.Message}");
         if (reason.Error != RaftKvError.Stopped)
-            cluster.Faulted?.Invoke(node, reason);
+            probe.Check(() => Judge(reason));
     }
 
     private static string Words(Role role) => role switch
@@ -92,5 +131,11 @@ internal sealed class ProcessObserver(SimulatedCluster cluster, SimulatedNode no
         _ => "follows in term",
     };
 
-    private void Note(string what, long number = 0) => cluster.Note(node.Id, what, number);
+    // The runtime stops a member on any exception. Unless the disk or the state machine threw it, it is a bug.
+    private void Judge(RaftKvException reason)
+    {
+        if (reason is { Error: RaftKvError.Faulted, InnerException: { } cause and not StorageException } && cause != node.MachineFailure)
+            throw new SimulationException($"Member {node.Id} faulted: {cause.Message}", cause);
+        cluster.Faulted?.Invoke(node, reason);
+    }
 }

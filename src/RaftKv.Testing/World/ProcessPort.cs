@@ -2,9 +2,9 @@ using System.Net;
 using RaftKv.Node.Driver;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
-using RaftKv.Raft.Membership;
 using RaftKv.Raft.Messages;
 using RaftKv.Storage;
+using RaftKv.Testing.Network;
 
 namespace RaftKv.Testing.World;
 
@@ -18,46 +18,42 @@ internal sealed class ProcessPort(SimulatedCluster cluster, SimulatedNode node, 
     // Connections come and go with the members.
     public IReadOnlyDictionary<NodeId, LogFormatRange> PeerFormats => cluster.SpokenFormats();
 
-    /// <summary>The members are others from now on.</summary>
-    public void Follow(Configuration configuration) => _peers = configuration.Members();
+    private SimulatedNetwork? Network => process.IsOver ? null : cluster.Network;
 
     public void Send(Message message)
     {
         cluster.Checks.Elections.Sends(message);
-        cluster.Network.Send(message);
+        Network?.Send(message);
     }
 
     public void Announce(GroupId group, LogIndex applied)
     {
         foreach (NodeId other in _peers)
-        {
-            if (other != node.Id)
-                cluster.Network.SendProgress(node.Id, other, applied);
-        }
+            Network?.SendProgress(node.Id, other, applied);
     }
 
-    public void UpdatePeers(IReadOnlyDictionary<NodeId, EndPoint> peers)
+    public void UpdatePeers(IReadOnlyDictionary<NodeId, EndPoint> peers) => _peers = [.. peers.Keys.Where(peer => peer != node.Id).Order()];
+
+    public void SendMembers(NodeId to, MemberNotice notice) => Network?.SendMembers(node.Id, to, notice);
+
+    public void SendRepair(NodeId to, RepairNotice notice) => Network?.SendRepair(node.Id, to, notice);
+
+    public void SendAttestation(NodeId to, AttestationNotice notice) => Network?.SendAttestation(node.Id, to, notice);
+
+    public void SendDatagram(NodeId to, GroupId group, ReadOnlyMemory<byte> datagram)
     {
-        // The simulated network knows every member by its number.
+        if (to != node.Id)
+            Network?.SendDatagram(node.Id, to, group, datagram);
     }
-
-    public void SendMembers(NodeId to, MemberNotice notice) => cluster.Network.SendMembers(node.Id, to, notice);
-
-    public void SendRepair(NodeId to, RepairNotice notice) => cluster.Network.SendRepair(node.Id, to, notice);
-
-    public void SendAttestation(NodeId to, AttestationNotice notice) => cluster.Network.SendAttestation(node.Id, to, notice);
-
-    // Those of the layer above do not come this way.
-    public void SendDatagram(NodeId to, GroupId group, ReadOnlyMemory<byte> datagram) => cluster.Network.SendReport(node.Id, to, datagram);
 
     public void FetchSnapshot(GroupId group, SnapshotOrder order, ISnapshotSink sink) =>
-        cluster.Network.Fetch(node.Id, group, order, sink, work =>
+        Network?.Fetch(node.Id, group, order, sink, work =>
         {
-            if (node.RunsAs(process))
+            if (!process.IsOver)
                 node.Guard(() => Take(group, order.From, sink, work));
         });
 
-    public void StopFetching(GroupId group) => cluster.Network.StopFetching(node.Id, group);
+    public void StopFetching(GroupId group) => Network?.StopFetching(node.Id, group);
 
     public void Flush()
     {

@@ -1,15 +1,15 @@
 using System.Globalization;
 using System.Net;
+using System.Runtime.ExceptionServices;
 using RaftKv.Node;
 using RaftKv.Raft;
-using RaftKv.Raft.Membership;
 using RaftKv.Storage;
 using RaftKv.Testing.Network;
 
 namespace RaftKv.Testing.World;
 
 /// <summary>
-/// Runs complete members on one thread in virtual time, with the production driver, log and state machines, on simulated disks and a simulated
+/// Runs complete members on one thread in virtual time, with the production runtime, log and state machines, on simulated disks and a simulated
 /// network. The same seed and calls give the same <see cref="Trace"/>. Invariants are checked after every step.
 /// </summary>
 public sealed class SimulatedCluster
@@ -24,11 +24,8 @@ public sealed class SimulatedCluster
         Options = options;
         Random = new SplittableRandom(options.Seed);
         Network = new SimulatedNetwork(Events, Random.Fork("network"), Trace, Node);
-        NodeId[] founders = [.. Enumerable.Range(1, options.Members).Select(i => new NodeId(i))];
-        MemberAddress[] addresses = [.. founders.Select(id => new MemberAddress(id, MemberEndPoint.Format(AddressOf(id))))];
-        Configuration founding = new(founders, addresses: addresses, format: options.Formats.Min);
-        foreach (NodeId founder in founders)
-            _nodes.Add(new SimulatedNode(this, founder, founding, ForkFor(founder)));
+        foreach (NodeId id in Enumerable.Range(1, options.Members).Select(i => new NodeId(i)))
+            _nodes.Add(new SimulatedNode(this, id, isInitial: true, ForkFor(id)));
         foreach (SimulatedNode node in _nodes)
             node.Start();
     }
@@ -75,6 +72,9 @@ public sealed class SimulatedCluster
     /// <summary>Called when a member has met something it cannot go on after.</summary>
     internal Action<SimulatedNode, RaftKvException>? Faulted { get; set; }
 
+    /// <summary>The first violation that a check found inside the runtime. It is thrown at the end of the step.</summary>
+    internal Exception? Violation { get; set; }
+
     internal EventQueue Events { get; } = new();
 
     internal ClusterChecks Checks { get; } = new();
@@ -88,7 +88,7 @@ public sealed class SimulatedCluster
     public SimulatedNode AddNode(LogFormatRange? formats = null)
     {
         NodeId id = new(_nodes.Count + 1);
-        SimulatedNode node = new(this, id, Configuration.Empty, ForkFor(id)) { Formats = formats ?? Options.Formats };
+        SimulatedNode node = new(this, id, isInitial: false, ForkFor(id)) { Formats = formats ?? Options.Formats };
         _nodes.Add(node);
         node.Start();
         return node;
@@ -105,6 +105,8 @@ public sealed class SimulatedCluster
         {
             if (!Events.RunNext())
                 throw new SimulationException("Nothing is left to happen.");
+            if (Violation is { } violation)
+                ExceptionDispatchInfo.Throw(violation);
             Checks.AfterStep(_nodes);
         }
         catch (Exception e)

@@ -1,4 +1,7 @@
 using RaftKv.Node;
+using RaftKv.Node.Driver;
+using RaftKv.Node.Limits;
+using RaftKv.Node.Transport;
 using RaftKv.Raft;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Wal;
@@ -8,6 +11,8 @@ namespace RaftKv.Testing.World;
 /// <summary>How a simulated cluster is set up.</summary>
 public sealed class SimulatedClusterOptions
 {
+    private static readonly RaftNodeOptions NodeDefaults = new();
+
     /// <summary>The seed for all random choices.</summary>
     public required ulong Seed { get; init; }
 
@@ -72,6 +77,39 @@ public sealed class SimulatedClusterOptions
 
     /// <summary>Whether two members in three keep their log in a <see cref="SimulatedLogStore"/>.</summary>
     internal bool HasLogStores { get; init; }
+
+    /// <summary>The options of a member's process. Timeouts that this class does not set have their default number of ticks.</summary>
+    internal RaftNodeOptions ForNode(
+        SimulatedNode node, bool isInitial, TimeProvider scheduler, INodeProbe probe, Func<TransportSetup, ITransport> openTransport)
+    {
+        TimeSpan tick = TimeSpan.FromMicroseconds(TickMicros);
+        TimeSpan Scaled(TimeSpan usual) => tick * (usual / NodeDefaults.TickInterval);
+        return new RaftNodeOptions
+        {
+            NodeId = node.Id,
+            Storage = node.Disk.Root,
+            Members = Enumerable.Range(1, isInitial ? Members : 0).Select(static id => new NodeId(id))
+                .ToDictionary(static id => id, SimulatedCluster.AddressOf),
+            JoinsExisting = !isInitial,
+            AutomaticVoters = Voters,
+            Zone = ZoneOf?.Invoke(node.Id),
+            Formats = node.Speaks,
+            ActivatesFormats = RaisesFormat,
+            TickInterval = tick,
+            RequestTimeout = tick * RequestTicks,
+            AttestationInterval = tick * AttestationTicks,
+            StopTimeout = Scaled(NodeDefaults.StopTimeout),
+            ReplaceVoterAfter = Scaled(NodeDefaults.ReplaceVoterAfter),
+            RemoveMemberAfter = Scaled(NodeDefaults.RemoveMemberAfter),
+            PayloadBytesMax = Command.PayloadBytesLimit,
+            MemoryBytesMax = MemoryBudget.Least(Command.PayloadBytesLimit, peers: 0),
+            LogBytesKeptMax = LogBytesKeptMax,
+            ReleaseEntriesMin = ReleaseEntriesMin,
+            TimeProvider = scheduler,
+            OpenTransport = openTransport,
+            Probe = probe,
+        };
+    }
 
     // A log that is made anew at a later start has another identity, as in life.
     internal WalOptions Log(NodeId member, long boot) => new()

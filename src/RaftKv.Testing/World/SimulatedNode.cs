@@ -2,7 +2,6 @@ using RaftKv.Node;
 using RaftKv.Node.Driver;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
-using RaftKv.Raft.Membership;
 using RaftKv.Raft.Messages;
 using RaftKv.Storage;
 using RaftKv.Testing.Disk;
@@ -11,22 +10,22 @@ using RaftKv.Testing.Network;
 namespace RaftKv.Testing.World;
 
 /// <summary>
-/// A complete member on the simulation's thread: the production driver, log and state machine, with a disk that survives crashes. Writing and
+/// A complete member on the simulation's thread: the production runtime, log and state machine, with a disk that survives crashes. Writing and
 /// applying take virtual time, so a crash can interrupt them.
 /// </summary>
 public sealed class SimulatedNode : INetworkMember
 {
     private readonly SimulatedCluster _cluster;
     private readonly SplittableRandom _random;
-    private readonly Configuration _founding;
+    private readonly bool _isInitial;
     private SimulatedProcess? _process;
     private (SimulatedDisk Disk, long Incarnation)? _unmounted;
     private bool _waits;
     private long _disks;
 
-    internal SimulatedNode(SimulatedCluster cluster, NodeId id, Configuration founding, SplittableRandom random)
+    internal SimulatedNode(SimulatedCluster cluster, NodeId id, bool isInitial, SplittableRandom random)
     {
-        _founding = founding;
+        _isInitial = isInitial;
         _cluster = cluster;
         Formats = cluster.Options.Formats;
         _random = random;
@@ -116,7 +115,7 @@ public sealed class SimulatedNode : INetworkMember
     /// <summary>Where the run's proposals are kept; see <see cref="SimulatedProcess.Envelopes"/>.</summary>
     internal EnvelopePool? Envelopes => _process?.Envelopes;
 
-    ISnapshotSource? INetworkMember.Snapshots => _process?.Snapshots;
+    bool INetworkMember.ServesSnapshots => _process is { ServesSnapshots: true };
 
     /// <summary>Starts the member from what its disk holds. When the power goes while it starts, it stays down.</summary>
     public void Start()
@@ -182,17 +181,13 @@ public sealed class SimulatedNode : INetworkMember
     public void JumpClock(int ticks)
     {
         _cluster.Note(Id, "jump", ticks);
-        _process?.Clock.Jump(ticks * _cluster.Options.TickMicros);
+        _process?.Scheduler.Jump(ticks * _cluster.Options.TickMicros);
         for (int i = 0; i < ticks && _process is { IsPaused: false } process; i++)
             process.Input(TickInput.Instance);
     }
 
     /// <summary>Resumes the writes of a hung disk.</summary>
-    public void EndHang()
-    {
-        Conditions.DiskHangs = false;
-        _process?.Log.GoOn();
-    }
+    public void EndHang() => Conditions.DiskHangs = false;
 
     /// <summary>Takes the member down and erases its disk, including its votes.</summary>
     /// <param name="waits">
@@ -272,7 +267,10 @@ public sealed class SimulatedNode : INetworkMember
 
     void INetworkMember.Receive(Message message) => _process?.Receive(message);
 
-    void INetworkMember.Hear(NodeId from, ReadOnlyMemory<byte> datagram) => _process?.Hear(from, datagram);
+    void INetworkMember.Hear(NodeId from, GroupId group, ReadOnlyMemory<byte> datagram) => _process?.Hear(from, group, datagram);
+
+    void INetworkMember.OpenSnapshot(GroupId group, LogPosition atLeast, Action<ISnapshotReader?> opened, Action failed) =>
+        _process!.OpenSnapshot(group, atLeast, opened, failed);
 
     void INetworkMember.Serve(Action work)
     {
@@ -305,15 +303,12 @@ public sealed class SimulatedNode : INetworkMember
         }
     }
 
-    /// <summary>Whether a process is the one that the member runs as.</summary>
-    internal bool RunsAs(SimulatedProcess process) => _process == process;
-
     private void StartNow()
     {
         Boot++;
         Speaks = Formats;
         StartFailure = null;
-        SimulatedProcess process = new(_cluster, this, _waits ? Configuration.Empty : _founding, _random);
+        SimulatedProcess process = new(_cluster, this, _isInitial && !_waits, _random.Fork($"process {Boot}"));
         _process = process;
         process.Begin();
     }
@@ -322,7 +317,7 @@ public sealed class SimulatedNode : INetworkMember
     {
         if (IsUp)
             _cluster.Note(Id, how);
-        _process?.Requests!.End(new RaftKvException("The member's process is gone.", WriteOutcome.NotApplied) { Error = RaftKvError.Stopped });
+        _process?.End();
         if (_process is not null && Gone is { } gone)
             _cluster.Events.After(0, gone);
         _process = null;

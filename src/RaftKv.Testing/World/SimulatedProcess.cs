@@ -1,9 +1,11 @@
 using RaftKv.Node;
 using RaftKv.Node.Driver;
 using RaftKv.Node.Persistence;
+using RaftKv.Node.Start;
+using RaftKv.Node.Threads;
 using RaftKv.Node.Transport;
+using RaftKv.Node.Workers;
 using RaftKv.Raft;
-using RaftKv.Raft.Membership;
 using RaftKv.Raft.Messages;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Wal;
@@ -11,92 +13,87 @@ using RaftKv.Storage.Wal;
 namespace RaftKv.Testing.World;
 
 /// <summary>
-/// One run of a member, from its start to its end: everything that a process has in memory. What it does later in virtual time does not
-/// happen once it is over.
+/// One run of a member: the production runtime with a simulated scheduler, disk and network. Once the run is over, none of its jobs and timers
+/// runs, and nothing that it does is visible outside.
 /// </summary>
 internal sealed class SimulatedProcess
 {
     private readonly SimulatedCluster _cluster;
     private readonly SimulatedNode _node;
-    private readonly SplittableRandom _random;
-    private readonly WriteAheadLog _log;
-    private readonly EntryStore _store;
-    private readonly ProcessMachine _machine;
-    private readonly ProcessPort _port;
-    private readonly ProcessObserver _observer;
+    private readonly ProcessProbe _probe;
+    private readonly HostParts _host;
+    private readonly GroupParts _group;
     private readonly Queue<Action> _held = new();
-    private readonly Message[] _arrived = new Message[1];
-    private readonly MessagesInput _arrivedInput;
-    private NodeDriver? _driver;
-    private EntryLimits _usualLimits;
-    private long? _toldEntryBytes;
+    private TransportSetup _transport = null!;
+    private bool _hasEnded;
 
     /// <summary>Opens what the member's disk holds.</summary>
-    public SimulatedProcess(SimulatedCluster cluster, SimulatedNode node, Configuration founding, SplittableRandom random)
+    /// <param name="cluster">The cluster.</param>
+    /// <param name="node">The member.</param>
+    /// <param name="isInitial">Whether the member bootstraps the cluster if its disk is empty. Otherwise it waits to be added.</param>
+    /// <param name="random">The source of all of the run's random choices.</param>
+    public SimulatedProcess(SimulatedCluster cluster, SimulatedNode node, bool isInitial, SplittableRandom random)
     {
-        (_cluster, _node, _random) = (cluster, node, random);
-        _arrivedInput = new MessagesInput(_arrived);
-        IStorageDirectory root = node.Disk.Root;
-        WalOptions walOptions = cluster.Options.Log(node.Id, node.Boot);
-        _log = node.HasLogStore
-            ? OpenedLog.Of(SimulatedLogStore.OpenLog(root, walOptions.Identity), cluster.Options.Members - 1, node.Boot).Log
-            : OpenedLog.Open(root.OpenDirectory("wal"), walOptions, cluster.Options.Members - 1, node.Boot).Log;
-        _store = new EntryStore(_log, default, founding);
-        Machine = MachineFiles.Open(
-            _store,
-            node.Id,
-            () => root.OpenDirectory("store"),
-            directory => cluster.Options.OpenMachine(node.Id, directory),
-            damage =>
-            {
-                cluster.Note(node.Id, $"sets its machine's files aside: {damage.Message}");
-                cluster.StateSetAside?.Invoke(node, damage);
-            });
-        Log = new ProcessLog(cluster, node, this, _store, random);
-        _machine = new ProcessMachine(cluster, node, this, Machine, random);
-        _port = new ProcessPort(cluster, node, this);
-        _observer = new ProcessObserver(cluster, node, this);
-        _driver = OpenDriver();
-        Clock = new ProcessClock(cluster, node, this);
-        Requests = new SimulatedRequests(cluster, node, Clock, random.Fork($"requests {node.Boot}"));
+        (_cluster, _node) = (cluster, node);
+        Scheduler = new ProcessScheduler(cluster, node, this, random.Fork("scheduler"));
+        _probe = new ProcessProbe(cluster, node, this);
+        RaftNodeOptions options = cluster.Options.ForNode(node, isInitial, Scheduler, _probe, setup =>
+        {
+            _transport = setup;
+            return new ProcessPort(cluster, node, this);
+        });
+        DataDirectory directory = DataDirectory.Take(node.Disk.Root, owns: false);
+        WriteAheadLog log = OpenLog(directory.Root);
+        _host = new HostParts(options, directory, log.Identity, log, null, []) { Envelopes = new EnvelopePool(poisons: true) };
+
+        // A meter stays registered until it is disposed of, and would keep every simulated process alive.
+        _host.Metrics.Dispose();
+        _group = new GroupParts(default, options.AllMembers(), options, _host, store => Machine = OpenMachine(store, directory), ownsHost: true);
+        Requests = new SimulatedRequests(cluster, node, this, new RaftNode(options, _group), random.Fork("requests"));
     }
 
-    public NodeDriver Driver => _driver!;
+    public NodeDriver Driver => _group.Driver;
 
-    public IStateMachine Machine { get; }
+    public IStateMachine Machine { get; private set; } = null!;
 
-    public RaftCore? Core { get; private set; }
+    public RaftCore Core => _probe.Core;
 
-    /// <summary>The run as the layers above see a node; null while it opens.</summary>
-    public SimulatedRequests? Requests { get; }
+    public SimulatedRequests Requests { get; }
 
-    public ProcessLog Log { get; }
+    public ProcessScheduler Scheduler { get; }
 
-    /// <summary>The process's clock, as fast as the member's ticks.</summary>
-    public ProcessClock Clock { get; }
-
-    /// <summary>Where proposals are kept. Overwritten as soon as it comes back, so that whoever still reads it is found out.</summary>
-    public EnvelopePool? Envelopes { get; private set; }
+    /// <summary>Where proposals are kept. Returned memory is overwritten, to expose any use after release.</summary>
+    public EnvelopePool? Envelopes => _group.Envelopes;
 
     public bool IsPaused { get; private set; }
 
-    // A machine may also serve whatever it likes, for tests of the transport alone.
-    public ISnapshotSource? Snapshots =>
-        Machine as ISnapshotSource ?? (Machine is ISnapshotMachine && Driver.StopReason is null ? _machine : null);
+    /// <summary>Whether the process has ended. If the power fails during a job, the rest of the job still runs, but must have no effect.</summary>
+    public bool IsOver => _hasEnded || _node.Disk.IsOff;
 
-    private bool IsOver => !_node.RunsAs(this);
+    public bool ServesSnapshots => Machine is ISnapshotSource || (Machine is ISnapshotMachine && Driver.StopReason is null);
 
-    /// <summary>Lets the clock tick and the driver do what it finds to do.</summary>
     public void Begin()
     {
         _cluster.Note(_node.Id, "start");
         _cluster.StateJudged?.Invoke(_node, StateVerdict.Opened);
-        ScheduleTicks();
-        Input(null);
+        _host.Start();
+        _group.Start();
+        Scheduler.RunAll(ExecutorKind.Loop);
     }
 
-    /// <summary>Closes the log, as the last thing.</summary>
-    public void CloseLog() => _log.Dispose();
+    public void End()
+    {
+        _hasEnded = true;
+        Requests.End();
+    }
+
+    /// <summary>Writes what is queued for the log, and closes it.</summary>
+    public void CloseLog()
+    {
+        if (!_node.Conditions.DiskHangs)
+            Scheduler.RunAll(ExecutorKind.Log);
+        _host.Log.Dispose();
+    }
 
     public void Pause()
     {
@@ -111,147 +108,70 @@ internal sealed class SimulatedProcess
             return;
         _cluster.Note(_node.Id, "resume");
         IsPaused = false;
-        while (!IsPaused && !IsOver && _held.TryDequeue(out Action? held))
-            held();
+        while (!IsPaused && _held.TryDequeue(out Action? held))
+            Run(held);
     }
 
-    /// <summary>Hands an input to the driver; null lets it only look what there is to do.</summary>
-    public void Input(NodeInput? input)
+    /// <summary>Has the driver handle an input before this method returns, even during a pause.</summary>
+    public void Input(NodeInput input) => Run(() =>
     {
-        if (IsOver || _driver is not { } driver)
-            return;
-        if (input is not null)
-        {
-            _cluster.Checks.Elections.Takes(_node.Id, Core!, input);
-            driver.Handle(input);
-        }
-        driver.Pump();
-        if (!driver.IsMended)
-            return;
-        // What the core before had only heard, this one has to hear again.
-        _cluster.Checks.Crashed(_node.Id);
-        _driver = OpenDriver();
-        _driver.Pump();
-    }
-
-    /// <summary>Hands an input to the driver, after a pause if there is one.</summary>
-    public void Take(NodeInput input)
-    {
-        if (IsPaused)
-            _held.Enqueue(() => Input(input));
-        else
-            Input(input);
-    }
-
-    /// <summary>Hands a message to the driver, after a pause if there is one.</summary>
-    public void Receive(Message message)
-    {
-        if (IsPaused)
-        {
-            _held.Enqueue(() => Receive(message));
-            return;
-        }
-        _arrived[0] = message;
-        Input(_arrivedInput);
-    }
-
-    /// <summary>Hands a datagram to the layer above the node, after a pause if there is one.</summary>
-    public void Hear(NodeId from, ReadOnlyMemory<byte> datagram) => WhenAwake(() => Requests?.DatagramHeard?.Invoke(from, datagram));
-
-    /// <summary>Does something now, or after a pause if there is one; never when the process ends before.</summary>
-    public void WhenAwake(Action work)
-    {
-        if (IsOver)
-            return;
-        if (IsPaused)
-            _held.Enqueue(() => WhenAwake(work));
-        else
-            work();
-    }
-
-    /// <summary>Does work of the process that takes up to a time; it never happens when the process ends before.</summary>
-    public void Schedule(long microsMax, Action work) => _cluster.Events.After(1 + _random.Next(microsMax), () =>
-    {
-        if (IsOver)
-            return;
-        if (IsPaused)
-            _held.Enqueue(() => _node.Guard(work));
-        else
-            _node.Guard(work);
+        _group.Post(input);
+        Scheduler.RunAll(ExecutorKind.Loop);
     });
 
-    private void ScheduleTicks()
+    /// <summary>Posts an input to the loop, after a pause if there is one.</summary>
+    public void Take(NodeInput input) => WhenAwake(() => _group.Post(input));
+
+    /// <summary>Delivers a message, after a pause if there is one.</summary>
+    public void Receive(Message message) => WhenAwake(() => _ = _transport.Receiver.ReceiveAsync([message], CancellationToken.None).AsTask());
+
+    /// <summary>Delivers a datagram, after a pause if there is one.</summary>
+    public void Hear(NodeId from, GroupId group, ReadOnlyMemory<byte> datagram) =>
+        WhenAwake(() => _transport.Receiver.DatagramHeard(from, group, datagram));
+
+    /// <summary>Opens a snapshot for another member. For tests of the transport alone, the state machine may serve one itself.</summary>
+    public void OpenSnapshot(GroupId group, LogPosition atLeast, Action<ISnapshotReader?> opened, Action failed) => Requests.Forward(
+        () => Machine is ISnapshotSource own
+            ? new ValueTask<ISnapshotReader?>(own.Open(group, atLeast))
+            : new ValueTask<ISnapshotReader?>(((HostSnapshots)_transport.Snapshots).OpenAsync(group, atLeast)),
+        WriteOutcome.NotApplied,
+        opened,
+        _ => failed());
+
+    /// <summary>Does work of the process now, or after a pause if there is one; never if the process ends before.</summary>
+    public void WhenAwake(Action work)
     {
-        Action? tick = null;
-        tick = () =>
-        {
-            if (IsOver)
-                return;
-            _cluster.Events.After(_node.Conditions.TickMicros, tick!);
-            if (IsPaused)
-                return;
-            LimitEntries();
-            Input(TickInput.Instance);
-        };
-        _cluster.Events.After(_node.Conditions.TickMicros, tick);
+        if (IsPaused)
+            _held.Enqueue(work);
+        else
+            Run(work);
     }
 
-    private void LimitEntries()
+    private void Run(Action work)
     {
-        if (_node.Conditions.EntryBytesMax == _toldEntryBytes)
-            return;
-        _toldEntryBytes = _node.Conditions.EntryBytesMax;
-        Driver.Limit(_toldEntryBytes is { } bytes
-            ? new EntryLimits(Math.Min(_usualLimits.WindowBytes, bytes), Math.Clamp(bytes, 1, _usualLimits.ApplyBytes), bytes)
-            : _usualLimits);
+        if (!IsOver)
+            work();
+        if (!_hasEnded && _node.Disk.IsOff)
+            _node.Crash();
     }
 
-    // Anew also when the log was mended.
-    private NodeDriver OpenDriver()
+    private WriteAheadLog OpenLog(IStorageDirectory root)
     {
-        long session = (long)_random.NextUInt64();
-        GroupDamage damage = _store.Repair.Examine(_node.Id, Machine.Durable);
-        bool isWhole = damage.IsNone && !_store.Replacement.IsDistrusted;
-        RaftRestore restored = isWhole ? _store.Restore(_node.Id, Machine.Applied) : _store.Repair.RestoreMeanwhile(Machine.Applied);
-        _node.Incarnation = _store.Incarnation(_log.Identity);
-        RaftOptions core = new()
-        {
-            Self = _node.Id,
-            Session = session,
-            Incarnation = _node.Incarnation,
-            GroupIdentity = (long)_random.Fork("identity").NextUInt64() | 1,
-            Formats = _node.Speaks,
-            RaisesFormat = _cluster.Options.RaisesFormat,
-            EntryWindowBytes = _cluster.Options.EntryWindowBytes,
-        };
-        Core = new RaftCore(core, restored, _random.Fork($"core {_node.Boot}"));
-        Envelopes = Machine.KeepsCommands ? null : new EnvelopePool(poisons: true);
-        _node.IsIsolated = _store.Replacement.IsDistrusted;
-        _machine.Begin(session, restored);
-        NodeDriverOptions options = new()
-        {
-            Self = _node.Id,
-            Incarnation = _node.Incarnation,
-            Damage = damage,
-            IsDistrusted = _store.Replacement.IsDistrusted,
-            Rebuilds = _store.Replacement.Rebuilds,
-            AttestationTicks = Machine is IAttestedMachine ? _cluster.Options.AttestationTicks : 0,
-            MembersChanged = _port.Follow,
-            AdmittedAt = _store.AdmittedAt(_node.Id),
-            IsRemoved = _store.Repair.IsRemoved(_node.Id, Machine.Applied),
-            Voters = _cluster.Options.Voters,
-            Session = session,
-            RequestTicks = _cluster.Options.RequestTicks,
-            Zone = _cluster.Options.ZoneOf?.Invoke(_node.Id),
-            MachineDurable = Machine.Durable,
-            ReleaseEntriesMin = _cluster.Options.ReleaseEntriesMin,
-            GivesState = Machine is ISnapshotMachine,
-            LogBytesKeptMax = _cluster.Options.LogBytesKeptMax,
-        };
-        NodeDriver driver = new(options, Core, Log, _machine, _port, _observer);
-        (_usualLimits, _toldEntryBytes) = (core.EntryLimits, null);
-        if (driver.StopReason is null)
-            _cluster.Checks.Follows(_node, Core.Status.Configuration);
-        return driver;
+        WalOptions options = _cluster.Options.Log(_node.Id, _node.Boot);
+        int others = _cluster.Options.Members - 1;
+        return _node.HasLogStore
+            ? OpenedLog.Of(SimulatedLogStore.OpenLog(root, options.Identity), others, _node.Boot).Log
+            : OpenedLog.Open(root.OpenDirectory("wal"), options, others, _node.Boot).Log;
     }
+
+    private IStateMachine OpenMachine(EntryStore store, DataDirectory directory) => MachineFiles.Open(
+        store,
+        _node.Id,
+        () => directory.OpenStore(default),
+        files => _cluster.Options.OpenMachine(_node.Id, files),
+        damage =>
+        {
+            _cluster.Note(_node.Id, $"sets its machine's files aside: {damage.Message}");
+            _cluster.StateSetAside?.Invoke(_node, damage);
+        });
 }

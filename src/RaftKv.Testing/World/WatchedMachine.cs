@@ -4,7 +4,7 @@ using RaftKv.Raft;
 namespace RaftKv.Testing.World;
 
 /// <summary>A member's machine with every command shown to the checks before the machine sees it, or what takes its place.</summary>
-internal sealed class WatchedMachine(IStateMachine machine, SimulatedNode node, ClusterChecks checks) : IStateMachine
+internal sealed class WatchedMachine(IStateMachine machine, SimulatedNode node, ClusterChecks checks, ProcessProbe probe) : IStateMachine
 {
     public LogPosition Applied => machine.Applied;
 
@@ -14,8 +14,8 @@ internal sealed class WatchedMachine(IStateMachine machine, SimulatedNode node, 
 
     public void Apply(ReadOnlySpan<Command> commands, ICommandResults results)
     {
-        foreach (ref readonly Command command in commands)
-            checks.Applied(node.Id, command);
+        foreach (Command command in commands)
+            probe.Check(() => checks.Applied(node.Id, command));
         try
         {
             machine.Apply(node.Distortion is null ? commands : Distorted(commands), results);

@@ -128,7 +128,7 @@ internal sealed class DamagedCluster : IDisposable
     private static void Restart(SimulatedNode node)
     {
         Assert.Contains("holds less than the member acknowledged", node.Driver!.StopReason!.Message, StringComparison.Ordinal);
-        node.Kill();
+        node.Exit();
         node.Start();
     }
 

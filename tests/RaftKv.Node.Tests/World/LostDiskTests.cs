@@ -73,7 +73,7 @@ public sealed class LostDiskTests
             cluster.RunUntil(() => member.Driver!.StopReason is not null);
             Assert.Contains("it was replaced by an older copy", member.Driver!.StopReason!.Message, StringComparison.Ordinal);
             long before = Members(cluster.Leader!).IncarnationOf(member.Id);
-            member.Kill();
+            member.Exit();
             member.Start();
             Assert.True(member.Driver!.IsRepairing);
             cluster.RunUntil(() => cluster.Leader is { } now && Members(now).IsVoter(member.Id)

@@ -58,6 +58,7 @@ public sealed class OutcomeTests
         world.Cluster.Network.Cut(follower.Id, leader.Id);
 
         EvictSessions(world, leader);
+        world.Cluster.RunUntil(() => leader.Driver!.Status.Base.Index.Value > follower.Driver!.Status.Last.Index.Value + writes);
         world.Cluster.Network.Heal();
         world.Cluster.RunUntil(() => first.All(write => write.IsCompleted));
 

@@ -27,7 +27,7 @@ internal sealed class StoreWorld
             ReleaseEntriesMin = 4,
             LogBytesKeptMax = logBytesKeptMax,
         });
-        Cluster.RunUntil(() => Cluster.Nodes.All(node => Store(node) is not null && node.Driver!.ActiveFormat.Machine == 2));
+        Cluster.RunUntil(() => Cluster.Nodes.All(node => Store(node) is not null && node.Requests!.Status.ActiveFormat.Machine == 2));
     }
 
     public SimulatedCluster Cluster { get; }

@@ -64,7 +64,7 @@ internal sealed class DiscoveryWorker : IPeerPort, IProbeReceiver
         PeerFinderOptions options = new()
         {
             Self = _options.NodeId,
-            Run = RandomNumber.Next(),
+            Run = ThreadScheduler.Instance.NextRandom(),
             Voters = _options.Voters,
             MayFound = _options.MayFound,
             Formats = _options.Formats,
@@ -74,7 +74,7 @@ internal sealed class DiscoveryWorker : IPeerPort, IProbeReceiver
             Bound = _bound,
         };
         _node = node;
-        _finder = new PeerFinder(options, this, new SplittableRandom((ulong)RandomNumber.Next()));
+        _finder = new PeerFinder(options, this, new SplittableRandom((ulong)ThreadScheduler.Instance.NextRandom()));
         Use(static finder => finder.Work());
     }
 

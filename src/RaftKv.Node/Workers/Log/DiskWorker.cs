@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using RaftKv.Node.Limits;
 using RaftKv.Node.Telemetry;
 using RaftKv.Node.Threads;
@@ -17,6 +18,7 @@ namespace RaftKv.Node.Workers;
 /// installation of state. A write that fails ends the queue: nothing after it is ever acknowledged, and the host faults. A write for which
 /// there was no room has changed nothing: it is made again until there is, and the cores see a disk that hangs.
 /// </remarks>
+[SuppressMessage("Design", "CA1001", Justification = "The cancellation source has neither a timer nor a handle to release.")]
 internal sealed class DiskWorker
 {
     // A write is cut here: it takes a copy of what it writes.
@@ -32,18 +34,17 @@ internal sealed class DiskWorker
     private readonly List<GroupLogSink> _touched = [];
     private readonly TimeProvider _time;
     private readonly Action<string?> _roomChanged;
-    private readonly object _retry = new();
+    private readonly Executor _thread;
+    private readonly CancellationTokenSource _stopping = new();
     private readonly Action _append;
     private readonly Action _lookForRoom;
     private volatile TaskCompletionSource _filled = new();
-    private bool _isStopping;
-    private bool _mayRetry;
 
     // Owned by the loop.
     private bool _mustBegin;
 
     public DiskWorker(
-        WorkerPool thread,
+        Executor thread,
         WriteAheadLog log,
         ITransport transport,
         NodeMetrics metrics,
@@ -52,14 +53,14 @@ internal sealed class DiskWorker
         Action<string?> roomChanged,
         Action<Exception> failed)
     {
-        _time = time;
+        (_thread, _time) = (thread, time);
         _roomChanged = roomChanged;
         _append = () => log.Append(_batch);
         _lookForRoom = () => LookForRoom(log);
         Pace = pace;
         _metrics = metrics;
         _transport = transport;
-        _jobs = new WorkQueue<LogJob>(thread, Write, failed);
+        _jobs = new WorkQueue<LogJob>(thread, WriteAsync, failed);
     }
 
     /// <summary>How fast members that are behind are served.</summary>
@@ -73,11 +74,7 @@ internal sealed class DiskWorker
 
     public Task StopAsync()
     {
-        lock (_retry)
-        {
-            _isStopping = true;
-            Monitor.PulseAll(_retry);
-        }
+        _stopping.Cancel();
         return _jobs.StopAsync();
     }
 
@@ -126,7 +123,7 @@ internal sealed class DiskWorker
         }
     }
 
-    private void Write(List<LogJob> jobs)
+    private async ValueTask WriteAsync(List<LogJob> jobs)
     {
         long bytes = 0;
         foreach (LogJob job in jobs)
@@ -138,20 +135,20 @@ internal sealed class DiskWorker
             bytes += ready.Persist?.Bytes ?? 0;
             if (bytes < WriteBytesMax)
                 continue;
-            WriteReadys();
+            await WriteReadysAsync().InPlace();
             bytes = 0;
         }
         if (_touched.Count > 0)
-            WriteReadys();
+            await WriteReadysAsync().InPlace();
         foreach (LogJob job in jobs)
         {
             if (job.Work is not null)
-                DoOnceThereIsRoom(job.Work);
+                await DoOnceThereIsRoomAsync(job.Work).InPlace();
         }
     }
 
     // Whatever finds no room has done nothing, so it can be done from the start again.
-    private void DoOnceThereIsRoom(Action write)
+    private async ValueTask DoOnceThereIsRoomAsync(Action write)
     {
         while (true)
         {
@@ -160,11 +157,11 @@ internal sealed class DiskWorker
                 write();
                 break;
             }
-            catch (StorageFullException e) when (!Volatile.Read(ref _isStopping))
+            catch (StorageFullException e) when (!_stopping.IsCancellationRequested)
             {
                 if (_filled.TrySetResult())
                     _roomChanged(e.Message);
-                Pause();
+                await _thread.PauseAsync(RetryPause, _time, _stopping.Token).InPlace();
             }
         }
         if (!IsFull)
@@ -173,33 +170,13 @@ internal sealed class DiskWorker
         _roomChanged(null);
     }
 
-    private void Pause()
-    {
-        _mayRetry = false;
-        using ITimer timer = _time.CreateTimer(static worker => ((DiskWorker)worker!).Retry(), this, RetryPause, Timeout.InfiniteTimeSpan);
-        lock (_retry)
-        {
-            while (!_mayRetry && !_isStopping)
-                Monitor.Wait(_retry);
-        }
-    }
-
-    private void Retry()
-    {
-        lock (_retry)
-        {
-            _mayRetry = true;
-            Monitor.PulseAll(_retry);
-        }
-    }
-
-    private void WriteReadys()
+    private async ValueTask WriteReadysAsync()
     {
         _batch.Clear();
         foreach (GroupLogSink group in _touched)
             group.Stage(_batch);
         long start = _metrics.Start();
-        DoOnceThereIsRoom(_append);
+        await DoOnceThereIsRoomAsync(_append).InPlace();
         _metrics.Written(_batch.Bytes, start);
         Pace.Wrote(_batch.Bytes);
         foreach (GroupLogSink group in _touched)

@@ -1,6 +1,7 @@
 using RaftKv.Node.Driver;
 using RaftKv.Node.Persistence;
 using RaftKv.Node.Telemetry;
+using RaftKv.Node.Threads;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
@@ -17,6 +18,7 @@ internal sealed class GroupLogSink(
     ReadBudget room,
     CommitTimer timer,
     StatusPublisher publisher,
+    Scheduler scheduler,
     Action<NodeInput> answer) : ILogSink
 {
     private readonly List<Ready> _readys = [];
@@ -75,7 +77,7 @@ internal sealed class GroupLogSink(
     public void BeginAnew(LogPosition machine) => disk.Do(this, () =>
     {
         string lost = store.Repair.Damage.Places;
-        publisher.BegunAnew(lost, store.Repair.BeginAnew(RandomNumber.Next(), machine));
+        publisher.BegunAnew(lost, store.Repair.BeginAnew(scheduler.NextRandom(), machine));
         answer(new RepairDoneInput(store.Repair.Damage));
     });
 

@@ -21,16 +21,17 @@ internal sealed class ReadBudget
     /// <param name="memory">The share.</param>
     /// <param name="payloadBytesMax">The longest entry, which one read may have to take as a whole.</param>
     /// <param name="threads">Where entries are read.</param>
-    public ReadBudget(MemoryShare memory, int payloadBytesMax, WorkerPool threads)
+    /// <param name="processors">How many reads can run in parallel.</param>
+    public ReadBudget(MemoryShare memory, int payloadBytesMax, Executor threads, int processors)
     {
         (_memory, Threads) = (memory, threads);
         PageBytes = Math.Min(PageBytesMax, memory.BytesMax / 2);
-        int each = (int)Math.Clamp(memory.BytesMax / 2 / Math.Max(PageBytes, payloadBytesMax), 1, Environment.ProcessorCount);
+        int each = (int)Math.Clamp(memory.BytesMax / 2 / Math.Max(PageBytes, payloadBytesMax), 1, processors);
         (_forMachines, _forPeers) = (new SemaphoreSlim(each), new SemaphoreSlim(each));
     }
 
     /// <summary>Where entries are read.</summary>
-    public WorkerPool Threads { get; }
+    public Executor Threads { get; }
 
     /// <summary>How many bytes one read may take; one entry in any case.</summary>
     public long PageBytes { get; }

@@ -12,9 +12,10 @@ namespace RaftKv.Node.Workers;
 /// <param name="proposals">Bounds the proposals.</param>
 /// <param name="lease">Counts time for lease reads; null without them.</param>
 /// <param name="entries">Shares out what the cores may hold.</param>
+/// <param name="probe">Null outside a simulation.</param>
 internal sealed class GroupRunner(
     Func<NodeDriver> open, Func<bool, IQuickWork?> beginApply, StatusPublisher publisher, RequestLimit proposals, LeaseClock? lease,
-    EntryMemory entries)
+    EntryMemory entries, INodeProbe? probe = null)
 {
     // A group in which nothing moves is described anew this often, for what is known of its peers. Not in step with the usual election
     // timeout, at which a leader begins to count anew who is active.
@@ -43,6 +44,9 @@ internal sealed class GroupRunner(
 
     private GroupEntries _own;
     private EntryLimits _told;
+
+    /// <summary>The current driver. Only the loop may use it.</summary>
+    public NodeDriver Driver => _driver;
 
     /// <summary>Whether something was handed in since the last <see cref="Pump"/>.</summary>
     public bool HasWork { get; private set; }
@@ -154,6 +158,7 @@ internal sealed class GroupRunner(
         try
         {
             Limit();
+            probe?.Handling(input);
             if (lease is not null && _driver.Role == Role.Leader)
                 HandleInLease(input, lease);
             else
@@ -170,7 +175,7 @@ internal sealed class GroupRunner(
     private void Limit()
     {
         _told = entries.LimitsFor(in _own);
-        _driver.Limit(in _told);
+        _driver.Limit(probe?.Intercept(in _told) ?? _told);
     }
 
     // A driver that has stopped is about to go, with what its core holds.

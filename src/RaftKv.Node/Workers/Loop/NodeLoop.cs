@@ -34,7 +34,8 @@ internal sealed class NodeLoop : IPoolWork
     private const int RoundsInlineMax = 4;
 
     private readonly Lock _lock = new();
-    private readonly WorkerPool _thread;
+    private readonly Executor _thread;
+    private readonly Scheduler _scheduler;
     private readonly ConcurrentDictionary<GroupId, GroupRunner> _groups = new();
     private readonly List<GroupRunner> _withWork = [];
 
@@ -60,9 +61,9 @@ internal sealed class NodeLoop : IPoolWork
     private bool _running = true;
 
     /// <summary>Makes a loop; nothing runs before <see cref="Start"/>.</summary>
-    public NodeLoop(WorkerPool thread, MemoryShare received, EntryMemory entries)
+    public NodeLoop(Executor thread, Scheduler scheduler, MemoryShare received, EntryMemory entries)
     {
-        (_thread, _received, _entries) = (thread, received, entries);
+        (_thread, _scheduler, _received, _entries) = (thread, scheduler, received, entries);
         _delivery = new MessagesInput(_neighbours);
     }
 
@@ -96,14 +97,10 @@ internal sealed class NodeLoop : IPoolWork
     {
         if (!Add(new LoopInput(group, request)))
             return;
-        if (!isAlone)
-        {
+        if (isAlone)
+            Run(RoundsInlineMax);
+        else
             _thread.Add(this);
-            return;
-        }
-        // The application's thread: nobody else's code goes on here.
-        using OwnThread.Stay stay = OwnThread.Enter();
-        Run(RoundsInlineMax);
     }
 
     /// <summary>Posts what a worker or a connection has to tell a group.</summary>
@@ -173,7 +170,7 @@ internal sealed class NodeLoop : IPoolWork
         // After the loop was released, so that a slow disk could hold up only this connection. Not on the log's thread: a machine that
         // waits for disk space needs that thread to free some.
         if (mustRun)
-            RunLeavingQuickWork(RoundsInlineMax)?.RunHere();
+            Run(RoundsInlineMax, appliesHere: true);
         room = null;
         return true;
     }
@@ -196,7 +193,16 @@ internal sealed class NodeLoop : IPoolWork
         }
     }
 
-    private void Run(int roundsMax) => RunLeavingQuickWork(roundsMax)?.Begin();
+    // The thread may be the application's or a transport's. A caller whose code continued here would block the loop, or wait for it for ever.
+    private void Run(int roundsMax, bool appliesHere = false)
+    {
+        using OwnThread.Stay stay = _scheduler.Enter();
+        IQuickWork? quick = RunLeavingQuickWork(roundsMax);
+        if (appliesHere)
+            quick?.RunHere();
+        else
+            quick?.Begin();
+    }
 
     // Returns the quick work of the last round, if the loop has become idle after it.
     private IQuickWork? RunLeavingQuickWork(int roundsMax)

@@ -36,6 +36,7 @@ internal sealed class ApplyQueue : IApplySink
     private readonly ApplyDelay _delay;
     private readonly List<ReadOnlyMemory<Entry>> _pages = [];
     private readonly SliceWorker? _slices;
+    private readonly MachineDiskSpace? _room;
 
     // With whoever waits for the checkpoint.
     private readonly WorkQueue<TaskCompletionSource?>? _checkpoints;
@@ -56,6 +57,7 @@ internal sealed class ApplyQueue : IApplySink
         IStateMachine machine,
         CommandApplier applier,
         SliceWorker? slices,
+        MachineDiskSpace? room,
         CommitTimer timer,
         Action<NodeInput> answer,
         Action<Exception> failed)
@@ -65,11 +67,11 @@ internal sealed class ApplyQueue : IApplySink
         _timer = timer;
         _machine = machine;
         _applier = applier;
-        _slices = slices;
+        (_slices, _room) = (slices, room);
         _answer = answer;
-        _jobs = new WorkQueue<ApplyJob>(host.ApplyThreads, Work, failed);
+        _jobs = new WorkQueue<ApplyJob>(host.ApplyThreads, WorkAsync, failed);
         // Not by the host's clock: an application's test may never advance it.
-        _delay = new ApplyDelay(ThreadTime.Instance, machine as IApplyHints, _jobs.Begin);
+        _delay = new ApplyDelay(host.Scheduler, machine as IApplyHints, _jobs.Begin);
         if (machine.CheckpointsBesideApply)
             _checkpoints = new WorkQueue<TaskCompletionSource?>(host.CheckpointThreads, Checkpoint, failed);
     }
@@ -179,10 +181,11 @@ internal sealed class ApplyQueue : IApplySink
     {
         lock (_moving)
         {
+            // First, because the machine waits for its open slices before it replaces its state.
+            _slices?.Discard();
             if (hasState)
                 _receiver!.Install();
             _applier.GoOnAfter(position.Index, format);
-            _slices?.Replaced();
             _answer(new MachineInstalledInput(_machine.Durable));
         }
     }));
@@ -197,17 +200,17 @@ internal sealed class ApplyQueue : IApplySink
         _delay.End();
     }
 
-    private void Work(List<ApplyJob> jobs)
+    private async ValueTask WorkAsync(List<ApplyJob> jobs)
     {
         foreach (ApplyJob job in jobs)
         {
             if (job.Work is null)
                 _pages.Add(job.Page);
             if (job.Work is not null || _pages.Count == BatchPagesMax)
-                ApplyPages();
+                await ApplyPagesAsync().InPlace();
             job.Work?.Invoke();
         }
-        ApplyPages();
+        await ApplyPagesAsync().InPlace();
         if (_jobs.Waiting > 0 || _idles || !_machine.Idle())
             return;
         _idles = true;
@@ -221,12 +224,23 @@ internal sealed class ApplyQueue : IApplySink
             RequestCheckpoint();
     }
 
-    private void ApplyPages()
+    private async ValueTask ApplyPagesAsync()
     {
         if (_pages.Count == 0)
             return;
         long start = _metrics.Start();
-        AppliedInput applied = _applier.Apply(_pages);
+        AppliedInput? applied = null;
+        for (bool isRetry = false; applied is null; isRetry = true)
+        {
+            try
+            {
+                applied = isRetry ? _applier.Resume(_pages) : _applier.Apply(_pages);
+            }
+            catch (RaftKvException e) when (e.InnerException is StorageFullException full && _room is { IsStopping: false })
+            {
+                await _room.WaitForRoomAsync(full).InPlace();
+            }
+        }
         _metrics.Applied(_pages.Sum(page => page.Length), start);
         _pages.Clear();
         _answer(applied);

@@ -12,6 +12,7 @@ namespace RaftKv.Node.Workers;
 internal sealed class GroupMachine
 {
     private readonly IStateMachine _machine;
+    private readonly Scheduler _scheduler;
     private readonly ILogSink _log;
     private readonly StatusPublisher _publisher;
     private readonly Action<NodeInput> _post;
@@ -30,14 +31,15 @@ internal sealed class GroupMachine
         IStateMachine machine, RaftNodeOptions options, HostServices host, ILogSink log, StatusPublisher publisher, CommitTimer timer,
         Action<NodeInput> post)
     {
-        (_machine, _log, _publisher, _post) = (machine, log, publisher, post);
+        (_machine, _scheduler, _log, _publisher, _post) = (machine, host.Scheduler, log, publisher, post);
         _slices = machine is IAttestedMachine attested ? new SliceWorker(host, attested, post, Fail) : null;
         Room = machine is ISpaceAwareMachine aware
-            ? new MachineDiskSpace(aware, host.Time, work => _queue!.DoBetween(work), () => _queue!.RequestCheckpoint(), host.TellOfShortage)
+            ? new MachineDiskSpace(aware, host, work => _queue!.DoBetween(work), () => _queue!.RequestCheckpoint())
             : null;
+        IStateMachine applied = options.Probe?.Intercept(Room ?? machine) ?? Room ?? machine;
         Applier = new CommandApplier(
-            Room ?? machine, options.NodeId, session: 0, machine.Applied.Index, options.Formats, _slices is { } slices ? slices.Open : null);
-        _queue = new ApplyQueue(host, machine, Applier, _slices, timer, post, FailMachine);
+            applied, options.NodeId, session: 0, machine.Applied.Index, options.Formats, _slices is { } slices ? slices.Open : null);
+        _queue = new ApplyQueue(host, machine, Applier, _slices, Room, timer, post, FailMachine);
     }
 
     public LogPosition Applied => _machine.Applied;
@@ -85,7 +87,7 @@ internal sealed class GroupMachine
         }
         if (snapshot is null)
             return null;
-        ServedSnapshot served = new(snapshot, _post);
+        ServedSnapshot served = new(snapshot, _scheduler.NextRandom(), _post);
         _post(served);
         return await served.Admitted.ConfigureAwait(true);
     }

@@ -5,16 +5,17 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Workers;
 
 /// <summary>Opens the state of whichever group a member asks for.</summary>
-internal sealed class HostSnapshots(WorkerPool threads, Func<GroupId, ICarriedGroup?> find) : ISnapshotSource
+internal sealed class HostSnapshots(Executor threads, Func<GroupId, ICarriedGroup?> find) : ISnapshotSource
 {
     // Opening waits for the batch that is being applied, and for the loop.
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(10);
+    public static readonly TimeSpan Patience = TimeSpan.FromSeconds(10);
+
+    public Task<ISnapshotReader?> OpenAsync(GroupId group, LogPosition atLeast) =>
+        find(group) is { } found ? threads.RunAsync(() => found.OpenSnapshotAsync(atLeast)) : Task.FromResult<ISnapshotReader?>(null);
 
     public ISnapshotReader? Open(GroupId group, LogPosition atLeast)
     {
-        if (find(group) is not { } found)
-            return null;
-        Task<ISnapshotReader?> opening = threads.RunAsync(() => found.OpenSnapshotAsync(atLeast));
+        Task<ISnapshotReader?> opening = OpenAsync(group, atLeast);
         if (!opening.Wait(Patience))
         {
             _ = opening.ContinueWith(

@@ -8,26 +8,26 @@ namespace RaftKv.Node.Workers;
 /// needs any. Meanwhile checkpoints are asked for, as they free what only the one before needs.
 /// </summary>
 /// <param name="machine">The machine.</param>
-/// <param name="time">Counts the time between two looks.</param>
+/// <param name="host">Provides the clock and the apply threads, and logs a shortage.</param>
 /// <param name="betweenBatches">Has work done between two batches.</param>
 /// <param name="checkpoint">Asks for a checkpoint.</param>
-/// <param name="changed">Is told why there is little room, and with null that there is enough again.</param>
-internal sealed class MachineDiskSpace(
-    ISpaceAwareMachine machine, TimeProvider time, Action<Action> betweenBatches, Action checkpoint, Action<string?> changed)
+internal sealed class MachineDiskSpace(ISpaceAwareMachine machine, HostServices host, Action<Action> betweenBatches, Action checkpoint)
     : IStateMachine, IDisposable
 {
     private static readonly TimeSpan LookPause = TimeSpan.FromSeconds(0.5);
 
-    private readonly object _gate = new();
+    private readonly Lock _gate = new();
+    private readonly CancellationTokenSource _stopping = new();
     private ITimer? _timer;
-    private bool _isStopping;
     private int _isAsked;
-    private bool _mayRetry;
     private bool _isWaiting;     // the batch in hand found no room
     private volatile bool _isShort;
 
     /// <summary>Whether only commands are to be taken that make room.</summary>
     public bool IsShort => _isShort;
+
+    /// <summary>Whether a batch that finds no room fails instead of waiting.</summary>
+    public bool IsStopping => _stopping.IsCancellationRequested;
 
     public LogPosition Applied => machine.Applied;
 
@@ -40,25 +40,20 @@ internal sealed class MachineDiskSpace(
 
     public void Apply(ReadOnlySpan<Command> commands, ICommandResults results)
     {
-        while (true)
-        {
-            try
-            {
-                machine.Apply(commands, results);
-                break;
-            }
-            catch (StorageFullException e) when (!Volatile.Read(ref _isStopping))
-            {
-                Tell(e.Message);
-                checkpoint();
-                _isWaiting = true;
-                Pause();
-            }
-        }
+        machine.Apply(commands, results);
         // While there is little room the timer looks: to ask the device with every batch would take long.
         if (!_isShort || _isWaiting)
             Look();
         _isWaiting = false;
+    }
+
+    /// <summary>Reports that a batch has found no room. Completes on an apply thread when it is time to try the batch again.</summary>
+    public ValueTask WaitForRoomAsync(StorageFullException full)
+    {
+        Tell(full.Message);
+        checkpoint();
+        _isWaiting = true;
+        return host.ApplyThreads.PauseAsync(LookPause, host.Time, _stopping.Token);
     }
 
     public void Checkpoint() => machine.Checkpoint();
@@ -76,12 +71,9 @@ internal sealed class MachineDiskSpace(
     /// <summary>Ends the waiting: a batch that finds no room fails from now on.</summary>
     public void Dispose()
     {
+        _stopping.Cancel();
         lock (_gate)
-        {
-            _isStopping = true;
             _timer?.Dispose();
-            Monitor.PulseAll(_gate);
-        }
     }
 
     private void MakeRoomNow()
@@ -104,7 +96,7 @@ internal sealed class MachineDiskSpace(
         lock (_gate)
         {
             _timer?.Dispose();
-            _timer = _isStopping ? null : time.CreateTimer(
+            _timer = IsStopping ? null : host.Time.CreateTimer(
                 static room => ((MachineDiskSpace)room!).MakeRoom(), this, LookPause, Timeout.InfiniteTimeSpan);
         }
     }
@@ -114,26 +106,6 @@ internal sealed class MachineDiskSpace(
         if (_isShort == full is not null)
             return;
         _isShort = full is not null;
-        changed(full);
-    }
-
-    private void Pause()
-    {
-        _mayRetry = false;
-        using ITimer timer = time.CreateTimer(static room => ((MachineDiskSpace)room!).Retry(), this, LookPause, Timeout.InfiniteTimeSpan);
-        lock (_gate)
-        {
-            while (!_mayRetry && !_isStopping)
-                Monitor.Wait(_gate);
-        }
-    }
-
-    private void Retry()
-    {
-        lock (_gate)
-        {
-            _mayRetry = true;
-            Monitor.PulseAll(_gate);
-        }
+        host.TellOfShortage(full);
     }
 }

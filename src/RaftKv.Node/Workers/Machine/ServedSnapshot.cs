@@ -5,7 +5,8 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Node.Workers;
 
 /// <summary>A machine's state that another member takes; the log behind it is kept meanwhile.</summary>
-internal sealed class ServedSnapshot(IMachineSnapshot snapshot, Action<NodeInput> post) : StateOpenedInput(snapshot.Position), ISnapshotReader
+internal sealed class ServedSnapshot(IMachineSnapshot snapshot, long id, Action<NodeInput> post)
+    : StateOpenedInput(snapshot.Position), ISnapshotReader
 {
     private readonly TaskCompletionSource<ISnapshotReader?> _admitted = new();
     private SnapshotDescription? _description;
@@ -27,7 +28,7 @@ internal sealed class ServedSnapshot(IMachineSnapshot snapshot, Action<NodeInput
     {
         _description = new SnapshotDescription
         {
-            Id = RandomNumber.Next(),
+            Id = id,
             Position = Position,
             Configuration = configuration,
             Length = snapshot.Length,

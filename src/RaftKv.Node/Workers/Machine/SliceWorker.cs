@@ -35,11 +35,12 @@ internal sealed class SliceWorker
         _jobs.Add(true);
     }
 
-    /// <summary>Another's state took the place of the machine's; called between two batches. Nothing is answered of the one before.</summary>
-    public void Replaced()
+    /// <summary>Called between two batches, before another member's state is installed. No digest of the current state is reported.</summary>
+    public void Discard()
     {
         lock (_lock)
             _states++;
+        Interlocked.Exchange(ref _waiting, null)?.Slice.Dispose();
     }
 
     /// <summary>Lets go of what waits; nothing is opened any more.</summary>

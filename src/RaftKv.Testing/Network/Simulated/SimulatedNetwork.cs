@@ -145,16 +145,10 @@ public sealed class SimulatedNetwork
         Transmit(from, to, () => _member(to).Take(new AttestationHeardInput(from, notice)));
     }
 
-    internal void SendReport(NodeId from, NodeId to, ReadOnlyMemory<byte> report)
-    {
-        _trace.Add(_events.NowMicros, from.Value, to.Value, report.Length);
-        Transmit(from, to, () => _member(to).Take(new ReportHeardInput(from, report)));
-    }
-
-    internal void SendDatagram(NodeId from, NodeId to, ReadOnlyMemory<byte> datagram)
+    internal void SendDatagram(NodeId from, NodeId to, GroupId group, ReadOnlyMemory<byte> datagram)
     {
         _trace.Add(_events.NowMicros, from.Value, to.Value, datagram.Length);
-        Transmit(from, to, () => _member(to).Hear(from, datagram));
+        Transmit(from, to, () => _member(to).Hear(from, group, datagram));
     }
 
     /// <summary>Begins to fetch a state; whatever the fetch does on the member that takes it runs as that member's work.</summary>
@@ -208,15 +202,15 @@ public sealed class SimulatedNetwork
     }
 
     /// <summary>Runs work on the member that a state is fetched from, if it runs.</summary>
-    internal bool Serve(NodeId from, Action<ISnapshotSource> work)
+    internal bool Serve(NodeId from, Action<INetworkMember> work)
     {
         bool served = false;
         INetworkMember member = _member(from);
         member.Serve(() =>
         {
-            if (member.Snapshots is not { } source)
+            if (!member.ServesSnapshots)
                 return;
-            work(source);
+            work(member);
             served = true;
         });
         return served;

@@ -1,4 +1,5 @@
 using RaftKv.Node.Transport;
+using RaftKv.Node.Workers;
 using RaftKv.Raft;
 using RaftKv.Testing.World;
 
@@ -43,27 +44,48 @@ internal sealed class SimulatedSnapshotFetch(
 
     private void Connect() => Step(() =>
     {
-        ISnapshotReader? reader = null;
-        bool served = network.Serve(order.From, source => reader = Open(source));
-        if (!served && events.NowMicros - _progressAt >= Math.Max(SilenceMicros, _progressAt - _begunAt))
-            Abort($"member {order.From} has been away for as long as the transfer had run");
-        else if (!served)
-            Break();
-        else if (reader is null)
-            Abort($"member {order.From} has no state that includes {order.AtLeast}");
-        else
-            Begin(reader.Description);
+        if (!network.Serve(order.From, Open))
+            Retry();
     });
 
-    private ISnapshotReader? Open(ISnapshotSource source)
+    private void Retry()
+    {
+        if (events.NowMicros - _progressAt >= Math.Max(SilenceMicros, _progressAt - _begunAt))
+            Abort($"member {order.From} has been away for as long as the transfer had run");
+        else
+            Break();
+    }
+
+    private void Open(INetworkMember source)
     {
         ISnapshotReader? kept = network.OpenSnapshots.Find(order.From, To, Group);
         if (kept is not null && kept.Description.Id == _heldId && kept.Description.Position.Index >= order.AtLeast.Index)
-            return kept;
-        ISnapshotReader? opened = network.MayGive?.Invoke(order.From, To) == false ? null : source.Open(Group, order.AtLeast);
-        if (opened is not null)
-            network.OpenSnapshots.Add(order.From, To, Group, opened);
-        return opened;
+        {
+            events.After(0, WhileUnderWay(() => Begin(kept.Description)));
+            return;
+        }
+        bool isAwaited = true;
+        bool TakeAwaited() => Interlocked.Exchange(ref isAwaited, false) && network.IsUnderWay(this);
+        void Fail()
+        {
+            if (TakeAwaited())
+                Retry();
+        }
+        events.After((long)HostSnapshots.Patience.TotalMicroseconds, Fail);
+        source.OpenSnapshot(Group, order.AtLeast, opened => Opened(opened, TakeAwaited()), Fail);
+    }
+
+    private void Opened(ISnapshotReader? reader, bool isAwaited)
+    {
+        if (isAwaited && reader is not null && network.MayGive?.Invoke(order.From, To) != false)
+        {
+            network.OpenSnapshots.Add(order.From, To, Group, reader);
+            Begin(reader.Description);
+            return;
+        }
+        reader?.Dispose();
+        if (isAwaited)
+            Abort($"member {order.From} has no state that includes {order.AtLeast}");
     }
 
     private void Begin(SnapshotDescription description)

@@ -28,7 +28,7 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(50);
 
     private readonly int _pieceBytes = Math.Min(PieceBytesMax, options.RequestBytesMax - CommandOverhead);
-    private readonly BackupThreads _threads = new(machine, node.Time);
+    private readonly BackupThreads _threads = new(node.Time);
 
     /// <summary>Completes once the member holds a store that may be used: at once, unless it is empty and to be restored, or half restored.</summary>
     /// <exception cref="RaftKvException">This member leads and cannot restore, or has stopped.</exception>

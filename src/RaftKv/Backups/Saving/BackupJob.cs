@@ -22,8 +22,7 @@ internal sealed class BackupJob
     public BackupJob(IBackupTarget target, StoreReader reader, BackupThreads threads)
     {
         (_target, _reader, _threads, _start) = (target, reader, threads, threads.Time.GetTimestamp());
-        Action<TimeSpan> rest = threads.IsSimulated ? static _ => { } : length => _cancellation.Token.WaitHandle.WaitOne(length);
-        _pace = new BackupPace(threads.Time, rest, Environment.ProcessorCount);
+        _pace = new BackupPace(threads.Time, length => threads.Rest(length, _cancellation.Token), threads.Scheduler.Processors);
     }
 
     /// <summary>Completes when the work has ended; null until <see cref="Start"/>.</summary>

@@ -50,7 +50,7 @@ internal sealed class BackupKeeper : IDisposable
         (_node, _machine, _reader, _settings, _seen) = (node, machine, reader, settings, (null, settings.Timestamp));
         settings.WarnOfPlace();
         machine.Journal = new TableJournal(BackupState.RecordName);
-        _threads = new BackupThreads(machine, node.Time);
+        _threads = new BackupThreads(node.Time);
         _beginTerm = () => new BackupWriter(node, machine, reader, records, settings, _threads);
         TimeSpan pass = settings.Interval / 2 < PassMax ? settings.Interval / 2 : PassMax;
         _passes = node.Time.CreateTimer(static self => ((BackupKeeper)self!).Pass(), this, pass, pass);
@@ -147,10 +147,10 @@ internal sealed class BackupKeeper : IDisposable
             _isClosed = true;
             ended = GiveUp(_writer, null);
         }
-        if (_threads.IsSimulated)
-            Cancel(JobsOf(_writer));
-        else
-            Task.WaitAny([ended], StopPatience);
+        _threads.Scheduler.Block(ended.WaitAsync(StopPatience, _threads.Scheduler));
+        // The store closes next, even if a job has not ended.
+        foreach (BackupJob job in JobsOf(_writer))
+            job.Release();
     }
 
     private static bool Leads(RaftNodeStatus status) =>

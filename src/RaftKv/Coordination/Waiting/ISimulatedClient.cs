@@ -4,6 +4,4 @@ namespace RaftKv.Coordination;
 internal interface ISimulatedClient
 {
     TimeProvider Time { get; }
-
-    long DrawNumber();
 }

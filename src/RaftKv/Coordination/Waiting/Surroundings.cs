@@ -1,6 +1,5 @@
-using System.Buffers.Binary;
-using System.Security.Cryptography;
 using RaftKv.Node;
+using RaftKv.Node.Threads;
 
 namespace RaftKv.Coordination;
 
@@ -14,14 +13,6 @@ internal static class Surroundings
     /// <summary>The application's clock by which the store ends leases, if it was given one.</summary>
     public static TimeProvider? GivenLeaseTimeOf(IKeyValueStore store) => (store as KeyValueStore)?.GivenLeaseTime;
 
-    /// <summary>Whether all runs on one thread, as in a simulation: then everybody goes on there, also callers.</summary>
-    public static bool HaveOneThread(IKeyValueStore store) => store is KeyValueStore { HasOneThread: true } or ISimulatedClient;
-
     /// <summary>Draws a number that nobody else has drawn or will.</summary>
-    public static long Draw(IKeyValueStore store) => store switch
-    {
-        KeyValueStore member => member.DrawNumber(),
-        ISimulatedClient client => client.DrawNumber(),
-        _ => BinaryPrimitives.ReadInt64LittleEndian(RandomNumberGenerator.GetBytes(sizeof(long))),
-    };
+    public static long Draw(IKeyValueStore store) => (store as KeyValueStore)?.DrawNumber() ?? Scheduler.Of(TimeOf(store)).NextRandom();
 }

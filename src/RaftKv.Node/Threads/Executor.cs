@@ -1,0 +1,95 @@
+using System.Runtime.CompilerServices;
+
+namespace RaftKv.Node.Threads;
+
+/// <summary>Runs jobs that may block, apart from the process's thread pool.</summary>
+/// <remarks>A queue adds itself at most once. Any other source of jobs must bound them by <see cref="Waiting"/>.</remarks>
+internal abstract class Executor
+{
+    /// <summary>Creates an executor.</summary>
+    /// <param name="isHome">Whether a job that awaits with <c>ConfigureAwait(true)</c> resumes on this executor.</param>
+    protected Executor(bool isHome) => Home = isHome ? new HomeContext(this) : null;
+
+    /// <summary>How many jobs wait to be run, as of some moment.</summary>
+    public abstract int Waiting { get; }
+
+    /// <summary>The synchronization context that jobs must run in; null if they need none of this executor.</summary>
+    protected SynchronizationContext? Home { get; }
+
+    public void Add(IPoolWork work) => Add(new Job(static work => ((IPoolWork)work!).Run(), work));
+
+    public void Add(Action work) => Add(new Job(static work => ((Action)work!)(), work));
+
+    /// <summary>Starts a job that resumes on this executor after each <c>await</c>, and completes with it.</summary>
+    public Task RunAsync(Func<Task> begin) => RunAsync(async () =>
+    {
+        await begin().ConfigureAwait(true);
+        return true;
+    });
+
+    /// <inheritdoc cref="RunAsync"/>
+    public Task<T> RunAsync<T>(Func<Task<T>> begin)
+    {
+        Invariant.Check(Home is not null);
+        TaskCompletionSource<T> over = new();
+        Add(() => _ = FollowAsync(begin, over));
+        return over.Task;
+    }
+
+    /// <summary>Pauses a job without holding a thread. Awaited in place, it resumes on this executor.</summary>
+    /// <param name="length">How long to pause.</param>
+    /// <param name="time">The clock.</param>
+    /// <param name="stopping">Ends the pause early, without an exception.</param>
+    public async ValueTask PauseAsync(TimeSpan length, TimeProvider time, CancellationToken stopping)
+    {
+        await Pause.ForAsync(length, time, stopping).InPlace();
+        await new Resumption(this);
+    }
+
+    /// <summary>Called with every tick, so that the executor can add a thread if all of its threads are blocked.</summary>
+    public abstract void Relieve();
+
+    /// <summary>Ends the threads once no job is left, and completes when they have ended.</summary>
+    public abstract Task StopAsync();
+
+    protected abstract void Add(Job job);
+
+    private static async Task FollowAsync<T>(Func<Task<T>> begin, TaskCompletionSource<T> over)
+    {
+        try
+        {
+            over.SetResult(await begin().ConfigureAwait(true));
+        }
+        catch (Exception e)
+        {
+            over.SetException(e);
+        }
+    }
+
+    protected readonly struct Job(SendOrPostCallback work, object? state)
+    {
+        public void Run() => work(state);
+    }
+
+    private readonly struct Resumption(Executor executor) : INotifyCompletion
+    {
+        public bool IsCompleted => false;
+
+        public Resumption GetAwaiter() => this;
+
+        public void OnCompleted(Action continuation) => executor.Add(continuation);
+
+        public void GetResult()
+        {
+            // Only the thread changes.
+        }
+    }
+
+    // Like OwnThread, it keeps the application's continuations off the thread.
+    private sealed class HomeContext(Executor executor) : SynchronizationContext
+    {
+        public override void Post(SendOrPostCallback d, object? state) => executor.Add(new Job(d, state));
+
+        public override SynchronizationContext CreateCopy() => this;
+    }
+}

@@ -1,0 +1,45 @@
+namespace RaftKv.Node.Threads;
+
+/// <summary>
+/// The runtime's only source of threads, time and random numbers. <see cref="ThreadScheduler"/> takes them from the operating system. The simulator
+/// derives them from its seed, and so runs the production code deterministically on one thread.
+/// </summary>
+/// <remarks>A scheduler is a <see cref="TimeProvider"/>, so it reaches every component that is given the member's clock.</remarks>
+internal abstract class Scheduler : TimeProvider
+{
+    /// <summary>How many jobs can run in parallel.</summary>
+    public abstract int Processors { get; }
+
+    /// <summary>The synchronization context that <see cref="Enter"/> sets.</summary>
+    protected abstract SynchronizationContext? Context { get; }
+
+    /// <summary>Returns the scheduler behind a clock. A clock of the application uses real threads.</summary>
+    public static Scheduler Of(TimeProvider time) => time switch
+    {
+        Scheduler scheduler => scheduler,
+        GuardedTime guarded => Of(guarded.Clock),
+        _ => ThreadScheduler.Instance,
+    };
+
+    /// <summary>Creates the executor for one kind of a member's work.</summary>
+    /// <param name="kind">The kind of work.</param>
+    /// <param name="owner">The member, for the names of threads.</param>
+    /// <param name="failed">Receives what a job throws.</param>
+    public abstract Executor CreateExecutor(ExecutorKind kind, string owner, Action<Exception> failed);
+
+    /// <summary>Starts a long job that may call <see cref="Block"/>.</summary>
+    public abstract Task RunAsync(Func<Task> job);
+
+    /// <summary>
+    /// Holds the calling thread until a task has ended, so that the caller continues on the same thread. A scheduler with only one thread returns
+    /// immediately, so a caller that needs the result must still await the task.
+    /// </summary>
+    /// <exception cref="OperationCanceledException">The token was cancelled. The task's own exception is not thrown.</exception>
+    public abstract void Block(Task task, CancellationToken cancellationToken = default);
+
+    /// <summary>Returns a random number that is unique in practice, for identities, sessions and seeds.</summary>
+    public abstract long NextRandom();
+
+    /// <summary>Keeps the application's continuations off the calling thread until the result is disposed of; see <see cref="OwnThread"/>.</summary>
+    public OwnThread.Stay Enter() => new(Context);
+}

@@ -1,0 +1,41 @@
+using System.Buffers.Binary;
+using System.Security.Cryptography;
+
+namespace RaftKv.Node.Threads;
+
+/// <summary>The scheduler of production: dedicated threads, <see cref="ThreadTime"/> and the operating system's random numbers.</summary>
+internal sealed class ThreadScheduler : Scheduler
+{
+    private ThreadScheduler()
+    {
+    }
+
+    public static ThreadScheduler Instance { get; } = new();
+
+    public override int Processors => Environment.ProcessorCount;
+
+    public override long TimestampFrequency => ThreadTime.Instance.TimestampFrequency;
+
+    protected override SynchronizationContext Context => OwnThread.Mark;
+
+    public override long GetTimestamp() => ThreadTime.Instance.GetTimestamp();
+
+    public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
+        ThreadTime.Instance.CreateTimer(callback, state, dueTime, period);
+
+    // The kind comes before the owner, because Linux shows only 15 characters of a thread's name.
+    public override Executor CreateExecutor(ExecutorKind kind, string owner, Action<Exception> failed) => new WorkerPool(
+        $"RaftKv {kind.ToString().ToLowerInvariant()} {owner}",
+        threadsMax: kind is ExecutorKind.Loop or ExecutorKind.Log ? 1 : Processors,
+        isHome: kind == ExecutorKind.Work)
+    {
+        Failed = failed,
+    };
+
+    public override Task RunAsync(Func<Task> job) =>
+        Task.Factory.StartNew(() => job().GetAwaiter().GetResult(), default, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+
+    public override void Block(Task task, CancellationToken cancellationToken = default) => Task.WaitAny([task], cancellationToken);
+
+    public override long NextRandom() => BinaryPrimitives.ReadInt64LittleEndian(RandomNumberGenerator.GetBytes(sizeof(long)));
+}

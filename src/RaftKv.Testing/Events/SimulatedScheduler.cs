@@ -1,0 +1,74 @@
+using RaftKv.Node.Threads;
+using RaftKv.Raft;
+
+namespace RaftKv.Testing.World;
+
+/// <summary>A scheduler in virtual time. Jobs and timers are events of the simulation, so the seed decides their order.</summary>
+internal abstract class SimulatedScheduler(SplittableRandom random) : Scheduler
+{
+    // The same on every machine, so that a seed runs the same way everywhere.
+    public override int Processors => 2;
+
+    public override long TimestampFrequency => 1_000_000;
+
+    // No context, so continuations run inline. With one, the runtime would hand them to the real thread pool.
+    protected override SynchronizationContext? Context => null;
+
+    protected SplittableRandom Random => random;
+
+    public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
+    {
+        Timer timer = new(this, () => callback(state));
+        timer.Change(dueTime, period);
+        return timer;
+    }
+
+    public override Executor CreateExecutor(ExecutorKind kind, string owner, Action<Exception> failed) =>
+        throw new NotSupportedException("Only a member's process has executors.");
+
+    public override async Task RunAsync(Func<Task> job)
+    {
+        await Task.Delay(TimeSpan.FromMilliseconds(1), this).InPlace();
+        await job().InPlace();
+    }
+
+    public override void Block(Task task, CancellationToken cancellationToken = default) => cancellationToken.ThrowIfCancellationRequested();
+
+    public override long NextRandom() => (long)random.NextUInt64();
+
+    /// <summary>Does work after a time on this clock.</summary>
+    protected abstract void After(TimeSpan delay, Action work);
+
+    private sealed class Timer(SimulatedScheduler clock, Action callback) : ITimer
+    {
+        private TimeSpan _period;
+        private long _setting;
+        private bool _isDisposed;
+
+        public bool Change(TimeSpan dueTime, TimeSpan period)
+        {
+            _period = period;
+            _setting++;
+            if (dueTime != Timeout.InfiniteTimeSpan)
+                Plan(dueTime, _setting);
+            return !_isDisposed;
+        }
+
+        public void Dispose() => _isDisposed = true;
+
+        public ValueTask DisposeAsync()
+        {
+            Dispose();
+            return ValueTask.CompletedTask;
+        }
+
+        private void Plan(TimeSpan dueTime, long setting) => clock.After(dueTime, () =>
+        {
+            if (_isDisposed || _setting != setting)
+                return;
+            if (_period > TimeSpan.Zero)
+                Plan(_period, setting);
+            callback();
+        });
+    }
+}

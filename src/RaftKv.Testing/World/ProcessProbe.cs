@@ -1,0 +1,91 @@
+using RaftKv.Node;
+using RaftKv.Node.Driver;
+using RaftKv.Raft;
+using RaftKv.Storage;
+
+namespace RaftKv.Testing.World;
+
+/// <summary>Connects a running group to the simulation's checks, and applies the member's memory limit.</summary>
+internal sealed class ProcessProbe(SimulatedCluster cluster, SimulatedNode node, SimulatedProcess process) : INodeProbe
+{
+    private bool _isNewDriver;
+
+    /// <summary>The core of the current driver.</summary>
+    public RaftCore Core { get; private set; } = null!;
+
+    public IStateMachine Intercept(IStateMachine machine) => new WatchedMachine(machine, node, cluster.Checks, this);
+
+    public INodeObserver Intercept(INodeObserver observer, RaftCore core, NodeDriverOptions options)
+    {
+        // What an earlier core had only heard, this one has to hear again.
+        cluster.Checks.Crashed(node.Id);
+        (Core, _isNewDriver) = (core, true);
+        (node.Incarnation, node.IsIsolated) = (options.Incarnation, options.IsDistrusted);
+        return new ProcessObserver(cluster, node, this, observer);
+    }
+
+    public EntryLimits Intercept(in EntryLimits limits)
+    {
+        long window = Math.Min(limits.WindowBytes, cluster.Options.EntryWindowBytes);
+        return node.Conditions.EntryBytesMax is { } bytes
+            ? new EntryLimits(Math.Min(window, bytes), Math.Clamp(bytes, 1, limits.ApplyBytes), bytes)
+            : limits with { WindowBytes = window };
+    }
+
+    public void Posting(NodeInput input)
+    {
+        switch (input)
+        {
+            case PersistedInput persisted:
+                Note("wrote up to Ready", persisted.ReadyNumber);
+                break;
+            case AppliedInput applied:
+                Note("applied", applied.Through.Index.Value);
+                Check(() => cluster.Applied?.Invoke(node));
+                break;
+            case StateFetchedInput:
+                node.Installs?.Invoke();
+                break;
+            case MachineInstalledInput:
+                Note("installed");
+                Check(() => cluster.StateJudged?.Invoke(node, StateVerdict.Replaced));
+                break;
+            default:
+                break;
+        }
+    }
+
+    public void Handling(NodeInput input)
+    {
+        if (process.IsOver)
+            return;
+        if (_isNewDriver && process.Driver.StopReason is null)
+            Check(() => cluster.Checks.Follows(node, Core.Status.Configuration));
+        _isNewDriver = false;
+        cluster.Checks.Elections.Takes(node.Id, Core, input);
+    }
+
+    public void Note(string what, long number = 0)
+    {
+        if (!process.IsOver)
+            cluster.Note(node.Id, what, number);
+    }
+
+    /// <summary>
+    /// Runs a check from inside the runtime. The runtime would turn an exception into a stopped member, so a violation is kept for the end of the
+    /// step. A check that meets a storage failure does stop the member.
+    /// </summary>
+    public void Check(Action check)
+    {
+        if (process.IsOver)
+            return;
+        try
+        {
+            check();
+        }
+        catch (Exception violation) when (violation is not (StorageException or RaftKvException))
+        {
+            cluster.Violation ??= violation;
+        }
+    }
+}

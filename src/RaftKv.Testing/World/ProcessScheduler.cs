@@ -1,0 +1,113 @@
+using RaftKv.Node.Threads;
+using RaftKv.Raft;
+
+namespace RaftKv.Testing.World;
+
+/// <summary>
+/// The threads and the clock of a simulated process. The clock runs as fast as the member's ticks, also while the process is paused; only the time
+/// of day jumps. Jobs and timers that are due during a pause run right after it, and none runs after the process has ended.
+/// </summary>
+internal sealed class ProcessScheduler(SimulatedCluster cluster, SimulatedNode node, SimulatedProcess process, SplittableRandom random)
+    : SimulatedScheduler(random)
+{
+    // Long enough for messages to queue up behind a tick, so that the loop handles batches too.
+    private const long WakeMicrosMax = 100;
+    private const long HangPollMicros = 10_000;
+
+    private static readonly DateTimeOffset _epoch = new(2000, 1, 1, 0, 0, 0, TimeSpan.Zero);
+
+    private readonly Dictionary<ExecutorKind, SimulatedExecutor> _executors = [];
+    private long _readAt = cluster.NowMicros;
+    private long _micros;
+    private long _jumped;
+
+    public override long GetTimestamp()
+    {
+        long now = cluster.NowMicros;
+        _micros += (now - _readAt) * cluster.Options.TickMicros / node.Conditions.TickMicros;
+        _readAt = now;
+        return _micros;
+    }
+
+    public override DateTimeOffset GetUtcNow() => _epoch.AddMicroseconds(GetTimestamp() + _jumped);
+
+    public override Executor CreateExecutor(ExecutorKind kind, string owner, Action<Exception> failed) =>
+        _executors[kind] = new SimulatedExecutor(this, kind, failed);
+
+    /// <summary>Sets the time of day forward.</summary>
+    public void Jump(long micros) => _jumped += micros;
+
+    /// <summary>Runs the jobs that wait for an executor now.</summary>
+    public void RunAll(ExecutorKind kind) => _executors[kind].RunAll();
+
+    protected override void After(TimeSpan delay, Action work)
+    {
+        // A wait that a fast clock made into none would come again at the same moment for ever.
+        long least = delay > TimeSpan.Zero ? 1 : 0;
+        long micros = (long)delay.TotalMicroseconds * node.Conditions.TickMicros / cluster.Options.TickMicros;
+        cluster.Events.After(Math.Max(least, micros), () => process.WhenAwake(work));
+    }
+
+    // A job cannot be suspended, so its duration passes first, and then all of it happens at once.
+    private void Schedule(ExecutorKind kind, Action job)
+    {
+        long microsMax = kind switch
+        {
+            ExecutorKind.Loop => WakeMicrosMax,
+            ExecutorKind.Log or ExecutorKind.Checkpoint => node.Conditions.DiskMicrosMax,
+            _ => node.Conditions.DiskMicrosMax / 4,
+        };
+        Action run = kind == ExecutorKind.Log ? () => RunUnlessDiskHangs(job) : job;
+        cluster.Events.After(1 + Random.Next(Math.Max(1, microsMax)), () => process.WhenAwake(run));
+    }
+
+    private void RunUnlessDiskHangs(Action job)
+    {
+        if (node.Conditions.DiskHangs)
+            cluster.Events.After(HangPollMicros, () => process.WhenAwake(() => RunUnlessDiskHangs(job)));
+        else
+            job();
+    }
+
+    private sealed class SimulatedExecutor(ProcessScheduler scheduler, ExecutorKind kind, Action<Exception> failed)
+        : Executor(isHome: kind == ExecutorKind.Work)
+    {
+        private readonly Queue<Job> _jobs = new();
+
+        public override int Waiting => _jobs.Count;
+
+        public override void Relieve()
+        {
+            // No simulated job blocks.
+        }
+
+        public override Task StopAsync() => Task.CompletedTask;
+
+        public void RunAll()
+        {
+            while (_jobs.Count > 0)
+                RunNext();
+        }
+
+        protected override void Add(Job job)
+        {
+            _jobs.Enqueue(job);
+            scheduler.Schedule(kind, RunNext);
+        }
+
+        private void RunNext()
+        {
+            if (!_jobs.TryDequeue(out Job job))
+                return;
+            using OwnThread.Stay stay = new(Home);
+            try
+            {
+                job.Run();
+            }
+            catch (Exception unexpected)
+            {
+                failed(unexpected);
+            }
+        }
+    }
+}
