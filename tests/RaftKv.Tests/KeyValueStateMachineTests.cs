@@ -2,6 +2,7 @@ using RaftKv.Commands;
 using RaftKv.Machine;
 using RaftKv.Node;
 using RaftKv.Raft;
+using RaftKv.Storage;
 using RaftKv.Storage.Mvcc;
 using RaftKv.Testing.Disk;
 using RaftKv.Tests.Support;
@@ -63,6 +64,30 @@ public sealed class KeyValueStateMachineTests
         Assert.Equal(hashes[0], hashes[1]);
         Assert.Equal(hashes[0], hashes[2]);
     });
+
+    [Fact]
+    public void A_batch_with_a_compaction_that_is_repeated_after_a_full_disk_applies_each_command_once()
+    {
+        SimulatedDisk disk = new(new SplittableRandom(1));
+        using KeyValueStateMachine machine = new(disk.Root, Small);
+        long index = 0;
+        Apply(machine, [new OperationCommand(Operation.Put("counted", ""))], ref index);
+        StoreCommand[] batch =
+        [
+            new OperationCommand(Operation.Put("counted", "")),
+            new CompactCommand(2),
+            .. Enumerable.Range(0, 20).Select(static key => new OperationCommand(Operation.Put($"large/{key}", new string('x', 1_000_000)))),
+        ];
+        disk.CapacityBytes = disk.UsedBytes + 100_000;
+        long refused = index;
+        Assert.Throws<StorageFullException>(() => Apply(machine, batch, ref refused));
+        disk.CapacityBytes = long.MaxValue;
+
+        Apply(machine, batch, ref index);
+
+        using MvccReadTransaction view = machine.Store.BeginRead();
+        Assert.Equal((2, 23), (view.Get("counted"u8.ToArray())!.Version, view.Revision));
+    }
 
     [Fact]
     public void Bytes_that_are_no_command_change_nothing_and_are_answered_so()

@@ -167,8 +167,9 @@ public sealed class KeyValueStateMachine
             if (!CommandCodec.IsCompaction(commands[i].Payload, commands[i].Format))
                 continue;
 
-            // Watches get the changes that precede a compaction, also those of the same batch.
-            if (i > from)
+            // Watches get the changes that precede a compaction, also those of the same batch. They may be committed already: a batch that
+            // finds the disk full is given again.
+            if (i > from && commands[i - 1].Position.Index > Applied.Index)
                 ApplyFrom(commands[..i], from, results);
             from = i;
             Compacting?.Invoke(Store);
