@@ -23,6 +23,7 @@ internal sealed class ProcessPort(SimulatedCluster cluster, SimulatedNode node, 
     public void Send(Message message)
     {
         cluster.Checks.Elections.Sends(message);
+        process.CheckPromise(message);
         Network?.Send(message);
     }
 

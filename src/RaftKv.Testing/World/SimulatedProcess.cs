@@ -95,6 +95,8 @@ internal sealed class SimulatedProcess
         _host.Log.Dispose();
     }
 
+    public void CheckPromise(Message message) => _probe.Check(() => PromiseCheck.Require(message, _host.Log));
+
     public void Pause()
     {
         if (!IsPaused)
