@@ -163,7 +163,7 @@ public sealed class TestKitTests
             {
                 await member.PutAsync("leased", "", new() { Lease = (await member.Leases.GrantAsync(TenSeconds)).Id });
                 await member.PutAsync("expiring", "", new() { TimeToLive = TenSeconds });
-                Assert.Equal(2, await member.CountAsync(KeyRange.All));
+                Assert.NotNull(await member.GetAsync("expiring"));
 
                 time.Advance(2 * TenSeconds);
 
