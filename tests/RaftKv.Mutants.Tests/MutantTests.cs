@@ -43,7 +43,7 @@ public sealed class MutantTests
     private static string? Run(Mutant mutant, ulong seed) => mutant.Project == "RaftKv.Raft" ? RunSchedule(seed)
         : mutant.Name.StartsWith("Peers", StringComparison.Ordinal) ? RunPeers(seed)
         : mutant.Name.StartsWith("Upgrade", StringComparison.Ordinal) ? Upgrades.Run(seed).Failure
-        : Store.Run(seed).Failure;
+        : Store.Run(Catalog.ScenarioOf(mutant, seed) is { } text ? Scenario.Parse(text) : Store.Scenario(seed)).Failure;
 
     private static string? RunPeers(ulong seed)
     {

@@ -15,6 +15,13 @@ public static partial class Catalog
     /// <exception cref="InvalidDataException">An entry is malformed.</exception>
     public static IReadOnlyList<Mutant> Read() => [.. Directory.GetFiles(Folder, "*.txt").Order(StringComparer.Ordinal).SelectMany(Read)];
 
+    /// <summary>The scenario of a mutant that random scenarios seldom reach, with its seed replaced; null for other mutants.</summary>
+    public static string? ScenarioOf(Mutant mutant, ulong seed)
+    {
+        string path = Path.Combine(Root, "tests", "RaftKv.Mutants", "Scenarios", mutant.Name + ".txt");
+        return File.Exists(path) ? SeedLine().Replace(File.ReadAllText(path), $"seed {seed}") : null;
+    }
+
     /// <summary>Notes the seed to try first.</summary>
     public static void Record(Mutant mutant, ulong seed)
     {
@@ -48,4 +55,7 @@ public static partial class Catalog
 
     [GeneratedRegex(@"\A(?<name>\w+): .+\n  seed (?<seed>\d+)(\n  in (?<file>\S+)\n  - (?<old>.+)\n  \+ (?<new>.*\$on.*))+\z")]
     private static partial Regex Entry();
+
+    [GeneratedRegex(@"(?m)^seed \d+")]
+    private static partial Regex SeedLine();
 }
