@@ -1,9 +1,14 @@
 using System.Buffers.Binary;
 using System.IO.Compression;
 using System.Net;
+using System.Net.Sockets;
+using System.Text;
 using Google.Protobuf;
+using Microsoft.AspNetCore.Http;
+using RaftKv.Etcd.Gateway;
 using RaftKv.Etcd.Tests.Support;
 using RaftKv.Etcd.Wire;
+using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;
 
@@ -14,6 +19,8 @@ public sealed class DirectCallsTests : IDisposable
 
     // Valid for gRPC, but not one of the types that are served directly.
     private const string ByLibrary = "application/grpc+other";
+
+    private const long Http2Cancel = 8;
 
     private static readonly byte[] Read = Frame(new RangeRequest { Key = ByteString.CopyFromUtf8("k") }.ToByteArray());
 
@@ -36,6 +43,68 @@ public sealed class DirectCallsTests : IDisposable
             Assert.Equal((what, await CallAsync(server, method, ByLibrary, body, header)), (what, direct));
             Assert.Equal((what, code), (what, direct.Code));
         }
+    }
+
+    [Fact]
+    public async Task A_put_that_is_incomplete_at_its_deadline_fails_and_is_not_written_both_ways()
+    {
+        await using TestServer server = await TestServer.StartAsync();
+        static byte[] Put(int bytes) =>
+            Frame(new PutRequest { Key = ByteString.CopyFromUtf8("k"), Value = ByteString.CopyFrom(new byte[bytes]) }.ToByteArray());
+        (byte[] small, byte[] large) = (Put(10), Put(20_000));
+        (byte[] Body, int InTime)[] puts = [(small, 0), (small, 3), (small, 5), (small, 9), (small, small.Length), (large, 3), (large, 9)];
+
+        await Task.WhenAll(puts.SelectMany(put => (Task[])[FailsAsync(Direct, put.Body, put.InTime), FailsAsync(ByLibrary, put.Body, put.InTime)]));
+
+        Response found = await CallAsync(server, "Range", Direct, [Read]);
+        Assert.Empty(RangeResponse.Parser.ParseFrom(Convert.FromBase64String(found.Body).AsSpan(5)).Kvs);
+
+        async Task FailsAsync(string type, byte[] body, int inTime)
+        {
+            try
+            {
+                Response response = await CallAsync(server, "Put", type, [body[..inTime]], ("grpc-timeout", "100m"), late: body[inTime..]);
+                Assert.Equal(new Response(Direct, "", "4", "Deadline Exceeded", HasTrailers: false), response);
+            }
+            catch (HttpRequestException reset) when (type == ByLibrary || body == large)
+            {
+                // The library cancels the stream right after its status, and HttpClient may then drop the status.
+                Assert.Equal(Http2Cancel, Assert.IsType<HttpProtocolException>(reset.InnerException).ErrorCode);
+            }
+        }
+    }
+
+    [Theory]
+    [InlineData("Transfer-Encoding: chunked\r\n\r\n1\r\n{\r\n")]
+    [InlineData("Content-Length: 20\r\n\r\n{")]
+    public async Task A_JSON_put_that_is_incomplete_at_its_deadline_fails_with_a_timeout(string rest)
+    {
+        await using TestServer server = await TestServer.StartAsync();
+        using TcpClient client = new();
+        await client.ConnectAsync(IPAddress.Loopback, server.Port);
+        using StreamReader response = new(client.GetStream());
+
+        await client.GetStream().WriteAsync(Encoding.ASCII.GetBytes($"POST /v3/kv/put HTTP/1.1\r\nHost: localhost\r\nGrpc-Timeout: 100m\r\n{rest}"));
+
+        Assert.Equal("HTTP/1.1 504 Gateway Timeout", await response.ReadLineAsync().WaitAsync(_http.Timeout));
+    }
+
+    [Theory]
+    [InlineData("1M", 0, "1M")]
+    [InlineData("1M", 45, "15000m")]
+    [InlineData("48H", 800, "172000S")]
+    [InlineData("1M", 60, null)]
+    public void The_library_gets_only_the_time_that_remains_after_waiting_for_the_request(string timeout, int seconds, string? remaining)
+    {
+        ManualTime time = new();
+        DefaultHttpContext http = new();
+        http.Request.Headers.GrpcTimeout = timeout;
+        using CallDeadline deadline = new(http, time);
+
+        time.Advance(TimeSpan.FromSeconds(seconds));
+
+        Assert.Equal(remaining, deadline.TryHandOver() ? http.Request.Headers.GrpcTimeout.ToString() : null);
+        Assert.Equal(remaining is null ? "4" : "", http.Response.Headers.GrpcStatus.ToString());
     }
 
     [Fact]
@@ -95,17 +164,23 @@ public sealed class DirectCallsTests : IDisposable
         return frame;
     }
 
-    private async Task<Response> CallAsync(TestServer server, string method, string type, byte[][] body, (string Name, string Value)? header = null)
+    private async Task<Response> CallAsync(
+        TestServer server, string method, string type, byte[][] body, (string Name, string Value)? header = null, byte[]? late = null)
     {
+        TaskCompletionSource<byte[]> last = new();
+        if (late is null)
+            last.SetResult([]);
         using HttpRequestMessage request = new(HttpMethod.Post, $"{server.Url}/etcdserverpb.KV/{method}")
         {
             Version = HttpVersion.Version20,
             VersionPolicy = HttpVersionPolicy.RequestVersionExact,
-            Content = new Parts(body) { Headers = { { "content-type", type } } },
+            Content = new Parts(body, last.Task) { Headers = { { "content-type", type } } },
         };
         if (header is var (name, value))
             request.Headers.Add(name, value);
-        using HttpResponseMessage response = await _http.SendAsync(request);
+        using HttpResponseMessage response = await _http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
+        last.TrySetResult(late ?? []);
+        await response.Content.LoadIntoBufferAsync();
         string? Find(string field) => response.TrailingHeaders.Concat(response.Headers).FirstOrDefault(pair => pair.Key == field).Value?.Single();
         return new Response(
             response.Content.Headers.ContentType?.MediaType, Convert.ToBase64String(await response.Content.ReadAsByteArrayAsync()),
@@ -114,8 +189,8 @@ public sealed class DirectCallsTests : IDisposable
 
     private sealed record Response(string? Type, string Body, string? Code, string? Message, bool HasTrailers);
 
-    // Each part is sent in a frame of its own.
-    private sealed class Parts(byte[][] parts) : HttpContent
+    // Each part is sent in a frame of its own. The body stays open until the last one is known.
+    private sealed class Parts(byte[][] parts, Task<byte[]> last) : HttpContent
     {
         protected override async Task SerializeToStreamAsync(Stream stream, TransportContext? context)
         {
@@ -124,6 +199,7 @@ public sealed class DirectCallsTests : IDisposable
                 await stream.WriteAsync(part);
                 await stream.FlushAsync();
             }
+            await stream.WriteAsync(await last);
         }
 
         protected override bool TryComputeLength(out long length)

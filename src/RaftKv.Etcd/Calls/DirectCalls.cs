@@ -23,8 +23,8 @@ internal sealed class DirectCalls(CallGate gate, RequestAdmission admission, Cou
 
     private readonly Dictionary<string, TryStart> _calls = [];
 
-    // Consumes the body and starts the call, or returns null and leaves the body alone.
-    private delegate Task? TryStart(HttpContext http, ReadOnlySequence<byte> body);
+    // Consumes the body and starts the call, which then owns the deadline, or returns null and leaves both alone.
+    private delegate Task? TryStart(HttpContext http, ReadOnlySequence<byte> body, CallDeadline deadline);
 
     /// <summary>Adds a unary call. Only those for keys are frequent enough to matter.</summary>
     public void Add<TRequest, TResponse>(string path, Func<TRequest, ServerCallContext, Task<TResponse>> call)
@@ -34,7 +34,7 @@ internal sealed class DirectCalls(CallGate gate, RequestAdmission admission, Cou
         if (!path.StartsWith(CallGate.Keys, StringComparison.Ordinal))
             return;
         Allowance memory = admission.AllowanceOf(path);
-        _calls.Add(path, (http, body) =>
+        _calls.Add(path, (http, body, deadline) =>
         {
             long cost = admission.CostOf(body.Length - PrefixBytes);
             if (!memory.TryTake(cost))
@@ -45,7 +45,7 @@ internal sealed class DirectCalls(CallGate gate, RequestAdmission admission, Cou
                 return null;
             }
             http.Request.BodyReader.AdvanceTo(body.End);
-            return RunAsync(http, path, request, call, (memory, cost));
+            return RunAsync(http, path, request, call, deadline, (memory, cost));
         });
     }
 
@@ -58,45 +58,50 @@ internal sealed class DirectCalls(CallGate gate, RequestAdmission admission, Cou
         {
             return next(http);
         }
-        ValueTask<ReadResult> reading = ReadAsync(request.BodyReader);
-        return reading.IsCompletedSuccessfully ? Dispatch(http, reading.Result, start, next) : DispatchAsync(http, reading, start, next);
+        CallDeadline deadline = new(http, time);
+        ValueTask<ReadResult> reading = ReadAsync(request.BodyReader, deadline.ReadToken);
+        return reading.IsCompletedSuccessfully
+            ? Dispatch(http, reading.Result, deadline, start, next)
+            : DispatchAsync(http, reading, deadline, start, next);
     }
 
     // Reads until the body has ended, or is known to be something other than one small message.
-    private static async ValueTask<ReadResult> ReadAsync(PipeReader reader)
+    private static async ValueTask<ReadResult> ReadAsync(PipeReader reader, CancellationToken cancellationToken)
     {
-        ReadResult read = await reader.ReadAsync(CancellationToken.None).ConfigureAwait(false);
+        ReadResult read = await reader.ReadAsync(cancellationToken).ConfigureAwait(false);
         while (read is { IsCompleted: false, IsCanceled: false } && read.Buffer.Length <= Math.Max(PrefixBytes - 1, SmallLength(read.Buffer)))
         {
             reader.AdvanceTo(read.Buffer.Start, read.Buffer.End);
-            read = await reader.ReadAsync(CancellationToken.None).ConfigureAwait(false);
+            read = await reader.ReadAsync(cancellationToken).ConfigureAwait(false);
         }
         return read;
     }
 
-    private static async Task DispatchAsync(HttpContext http, ValueTask<ReadResult> reading, TryStart start, RequestDelegate next)
+    private static async Task DispatchAsync(HttpContext http, ValueTask<ReadResult> reading, CallDeadline deadline, TryStart start, RequestDelegate next)
     {
         ReadResult read;
         try
         {
             read = await reading.ConfigureAwait(false);
         }
-        catch (Exception gone) when (gone is OperationCanceledException or IOException)
+        catch (Exception unread) when (unread is OperationCanceledException or IOException)
         {
-            http.Abort();
+            using (deadline)
+                deadline.EndUnread();
             return;
         }
-        await Dispatch(http, read, start, next).ConfigureAwait(false);
+        await Dispatch(http, read, deadline, start, next).ConfigureAwait(false);
     }
 
-    private static Task Dispatch(HttpContext http, ReadResult read, TryStart start, RequestDelegate next)
+    private static Task Dispatch(HttpContext http, ReadResult read, CallDeadline deadline, TryStart start, RequestDelegate next)
     {
         ReadOnlySequence<byte> body = read.Buffer;
-        if (read.IsCompleted && body.Length == SmallLength(body) && start(http, body) is { } call)
+        if (read.IsCompleted && body.Length == SmallLength(body) && !deadline.HasPassed && start(http, body, deadline) is { } call)
             return call;
         // Since .NET 10 this also takes back what was examined, so the next read does not wait for more.
         http.Request.BodyReader.AdvanceTo(body.Start);
-        return next(http);
+        using (deadline)
+            return deadline.TryHandOver() ? next(http) : Task.CompletedTask;
     }
 
     // The length of the first message with its prefix, or -1 unless it is known to be small and not compressed.
@@ -122,21 +127,17 @@ internal sealed class DirectCalls(CallGate gate, RequestAdmission admission, Cou
     }
 
     private async Task RunAsync<TRequest, TResponse>(
-        HttpContext http, string path, TRequest request, Func<TRequest, ServerCallContext, Task<TResponse>> call, (Allowance From, long Bytes) held)
+        HttpContext http, string path, TRequest request, Func<TRequest, ServerCallContext, Task<TResponse>> call, CallDeadline deadline,
+        (Allowance From, long Bytes) held)
         where TRequest : class
         where TResponse : IMessage
     {
-        // The gRPC library takes a timeout of zero for none.
-        TimeSpan? timeout = GatewayContext.Timeout(http.Request.Headers) is { Ticks: > 0 } given ? given : null;
-        using CancellationTokenSource? limit = timeout is null ? null : CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
-        limit?.CancelAfter(timeout.GetValueOrDefault());
-        DateTime deadline = timeout is { } allowed ? (time.GetUtcNow() + allowed).UtcDateTime : DateTime.MaxValue;
+        DateTime end = deadline.Remaining is { } remaining ? (time.GetUtcNow() + remaining).UtcDateTime : DateTime.MaxValue;
         HttpResponse response = http.Response;
         response.ContentType = ContentType;
         try
         {
-            TResponse message = await gate.RunAsync(new DirectContext(http, path, deadline, limit?.Token ?? http.RequestAborted), request, call)
-                .ConfigureAwait(false);
+            TResponse message = await gate.RunAsync(new DirectContext(http, path, end, deadline.CallToken), request, call).ConfigureAwait(false);
             // A large range has written its response itself.
             if (!response.HasStarted)
             {
@@ -156,6 +157,7 @@ internal sealed class DirectCalls(CallGate gate, RequestAdmission admission, Cou
         finally
         {
             held.From.Return(held.Bytes);
+            deadline.Dispose();
         }
     }
 

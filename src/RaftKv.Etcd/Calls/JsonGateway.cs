@@ -6,6 +6,7 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.Options;
+using RaftKv.Etcd.Errors;
 using RaftKv.Etcd.Gateway;
 using RaftKv.Etcd.Memory;
 
@@ -31,7 +32,7 @@ internal sealed class JsonGateway(CallGate gate, RequestAdmission admission, IOp
         where TResponse : class, IMessage<TResponse> =>
         Add(paths, method, async (http, context) =>
         {
-            using Reservation? held = await admission.AdmitJsonAsync(http).ConfigureAwait(false);
+            using Reservation? held = await admission.AdmitJsonAsync(http, context.CancellationToken).ConfigureAwait(false);
             JsonRequestReader<TRequest> reader = new(http.Request.BodyReader, options.Value.RequestBytesMax * 2);
             // No body asks the same as an empty object.
             TRequest request = await reader.MoveNext(context.CancellationToken).ConfigureAwait(false) ? reader.Current : new TRequest();
@@ -129,6 +130,10 @@ internal sealed class JsonGateway(CallGate gate, RequestAdmission admission, IOp
         catch (RpcException e) when (!http.RequestAborted.IsCancellationRequested)
         {
             await GatewayErrors.WriteAsync(http.Response, e.Status).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (ended.IsCancellationRequested && !http.RequestAborted.IsCancellationRequested)
+        {
+            await GatewayErrors.WriteAsync(http.Response, EtcdStatus.DeadlineExceeded).ConfigureAwait(false);
         }
         catch (Exception e) when (http.RequestAborted.IsCancellationRequested && e is RpcException or OperationCanceledException or IOException)
         {

@@ -38,6 +38,7 @@ internal sealed class RequestAdmission
 
     private static readonly string RefusalCode = EtcdStatus.NoMemory.StatusCode.ToString("D");
 
+    private readonly TimeProvider _time;
     private readonly int _requestBytesMax;
     private readonly int _waitingMax;
     private readonly Allowance _smallReads;
@@ -46,6 +47,7 @@ internal sealed class RequestAdmission
     public RequestAdmission(KeyValueStore store, IOptions<EtcdApiOptions> options, TimeProvider time)
     {
         long bytes = store.Memory.RequestBytes;
+        _time = time;
         _requestBytesMax = options.Value.RequestBytesMax;
         WindowBytes = (int)Math.Clamp(bytes / 512, WindowBytesMin, WindowBytesUsual);
         _waitingMax = (int)Math.Min(1024, bytes / WindowBytes);
@@ -96,12 +98,13 @@ internal sealed class RequestAdmission
     /// <summary>Waits until a request in JSON may be read.</summary>
     /// <returns>What it holds; null for a small one.</returns>
     /// <exception cref="RpcException">There is no room.</exception>
-    public async ValueTask<Reservation?> AdmitJsonAsync(HttpContext http)
+    public async ValueTask<Reservation?> AdmitJsonAsync(HttpContext http, CancellationToken cancellationToken)
     {
-        long bytes = http.Request.ContentLength ?? await PeekAsync(http, JsonLength).ConfigureAwait(false) ?? 0;
+        long bytes = http.Request.ContentLength ?? await PeekAsync(http, JsonLength, cancellationToken).ConfigureAwait(false) ?? 0;
         if (bytes <= CallMemory.SmallBytes)
             return null;
-        return await TryReserveAsync(http, JsonCopies * Math.Min(bytes, 2L * _requestBytesMax)).ConfigureAwait(false)
+        long cost = JsonCopies * Math.Min(bytes, 2L * _requestBytesMax);
+        return await TryReserveAsync(http, cost, CallMemory.Patience(http), cancellationToken).ConfigureAwait(false)
             ?? throw EtcdStatus.NoMemory.Error();
     }
 
@@ -109,28 +112,30 @@ internal sealed class RequestAdmission
     {
         Reservation? held = null;
         long cost;
+        using CallDeadline deadline = new(http, _time);
         try
         {
-            long bytes = await PeekAsync(http, MessageLength).ConfigureAwait(false) ?? 0;
+            long bytes = await PeekAsync(http, MessageLength, deadline.ReadToken).ConfigureAwait(false) ?? 0;
             cost = CostOf(bytes);
             if (bytes > CallMemory.SmallBytes || !small.TryTake(cost))
             {
-                held = await TryReserveAsync(http, cost).ConfigureAwait(false);
+                held = await TryReserveAsync(http, cost, CallMemory.Patience(deadline.Remaining), deadline.CallToken).ConfigureAwait(false);
                 if (held is null)
                 {
-                    await RefuseAsync(http, bytes).ConfigureAwait(false);
+                    await RefuseAsync(http, bytes, deadline.ReadToken).ConfigureAwait(false);
                     return;
                 }
             }
         }
-        catch (Exception gone) when (gone is OperationCanceledException or IOException)
+        catch (Exception unread) when (unread is OperationCanceledException or IOException)
         {
-            http.Abort();
+            deadline.EndUnread();
             return;
         }
         try
         {
-            await call(http).ConfigureAwait(false);
+            if (deadline.TryHandOver())
+                await call(http).ConfigureAwait(false);
         }
         finally
         {
@@ -141,14 +146,14 @@ internal sealed class RequestAdmission
     }
 
     // Without an exception: in an overload most calls end here, and what they cost is taken from those that are served.
-    private async ValueTask RefuseAsync(HttpContext http, long bytes)
+    private async ValueTask RefuseAsync(HttpContext http, long bytes, CancellationToken cancellationToken)
     {
         // Kestrel keeps a stream that was answered before its request's end for five seconds, and looks at all those after each read. What fits
         // the window is on its way anyway.
         PipeReader body = http.Request.BodyReader;
         for (long left = bytes <= WindowBytes ? GrpcHeaderBytes + bytes : -1; left >= 0;)
         {
-            ReadResult read = await body.ReadAsync(CancellationToken.None).ConfigureAwait(false);
+            ReadResult read = await body.ReadAsync(cancellationToken).ConfigureAwait(false);
             left = read.IsCompleted || read.IsCanceled ? -1 : left - read.Buffer.Length;
             body.AdvanceTo(read.Buffer.End);
         }
@@ -157,21 +162,21 @@ internal sealed class RequestAdmission
         http.Response.Headers.GrpcMessage = EtcdStatus.NoMemory.Detail;
     }
 
-    private async ValueTask<Reservation?> TryReserveAsync(HttpContext http, long bytes)
+    private async ValueTask<Reservation?> TryReserveAsync(HttpContext http, long bytes, TimeSpan patience, CancellationToken cancellationToken)
     {
-        Reservation? held = await Pool.TryReserveAsync(bytes, CallMemory.Patience(http), http.RequestAborted).ConfigureAwait(false);
+        Reservation? held = await Pool.TryReserveAsync(bytes, patience, cancellationToken).ConfigureAwait(false);
         held?.AwaitClient(http.Abort);
         http.Features.Set(held);
         return held;
     }
 
     // Looks at a body until it tells its length, and leaves it there; null when the body ends first. A client that goes ends the wait.
-    private static async ValueTask<long?> PeekAsync(HttpContext http, Func<ReadOnlySequence<byte>, long?> lengthOf)
+    private static async ValueTask<long?> PeekAsync(HttpContext http, Func<ReadOnlySequence<byte>, long?> lengthOf, CancellationToken token)
     {
         PipeReader body = http.Request.BodyReader;
         while (true)
         {
-            ReadResult read = await body.ReadAsync(CancellationToken.None).ConfigureAwait(false);
+            ReadResult read = await body.ReadAsync(token).ConfigureAwait(false);
             long? seen = null;
             try
             {

@@ -1,0 +1,83 @@
+using System.Globalization;
+using Grpc.Core;
+using Microsoft.AspNetCore.Http;
+
+namespace RaftKv.Etcd.Gateway;
+
+/// <summary>
+/// Enforces a call's <c>grpc-timeout</c> in code that runs before the gRPC library or instead of it. The time runs while the request is still
+/// arriving, because the client counts it from the start of the call.
+/// </summary>
+internal readonly struct CallDeadline : IDisposable
+{
+    private const string Header = "grpc-timeout";
+
+    private readonly HttpContext _http;
+    private readonly TimeProvider _time;
+    private readonly CancellationTokenSource? _source;
+    private readonly TimeSpan _timeout;
+    private readonly long _start;
+
+    public CallDeadline(HttpContext http, TimeProvider time)
+    {
+        (_http, _time) = (http, time);
+        // The gRPC library takes a timeout of zero for none.
+        if (GatewayContext.Timeout(http.Request.Headers) is not { Ticks: > 0 } timeout)
+            return;
+        (_timeout, _start) = (timeout, time.GetTimestamp());
+        _source = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
+        _source.CancelAfter(timeout);
+    }
+
+    /// <summary>The remaining time; null if the call has no deadline.</summary>
+    public TimeSpan? Remaining => _source is null ? null : TimeSpan.FromTicks(Math.Max(0, (_timeout - _time.GetElapsedTime(_start)).Ticks));
+
+    /// <summary>Whether the time is over. The timer alone cannot tell, because it fires late on a busy server.</summary>
+    public bool HasPassed => Remaining == TimeSpan.Zero;
+
+    /// <summary>Cancelled at the deadline, or when the client has gone.</summary>
+    public CancellationToken CallToken => _source?.Token ?? _http.RequestAborted;
+
+    /// <summary>The token for reading the request. A read fails anyway when the client has gone, so only a deadline needs one.</summary>
+    public CancellationToken ReadToken => _source?.Token ?? CancellationToken.None;
+
+    /// <summary>Hands the call to the next handler, which starts its own timer: leaves the remaining time in the header, as a proxy does.</summary>
+    /// <returns>False if the deadline has passed. The call has then been ended.</returns>
+    public bool TryHandOver()
+    {
+        if (Remaining is not { } remaining)
+            return true;
+        if (remaining == TimeSpan.Zero)
+        {
+            Exceed();
+            return false;
+        }
+        if (_timeout - remaining >= TimeSpan.FromMilliseconds(1))
+        {
+            // The header has at most eight digits.
+            (double count, char unit) = remaining.Days == 0 ? (remaining.TotalMilliseconds, 'm') : (remaining.TotalSeconds, 'S');
+            _http.Request.Headers[Header] = string.Create(CultureInfo.InvariantCulture, $"{Math.Ceiling(count)}{unit}");
+        }
+        return true;
+    }
+
+    /// <summary>Ends a call whose request could not be read, because the deadline passed or the connection failed.</summary>
+    public void EndUnread()
+    {
+        if (_source is { IsCancellationRequested: true } && !_http.RequestAborted.IsCancellationRequested)
+            Exceed();
+        else
+            _http.Abort();
+    }
+
+    public void Dispose() => _source?.Dispose();
+
+    // The same response as the gRPC library's.
+    private void Exceed()
+    {
+        HttpResponse response = _http.Response;
+        response.ContentType = "application/grpc";
+        response.Headers.GrpcStatus = StatusCode.DeadlineExceeded.ToString("D");
+        response.Headers.GrpcMessage = "Deadline Exceeded";
+    }
+}
