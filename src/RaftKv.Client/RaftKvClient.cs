@@ -10,8 +10,10 @@ using RaftKv.Client.Settings;
 using RaftKv.Client.Telemetry;
 using RaftKv.Client.Watching;
 using RaftKv.Client.Writing;
+using RaftKv.Coordination;
 using RaftKv.Etcd.Wire;
 using RaftKv.Leases;
+using RaftKv.Node.Threads;
 using RaftKv.Transactions;
 using RaftKv.Watch;
 
@@ -26,13 +28,14 @@ namespace RaftKv.Client;
 /// once. With etcd and older RaftKv servers, a write is retried only if it was certainly not applied. Otherwise it fails with
 /// <see cref="WriteOutcome.Unknown"/>. Watches resume automatically after a connection or a member fails.
 /// </remarks>
-public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable
+public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStore
 {
     private static readonly TimeSpan CompactedWait = TimeSpan.FromSeconds(1);
     private static readonly WatchOptions WatchAll = new();
     private static readonly RangeOptions CountOnly = new() { CountOnly = true };
 
     private readonly CancellationTokenSource _stopping = new();
+    private readonly TimeProvider _leaseTime;
     private readonly ClientMetrics _metrics;
     private readonly ConnectionSet _connections;
     private readonly Login _login;
@@ -49,22 +52,30 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable
     /// <param name="options">The endpoints and other settings.</param>
     /// <exception cref="RaftKvException">The options are invalid. The message lists each error.</exception>
     public RaftKvClient(RaftKvClientOptions options)
+        : this(options, channels: null, scheduler: null, metrics: null)
+    {
+    }
+
+    /// <summary>Creates a client over another network, scheduler or meter. Null stands for the real one.</summary>
+    internal RaftKvClient(RaftKvClientOptions options, ChannelFactory? channels, Scheduler? scheduler, ClientMetrics? metrics)
     {
         ArgumentNullException.ThrowIfNull(options);
         RaftKvClientOptions read = ConnectionText.Resolve(options);
         ILogger log = (ILogger?)read.LoggerFactory?.CreateLogger<RaftKvClient>() ?? NullLogger.Instance;
-        _connections = new ConnectionSet(read.Check(), read, log);
-        _metrics = new ClientMetrics();
-        _login = new Login(read.User, read.Password, read.CertificateFile is not null);
-        _calls = new CallRunner(_connections, _login, read.RequestTimeout, _metrics, _stopping.Token);
-        _reads = new SharedReads(_calls);
-        _caches = new CacheDeclarer(_calls, log);
-        _writer = new Writer(_calls, read.RequestTimeout, read.AnswerBytesMax, _stopping.Token);
+        TimeProvider time = scheduler ?? TimeProvider.System;
+        _leaseTime = (TimeProvider?)scheduler ?? Node.ContinuousClock.Instance;
+        _connections = new ConnectionSet(read.Check(), read, channels ?? ((address, closed) => new HttpChannel(address, read, closed)), time, log);
+        _metrics = metrics ?? new ClientMetrics();
+        _login = new Login(read.User, read.Password, read.CertificateFile is not null, Scheduler.Of(time));
+        _calls = new CallRunner(_connections, _login, read.RequestTimeout, time, _metrics, _stopping.Token);
+        _reads = new SharedReads(_calls, time);
+        _caches = new CacheDeclarer(_calls, time, log);
+        _writer = new Writer(_calls, read.RequestTimeout, read.AnswerBytesMax, time, _stopping.Token);
         _watches = new RemoteWatchHub(_connections, _login, read.WatchBufferBytes, _metrics, log, _stopping.Token);
         _present = new PresentRevision(async range =>
             (await RangeAsync(KeyRange.Single(range.Start), CountOnly).ConfigureAwait(false)).Revision + 1);
         Leases = new RemoteLeases(_calls);
-        _expiring = new RemoteExpiringWrites(_writer, new SharedLeases(Leases, Node.ContinuousClock.Instance));
+        _expiring = new RemoteExpiringWrites(_writer, new SharedLeases(Leases, _leaseTime));
         Administration = new ClusterAdministration(_connections, _calls, _login);
     }
 
@@ -81,6 +92,8 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable
 
     /// <summary>Administers the cluster: members, users, alarms and backups.</summary>
     public ClusterAdministration Administration { get; }
+
+    TimeProvider IRemoteStore.Time => _leaseTime;
 
     /// <inheritdoc/>
     public async ValueTask<PutResult> PutAsync(

@@ -11,7 +11,7 @@ public sealed class ArrowTests
         ["RaftKv.Storage"] = [],
         ["RaftKv.Node"] = ["RaftKv.Raft", "RaftKv.Storage"],
         ["RaftKv"] = ["RaftKv.Node"],
-        ["RaftKv.Testing"] = ["RaftKv.Raft", "RaftKv.Storage", "RaftKv.Node", "RaftKv"],
+        ["RaftKv.Testing"] = ["RaftKv.Raft", "RaftKv.Storage", "RaftKv.Node", "RaftKv", "RaftKv.Client"],
         ["RaftKv.Hosting"] = ["RaftKv"],
         ["RaftKv.FusionCache"] = ["RaftKv.Hosting"],
         ["RaftKv.Orleans"] = ["RaftKv.Hosting"],

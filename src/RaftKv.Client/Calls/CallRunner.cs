@@ -1,4 +1,3 @@
-using System.Security.Cryptography;
 using Grpc.Core;
 using RaftKv.Client.Connections;
 using RaftKv.Client.Telemetry;
@@ -9,13 +8,15 @@ namespace RaftKv.Client.Calls;
 /// <param name="connections">The endpoints.</param>
 /// <param name="login">Who asks.</param>
 /// <param name="timeout">How long a request may take.</param>
+/// <param name="time">The client's clock.</param>
 /// <param name="metrics">Where it is counted.</param>
 /// <param name="stopping">Cancelled when the client is closed, which ends all connections.</param>
-internal sealed class CallRunner(ConnectionSet connections, Login login, TimeSpan timeout, ClientMetrics metrics, CancellationToken stopping)
+internal sealed class CallRunner(
+    ConnectionSet connections, Login login, TimeSpan timeout, TimeProvider time, ClientMetrics metrics, CancellationToken stopping)
 {
     private const int RenewalsMax = 3;
 
-    private readonly Deadlines _deadlines = new();
+    private readonly Deadlines _deadlines = new(time);
 
     // An attempt that begins later would be cut off, and nobody would know whether the request was sent.
     private readonly TimeSpan _lastStart = timeout * 0.95;
@@ -34,7 +35,7 @@ internal sealed class CallRunner(ConnectionSet connections, Login login, TimeSpa
     /// <param name="only">The only one to ask; null for all.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     public ValueTask<T> RunAsync<T>(CallKind kind, Func<Attempt, Task<T>> send, Connection? only, CancellationToken cancellationToken) =>
-        RunAsync(kind, send, only, TimeProvider.System.GetTimestamp(), cancellationToken);
+        RunAsync(kind, send, only, time.GetTimestamp(), cancellationToken);
 
     /// <inheritdoc cref="RunAsync{T}(CallKind, Func{Attempt, Task{T}}, CancellationToken)"/>
     /// <param name="kind">What may be sent twice.</param>
@@ -65,7 +66,7 @@ internal sealed class CallRunner(ConnectionSet connections, Login login, TimeSpa
                 CallOptions options = new(kind == CallKind.LocalRead ? headers.Anywhere : headers.WithLeader, cancellationToken: ending.Token);
                 T answer = await send(new Attempt(at, options, mayHaveHappened)).ConfigureAwait(false);
                 at.Wake();
-                metrics.Ended(since);
+                metrics.Ended(time, since);
                 return answer;
             }
             catch (RpcException e)
@@ -99,11 +100,11 @@ internal sealed class CallRunner(ConnectionSet connections, Login login, TimeSpa
             if (verdict.Retry == Retry.WithToken && login.HasUser && renewals++ < RenewalsMax
                 && await TryRenewAsync(headers, at, mayHaveHappened, ending.Token).ConfigureAwait(false))
                 continue;
-            TimeSpan pause = count % connections.Count == 0 ? Pause(count / connections.Count) : TimeSpan.Zero;
-            if (!MayRepeat(kind, verdict, count, mayHaveHappened) || TimeProvider.System.GetElapsedTime(since) + pause >= _lastStart)
+            TimeSpan pause = connections.PauseAfter(count);
+            if (!MayRepeat(kind, verdict, count, mayHaveHappened) || time.GetElapsedTime(since) + pause >= _lastStart)
             {
                 RaftKvException failure = Failure(at, failed, verdict, mayHaveHappened);
-                metrics.Ended(since, failure.Outcome);
+                metrics.Ended(time, since, failure.Outcome);
                 throw failure;
             }
             await PauseAsync(pause, cancellationToken).ConfigureAwait(false);
@@ -111,27 +112,22 @@ internal sealed class CallRunner(ConnectionSet connections, Login login, TimeSpa
     }
 
     /// <summary>Whether it is too late to ask again for somebody who began to wait then.</summary>
-    public bool IsOver(long since) => TimeProvider.System.GetElapsedTime(since) >= _lastStart;
-
-    /// <summary>How long to wait after all were asked so many times: a little longer each time, and not all clients at once.</summary>
-    /// <remarks>The first pause is about as long as the election after a leader's process has died.</remarks>
-    public static TimeSpan Pause(int rounds) =>
-        TimeSpan.FromMilliseconds(Math.Min(1000, 5 << Math.Min(rounds, 8)) * (0.5 + RandomNumberGenerator.GetInt32(1000) / 1000.0));
+    public bool IsOver(long since) => time.GetElapsedTime(since) >= _lastStart;
 
     private async Task PauseAsync(TimeSpan pause, CancellationToken cancellationToken)
     {
         if (pause == TimeSpan.Zero)
             return;
         using CancellationTokenSource ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, stopping);
-        await Task.Delay(pause, ending.Token).ContinueWith(static _ => { }, TaskScheduler.Default).ConfigureAwait(false);
+        await Task.Delay(pause, time, ending.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     // A read leaves time to ask somebody else, if the one who was asked says nothing at all.
     private TimeSpan TimeFor(CallKind kind, long since)
     {
-        TimeSpan left = timeout - TimeProvider.System.GetElapsedTime(since);
-        TimeSpan time = kind != CallKind.Write && connections.Count > 1 ? left / 2 : left;
-        return time > TimeSpan.FromMilliseconds(1) ? time : TimeSpan.FromMilliseconds(1);
+        TimeSpan left = timeout - time.GetElapsedTime(since);
+        TimeSpan share = kind != CallKind.Write && connections.Count > 1 ? left / 2 : left;
+        return share > TimeSpan.FromMilliseconds(1) ? share : TimeSpan.FromMilliseconds(1);
     }
 
     private bool MayRepeat(CallKind kind, Verdict verdict, int count, bool mayHaveHappened) => (kind != CallKind.Write || !mayHaveHappened)

@@ -3,7 +3,7 @@ using System.Collections.Concurrent;
 namespace RaftKv.Client.Calls;
 
 /// <summary>Ends attempts that take too long. The sources behind it are used again and again, for each has a timer.</summary>
-internal sealed class Deadlines
+internal sealed class Deadlines(TimeProvider clock)
 {
     // As many as there were attempts at a time.
     private readonly ConcurrentQueue<CancellationTokenSource> _spare = [];
@@ -14,7 +14,7 @@ internal sealed class Deadlines
     public Deadline Begin(TimeSpan time, CancellationToken cancellationToken)
     {
         if (!_spare.TryDequeue(out CancellationTokenSource? source))
-            source = new CancellationTokenSource();
+            source = new CancellationTokenSource(Timeout.InfiniteTimeSpan, clock);
         source.CancelAfter(time);
         return new Deadline(this, source, cancellationToken.UnsafeRegister(static own => ((CancellationTokenSource)own!).Cancel(), source));
     }

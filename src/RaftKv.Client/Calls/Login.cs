@@ -1,15 +1,14 @@
-using System.Diagnostics.CodeAnalysis;
 using Grpc.Core;
 using RaftKv.Client.Connections;
 using RaftKv.Etcd.Wire;
+using RaftKv.Node.Threads;
 
 namespace RaftKv.Client.Calls;
 
 /// <summary>What each request carries: the user's token, fetched when a server first asks for one and whenever it has run out.</summary>
-[SuppressMessage("Design", "CA1001", Justification = "A semaphore without a wait handle holds nothing.")]
-internal sealed class Login(string? user, string? password, bool showsCertificate = false)
+internal sealed class Login(string? user, string? password, bool showsCertificate, Scheduler scheduler)
 {
-    private readonly SemaphoreSlim _turn = new(1);
+    private readonly AsyncMutex _renewing = new(scheduler);
     private Headers _headers = new(null);
     private volatile bool _wasNotNeeded;
 
@@ -44,19 +43,12 @@ internal sealed class Login(string? user, string? password, bool showsCertificat
     /// <param name="cancellationToken">Cancels the call.</param>
     public async Task RenewAsync(Headers refused, Connection at, CancellationToken cancellationToken)
     {
-        await _turn.WaitAsync(cancellationToken).ConfigureAwait(false);
-        try
-        {
-            if (Present != refused)
-                return;
-            AuthenticateRequest request = new() { Name = user, Password = password };
-            AuthenticateResponse answer = await at.Users.AuthenticateAsync(request, cancellationToken: cancellationToken).ConfigureAwait(false);
-            Volatile.Write(ref _headers, new Headers(answer.Token));
-        }
-        finally
-        {
-            _turn.Release();
-        }
+        using IDisposable held = await _renewing.AcquireAsync(cancellationToken).ConfigureAwait(false);
+        if (Present != refused)
+            return;
+        AuthenticateRequest request = new() { Name = user, Password = password };
+        AuthenticateResponse answer = await at.Users.AuthenticateAsync(request, cancellationToken: cancellationToken).ConfigureAwait(false);
+        Volatile.Write(ref _headers, new Headers(answer.Token));
     }
 
     /// <summary>The headers with one token. Nobody changes them.</summary>

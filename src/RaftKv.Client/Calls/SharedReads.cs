@@ -1,4 +1,5 @@
 using RaftKv.Etcd.Wire;
+using RaftKv.Node.Threads;
 
 namespace RaftKv.Client.Calls;
 
@@ -9,7 +10,8 @@ namespace RaftKv.Client.Calls;
 /// alone.
 /// </remarks>
 /// <param name="calls">Sends the requests.</param>
-internal sealed class SharedReads(CallRunner calls)
+/// <param name="time">The client's clock.</param>
+internal sealed class SharedReads(CallRunner calls, TimeProvider time)
 {
     /// <summary>How many requests are under way before reads wait for each other.</summary>
     /// <remarks>With one, a hundred callers are served a third slower; a thousand notice no difference.</remarks>
@@ -24,6 +26,7 @@ internal sealed class SharedReads(CallRunner calls)
     // An endpoint that says nothing does not hold up what others could answer.
     private static readonly TimeSpan Patience = TimeSpan.FromMilliseconds(100);
 
+    private readonly Scheduler _scheduler = Scheduler.Of(time);
     private readonly Lock _lock = new();
     private readonly Queue<WaitingRead> _waiting = [];
     private int _underWay;
@@ -40,11 +43,11 @@ internal sealed class SharedReads(CallRunner calls)
     public async ValueTask<RangeResponse> ReadAsync(RangeRequest request, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        long since = TimeProvider.System.GetTimestamp();
+        long since = time.GetTimestamp();
         if (Wait(request, since) is { } waiting)
         {
             RangeResponse? shared;
-            using (cancellationToken.UnsafeRegister(static (read, token) => ((WaitingRead)read!).TrySetCanceled(token), waiting))
+            using (cancellationToken.UnsafeRegister(static (read, token) => ((WaitingRead)read!).Cancel(token), waiting))
                 shared = await waiting.Task.ConfigureAwait(false);
             return shared ?? await AskAloneAsync(request, since, cancellationToken).ConfigureAwait(false);
         }
@@ -71,7 +74,7 @@ internal sealed class SharedReads(CallRunner calls)
                 _lastMove = since;
                 return null;
             }
-            waiting = new WaitingRead(request, since);
+            waiting = new WaitingRead(request, since, _scheduler);
             _waiting.Enqueue(waiting);
             if (!isStuck)
                 return waiting;
@@ -89,7 +92,7 @@ internal sealed class SharedReads(CallRunner calls)
     }
 
     // Neither on the time of the caller who happens to come by, nor in his name.
-    private void Begin() => ThreadPool.UnsafeQueueUserWorkItem(static reads => _ = reads.AskAsync(), this, preferLocal: false);
+    private void Begin() => _scheduler.Post(() => _ = AskAsync());
 
     private async Task AskAsync()
     {
@@ -106,7 +109,7 @@ internal sealed class SharedReads(CallRunner calls)
     {
         lock (_lock)
         {
-            long now = TimeProvider.System.GetTimestamp();
+            long now = time.GetTimestamp();
             // While it was late, another took its place.
             bool isReplaced = _underWay > RequestsMax && !IsStuck(now);
             _lastMove = now;
@@ -132,7 +135,7 @@ internal sealed class SharedReads(CallRunner calls)
         }
     }
 
-    private bool IsStuck(long now) => TimeProvider.System.GetElapsedTime(_lastMove, now) > Patience;
+    private bool IsStuck(long now) => time.GetElapsedTime(_lastMove, now) > Patience;
 
     private async Task AskTogetherAsync(List<WaitingRead> reads)
     {
@@ -145,6 +148,7 @@ internal sealed class SharedReads(CallRunner calls)
                 CallKind.Read, attempt => attempt.At.Keys.TxnAsync(request, attempt.Options).ResponseAsync, only: null, reads[0].Since,
                 CancellationToken.None).ConfigureAwait(false);
             long valueBytes = 0;
+            using OwnThread.Stay completing = _scheduler.Enter();
             for (int at = 0; at < reads.Count; at++)
             {
                 RangeResponse found = answer.Responses[at].ResponseRange;
@@ -157,6 +161,7 @@ internal sealed class SharedReads(CallRunner calls)
         catch (Exception refused)
         {
             Learn(refused, reads.Count);
+            using OwnThread.Stay completing = _scheduler.Enter();
             foreach (WaitingRead read in reads)
             {
                 if (refused is RaftKvException { Error: RaftKvError.Timeout or RaftKvError.NoLeader or RaftKvError.Busy } && calls.IsOver(read.Since))
@@ -184,11 +189,16 @@ internal sealed class SharedReads(CallRunner calls)
         CallKind.Read, attempt => attempt.At.Keys.RangeAsync(request, attempt.Options).ResponseAsync, only: null, since, cancellationToken);
 
     /// <summary>A read that goes with others; its result is null if it is to ask alone.</summary>
-    private sealed class WaitingRead(RangeRequest request, long since)
-        : TaskCompletionSource<RangeResponse?>(TaskCreationOptions.RunContinuationsAsynchronously)
+    private sealed class WaitingRead(RangeRequest request, long since, Scheduler scheduler) : TaskCompletionSource<RangeResponse?>
     {
         public RangeRequest Request => request;
 
         public long Since => since;
+
+        public void Cancel(CancellationToken cancellationToken)
+        {
+            using (scheduler.Enter())
+                TrySetCanceled(cancellationToken);
+        }
     }
 }

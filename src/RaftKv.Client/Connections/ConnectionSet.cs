@@ -1,15 +1,16 @@
-using System.Security.Cryptography;
 using Microsoft.Extensions.Logging;
+using RaftKv.Node.Threads;
 
 namespace RaftKv.Client.Connections;
 
 /// <summary>All endpoints. They are asked in turn; those that failed lately only when all have.</summary>
-internal sealed class ConnectionSet(IReadOnlyList<Uri> addresses, RaftKvClientOptions options, ILogger log) : IDisposable
+internal sealed class ConnectionSet(
+    IReadOnlyList<Uri> addresses, RaftKvClientOptions options, ChannelFactory channels, TimeProvider time, ILogger log) : IDisposable
 {
-    private readonly Connection[] _all = [.. addresses.Select(address => new Connection(address, options, log))];
+    private readonly Connection[] _all = [.. addresses.Select(address => new Connection(address, options, channels, time, log))];
 
     // Many clients that start together begin at different members.
-    private uint _turn = (uint)RandomNumberGenerator.GetInt32(int.MaxValue);
+    private uint _turn = (uint)Scheduler.Of(time).NextRandom();
 
     public int Count => _all.Length;
 
@@ -36,6 +37,16 @@ internal sealed class ConnectionSet(IReadOnlyList<Uri> addresses, RaftKvClientOp
             unreached ??= next;
         }
         return unreached ?? _all[turn % _all.Length];
+    }
+
+    /// <summary>How long to wait after a number of failed attempts: only once all endpoints have failed, longer each round, and with jitter.</summary>
+    /// <remarks>The first pause is about as long as the election after a leader's process has died.</remarks>
+    public TimeSpan PauseAfter(int failures)
+    {
+        if (failures % Count != 0)
+            return TimeSpan.Zero;
+        double jitter = 0.5 + ((Scheduler.Of(time).NextRandom() & 1023) / 1024.0);
+        return TimeSpan.FromMilliseconds(Math.Min(1000, 5 << Math.Min(failures / Count, 8)) * jitter);
     }
 
     public void Dispose()

@@ -23,9 +23,10 @@ internal sealed class ClientMetrics : IDisposable
     }
 
     /// <summary>A request has ended.</summary>
+    /// <param name="time">The client's clock.</param>
     /// <param name="since">When it began.</param>
     /// <param name="outcome">Whether it was applied where it failed; null for an answer.</param>
-    public void Ended(long since, WriteOutcome? outcome = null)
+    public void Ended(TimeProvider time, long since, WriteOutcome? outcome = null)
     {
         if (!_requests.Enabled)
             return;
@@ -36,7 +37,7 @@ internal sealed class ClientMetrics : IDisposable
             WriteOutcome.NotApplied => "not_applied",
             _ => "applied",
         };
-        _requests.Record(TimeProvider.System.GetElapsedTime(since).TotalSeconds, new KeyValuePair<string, object?>("raftkv.outcome", told));
+        _requests.Record(time.GetElapsedTime(since).TotalSeconds, new KeyValuePair<string, object?>("raftkv.outcome", told));
     }
 
     /// <summary>An endpoint did not do what it was asked for; others may have been asked since.</summary>

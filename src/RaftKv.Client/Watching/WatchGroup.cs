@@ -115,7 +115,7 @@ internal sealed class WatchGroup(
                 return;
             }
             failures++;
-            TimeSpan pause = failures % connections.Count == 0 ? CallRunner.Pause(failures / connections.Count) : TimeSpan.Zero;
+            TimeSpan pause = connections.PauseAfter(failures);
             await Task.Delay(pause, stopping).ContinueWith(static _ => { }, TaskScheduler.Default).ConfigureAwait(false);
         }
     }

@@ -8,9 +8,9 @@ using RaftKv.Etcd.Wire;
 namespace RaftKv.Client.Writing;
 
 /// <summary>Tells the servers which keys are cache entries, so that replaced and removed entries leave the history.</summary>
-internal sealed class CacheDeclarer(CallRunner calls, ILogger log)
+internal sealed class CacheDeclarer(CallRunner calls, TimeProvider time, ILogger log)
 {
-    private readonly CacheDeclarations _declarations = new(TimeProvider.System);
+    private readonly CacheDeclarations _declarations = new(time);
 
     /// <summary>Declares the prefix of a put if that is due. Servers that cannot or may not do it still get the put.</summary>
     public async ValueTask BeforePutAsync(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options, CancellationToken token)

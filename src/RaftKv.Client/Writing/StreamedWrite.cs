@@ -1,12 +1,12 @@
 using Grpc.Core;
 using RaftKv.Client.Calls;
 using RaftKv.Etcd.Wire;
+using RaftKv.Node.Threads;
 
 namespace RaftKv.Client.Writing;
 
 /// <summary>One attempt of a write on a stream. Either it is taken for sending or it fails unsent, never both.</summary>
-internal sealed class StreamedWrite(SessionWrite write, int bytes)
-    : TaskCompletionSource<SessionResult>(TaskCreationOptions.RunContinuationsAsynchronously)
+internal sealed class StreamedWrite(SessionWrite write, int bytes, Scheduler scheduler) : TaskCompletionSource<SessionResult>
 {
     private const int Waiting = 0;
     private const int Taken = 1;
@@ -21,17 +21,35 @@ internal sealed class StreamedWrite(SessionWrite write, int bytes)
     /// <summary>False when it is not to be sent any more.</summary>
     public bool TryTake() => Interlocked.CompareExchange(ref _state, Taken, Waiting) == Waiting;
 
+    /// <summary>The server has responded.</summary>
+    public void Complete(SessionResult result)
+    {
+        if (result.Failure is { } failure)
+        {
+            Fail(new RpcException(new Status((StatusCode)failure.Code, failure.Message)));
+            return;
+        }
+        using (scheduler.Enter())
+            TrySetResult(result);
+    }
+
     /// <summary>Its caller waits no longer.</summary>
     public void GiveUp()
     {
         Status status = new(StatusCode.Cancelled, "");
-        TrySetException(TryDrop() ? new UnsentException(status) : new RpcException(status));
+        Fail(TryDrop() ? new UnsentException(status) : new RpcException(status));
     }
 
     /// <summary>The stream has ended without its result. Why it did says nothing of a write that was sent.</summary>
-    public void Lose(Status status) => TrySetException(TryDrop()
+    public void Lose(Status status) => Fail(TryDrop()
         ? new UnsentException(status)
         : new RpcException(new Status(StatusCode.Unavailable, $"The stream of writes has ended: {status.Detail}", status.DebugException)));
+
+    private void Fail(RpcException failed)
+    {
+        using (scheduler.Enter())
+            TrySetException(failed);
+    }
 
     private bool TryDrop() => Interlocked.CompareExchange(ref _state, Dropped, Waiting) != Taken;
 }

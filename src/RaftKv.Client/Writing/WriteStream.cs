@@ -2,6 +2,7 @@ using System.Threading.Channels;
 using Grpc.Core;
 using RaftKv.Client.Connections;
 using RaftKv.Etcd.Wire;
+using RaftKv.Node.Threads;
 
 namespace RaftKv.Client.Writing;
 
@@ -18,7 +19,9 @@ internal sealed class WriteStream
     private const int FramingBytes = 24;
 
     // Callers bound it: each has a place in the session, and an endpoint that takes nothing is not asked.
-    private readonly Channel<StreamedWrite> _waiting = Channel.CreateUnbounded<StreamedWrite>();
+    // The sender wakes on the caller's thread, and immediately moves to the scheduler.
+    private readonly Channel<StreamedWrite> _waiting = Channel.CreateUnbounded<StreamedWrite>(new() { AllowSynchronousContinuations = true });
+    private readonly Scheduler _scheduler;
     private readonly Dictionary<long, StreamedWrite> _sent = [];
     private readonly Lock _lock = new();
     private readonly int _timeoutMs;
@@ -28,13 +31,15 @@ internal sealed class WriteStream
     /// <param name="at">The endpoint.</param>
     /// <param name="headers">Who writes.</param>
     /// <param name="timeout">How long a write is waited for at most.</param>
+    /// <param name="scheduler">Runs the stream.</param>
     /// <param name="stopping">Cancelled when the client is closed.</param>
-    public WriteStream(Connection at, Metadata headers, TimeSpan timeout, CancellationToken stopping)
+    public WriteStream(Connection at, Metadata headers, TimeSpan timeout, Scheduler scheduler, CancellationToken stopping)
     {
         Headers = headers;
+        _scheduler = scheduler;
         _timeoutMs = (int)Math.Clamp(timeout.TotalMilliseconds, 1, int.MaxValue);
         // The stream outlives the caller who happens to begin it, and is no part of his trace.
-        ThreadPool.UnsafeQueueUserWorkItem(stream => _ = stream.RunAsync(at, stopping), this, preferLocal: false);
+        scheduler.Post(() => _ = RunAsync(at, stopping));
     }
 
     public Metadata Headers { get; }
@@ -88,7 +93,7 @@ internal sealed class WriteStream
         while (await _waiting.Reader.WaitToReadAsync().ConfigureAwait(false))
         {
             // Callers who were answered together write again together: let the others come.
-            await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+            await new SchedulerYield(_scheduler);
             Fill(batch, ref lastId);
             if (batch.Writes.Count > 0)
                 await requests.WriteAsync(batch).ConfigureAwait(false);
@@ -121,12 +126,8 @@ internal sealed class WriteStream
         {
             foreach (SessionResult result in batch.Results)
             {
-                if (!_sent.Remove(result.Id, out StreamedWrite? write))
-                    continue;
-                if (result.Failure is { } failure)
-                    write.TrySetException(new RpcException(new Status((StatusCode)failure.Code, failure.Message)));
-                else
-                    write.TrySetResult(result);
+                if (_sent.Remove(result.Id, out StreamedWrite? write))
+                    write.Complete(result);
             }
         }
     }

@@ -1,10 +1,10 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
-using System.Diagnostics.CodeAnalysis;
 using Grpc.Core;
 using RaftKv.Client.Calls;
 using RaftKv.Client.Connections;
 using RaftKv.Etcd.Wire;
+using RaftKv.Node.Threads;
 
 namespace RaftKv.Client.Writing;
 
@@ -12,14 +12,14 @@ namespace RaftKv.Client.Writing;
 /// Sends puts, deletions and transactions. Where the servers have sessions, a write has a place in one and is sent until it is answered, to any
 /// member: the store applies it once. Elsewhere it is sent as etcd takes it, and never again if it may have arrived.
 /// </summary>
-[SuppressMessage("Design", "CA1001", Justification = "A semaphore without a wait handle holds nothing.")]
-internal sealed class Writer(CallRunner calls, TimeSpan timeout, int answerBytesMax, CancellationToken stopping)
+internal sealed class Writer(CallRunner calls, TimeSpan timeout, int answerBytesMax, TimeProvider time, CancellationToken stopping)
 {
     // Servers are upgraded while clients run.
     private static readonly TimeSpan AskAgainAfter = TimeSpan.FromMinutes(1);
 
     private readonly ConcurrentDictionary<Connection, WriteStream> _streams = [];
-    private readonly SemaphoreSlim _opening = new(1);
+    private readonly Scheduler _scheduler = Scheduler.Of(time);
+    private readonly AsyncMutex _opening = new(Scheduler.Of(time));
     private readonly Lock _lock = new();
     private ClientSession? _session;
 
@@ -28,13 +28,13 @@ internal sealed class Writer(CallRunner calls, TimeSpan timeout, int answerBytes
 
     private ClientSession? Session => Volatile.Read(ref _session) is { IsEvicted: false } open ? open : null;
 
-    private bool AreSessionsOff => Volatile.Read(ref _refusedAt) is not 0 and var at && TimeProvider.System.GetElapsedTime(at) < AskAgainAfter;
+    private bool AreSessionsOff => Volatile.Read(ref _refusedAt) is not 0 and var at && time.GetElapsedTime(at) < AskAgainAfter;
 
     /// <summary>Has a write answered.</summary>
     /// <exception cref="RpcException">As with <see cref="CallRunner"/>.</exception>
     public async ValueTask<SessionResult> WriteAsync(SessionWrite write, CancellationToken cancellationToken)
     {
-        long since = TimeProvider.System.GetTimestamp();
+        long since = time.GetTimestamp();
         if (!AreSessionsOff)
         {
             Progress progress = new(this, write);
@@ -68,9 +68,10 @@ internal sealed class Writer(CallRunner calls, TimeSpan timeout, int answerBytes
 
     private async Task<ClientSession> OpenAsync(Attempt attempt)
     {
+        IDisposable held;
         try
         {
-            await _opening.WaitAsync(attempt.Options.CancellationToken).ConfigureAwait(false);
+            held = await _opening.AcquireAsync(attempt.Options.CancellationToken).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {
@@ -101,13 +102,13 @@ internal sealed class Writer(CallRunner calls, TimeSpan timeout, int answerBytes
         }
         finally
         {
-            _opening.Release();
+            held.Dispose();
         }
     }
 
     private NoSessionException TurnSessionsOff()
     {
-        Volatile.Write(ref _refusedAt, TimeProvider.System.GetTimestamp());
+        Volatile.Write(ref _refusedAt, time.GetTimestamp());
         return new NoSessionException();
     }
 
@@ -121,7 +122,7 @@ internal sealed class Writer(CallRunner calls, TimeSpan timeout, int answerBytes
             if (_streams.TryGetValue(at, out stream) && !stream.IsClosed && stream.Headers == headers)
                 return stream;
             stream?.Close();
-            return _streams[at] = new WriteStream(at, headers, timeout, stopping);
+            return _streams[at] = new WriteStream(at, headers, timeout, _scheduler, stopping);
         }
     }
 
@@ -134,7 +135,7 @@ internal sealed class Writer(CallRunner calls, TimeSpan timeout, int answerBytes
         {
             return await attempt.At.Writes.WriteAsync(write, attempt.Options).ConfigureAwait(false);
         }
-        StreamedWrite streamed = new(write, bytes);
+        StreamedWrite streamed = new(write, bytes, _scheduler);
         if (!StreamTo(attempt.At, attempt.Options.Headers!).TrySend(streamed))
             throw new UnsentException(new Status(StatusCode.Unavailable, "The stream of writes has ended."));
         using CancellationTokenRegistration late =

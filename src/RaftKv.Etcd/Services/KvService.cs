@@ -101,28 +101,8 @@ internal sealed class KvService(
         return new CompactionResponse { Header = headers.Now() };
     }
 
-    // etcd has no words for what these clients must be told, who would send the write again and again.
-    private async ValueTask<T> WriteOnceAsync<T>(Operation operation, WriteContext context)
-        where T : OperationResult
-    {
-        try
-        {
-            return (T?)await store.WriteOnceAsync(operation, context.Id, context.CancellationToken).ConfigureAwait(false)
-                ?? throw new Status(StatusCode.FailedPrecondition, WriteStatuses.NoSession).Error();
-        }
-        catch (RaftKvException failed) when (failed.Error == RaftKvError.AnswerTooLarge)
-        {
-            // Clients of 0.1 know two of the texts. For the others they go by the code, and report an unknown outcome without a retry.
-            string text = WriteStatuses.OfLostResponse(failed, operation);
-            bool isOld = text is WriteStatuses.AnswerNotKept or WriteStatuses.AnswerTooLarge;
-            throw new Status(isOld ? StatusCode.ResourceExhausted : StatusCode.Aborted, text).Error();
-        }
-        catch (RaftKvException failed) when (WriteStatuses.ErrorToReport(failed) == RaftKvError.Busy)
-        {
-            // With this code, a client knows that the write is not in doubt.
-            throw new Status(StatusCode.ResourceExhausted, WriteStatuses.TooManyRequests).Error();
-        }
-    }
+    private ValueTask<T> WriteOnceAsync<T>(Operation operation, WriteContext context)
+        where T : OperationResult => SessionWriter.WriteAsync<T>(store, operation, context.Id, context.CancellationToken);
 
     // Null, with nothing kept, when it is large or there is no room for it.
     private RangeResult? TryReadWhole(RangeReader reader, ServerCallContext context)

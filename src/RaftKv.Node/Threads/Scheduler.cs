@@ -37,6 +37,9 @@ internal abstract class Scheduler : TimeProvider
     /// <exception cref="OperationCanceledException">The token was cancelled. The task's own exception is not thrown.</exception>
     public abstract void Block(Task task, CancellationToken cancellationToken = default);
 
+    /// <summary>Queues a short job that belongs to no member, without the caller's execution context.</summary>
+    public abstract void Post(Action job);
+
     /// <summary>Returns a random number that is unique in practice, for identities, sessions and seeds.</summary>
     public abstract long NextRandom();
 

@@ -37,5 +37,7 @@ internal sealed class ThreadScheduler : Scheduler
 
     public override void Block(Task task, CancellationToken cancellationToken = default) => Task.WaitAny([task], cancellationToken);
 
+    public override void Post(Action job) => ThreadPool.UnsafeQueueUserWorkItem(static run => run(), job, preferLocal: false);
+
     public override long NextRandom() => BinaryPrimitives.ReadInt64LittleEndian(RandomNumberGenerator.GetBytes(sizeof(long)));
 }

@@ -34,6 +34,8 @@ internal abstract class SimulatedScheduler(SplittableRandom random) : Scheduler
 
     public override void Block(Task task, CancellationToken cancellationToken = default) => cancellationToken.ThrowIfCancellationRequested();
 
+    public override void Post(Action job) => After(TimeSpan.Zero, job);
+
     public override long NextRandom() => (long)random.NextUInt64();
 
     /// <summary>Does work after a time on this clock.</summary>

@@ -15,6 +15,9 @@ namespace RaftKv.Testing.Stores;
 internal sealed class OutcomeWorkload(KeyValueWorkload workload)
 {
     private const int Callers = 3;
+
+    // So many concurrent reads that some of them share a request.
+    private const int Readers = Client.Calls.SharedReads.RequestsMax + 2;
     private const int OverloadMicrosMax = 2_500_000;
     private const string Shared = OutcomeLedger.Prefix + "shared";
     private const string Tally = OutcomeLedger.Prefix + "tally";
@@ -27,7 +30,7 @@ internal sealed class OutcomeWorkload(KeyValueWorkload workload)
     private readonly OutcomeLedger _ledger = new();
 
     // Clients that live for the whole run have sessions that are old enough to be evicted.
-    private readonly RemoteClient?[] _clients = new RemoteClient?[Callers];
+    private readonly RemoteCaller?[] _clients = new RemoteCaller?[Callers];
 
     public Task ActAsync(string client, SimulatedNode node, string kind, long number, SplittableRandom random)
     {
@@ -133,6 +136,20 @@ internal sealed class OutcomeWorkload(KeyValueWorkload workload)
         }
     }
 
+    // Whichever member serves a linearizable read, and after however many attempts, it sees an acknowledged write.
+    private async Task ReadBackAsync(RemoteCaller caller, string marker)
+    {
+        try
+        {
+            if (await caller.Client.GetAsync(marker).ConfigureAwait(false) is null && !workload.WasDistorted)
+                throw new SimulationException($"A remote read missed the acknowledged write {marker}.");
+        }
+        catch (RaftKvException failed) when (failed.Outcome == WriteOutcome.NotApplied)
+        {
+            // No member served the read in time.
+        }
+    }
+
     // A member that lags applies the writes and their compaction in one batch, before any watch has seen them.
     private async Task CompactNewestAsync(string client, SimulatedNode node, long number)
     {
@@ -146,18 +163,19 @@ internal sealed class OutcomeWorkload(KeyValueWorkload workload)
     {
         if (kind == "sessions")
         {
-            await new RemoteClient(workload, node, random).OpenSessionAsync().ConfigureAwait(false);
+            if (node.IsWorking)
+                await KeyValueWorkload.AwaitAsync(workload.Store(node).OpenWriteSessionAsync().AsTask(), node).ConfigureAwait(false);
             return;
         }
         bool isRemote = kind is not ("take" or "guarded") && random.Chance(0.5);
-        RemoteClient? client = isRemote ? _clients[caller] ??= new RemoteClient(workload, node, random) : null;
+        RemoteCaller? client = isRemote ? _clients[caller] ??= new RemoteCaller(workload, random) : null;
         StateTrust trust = workload.Trust(node);
         long misled = client?.MisleadingResponses ?? 0;
         string marker = FormattableString.Invariant($"{action}{caller}");
         OutcomeLedger.Entry entry = _ledger.Begin(
             $"the {(isRemote ? "remote" : "embedded")} write {marker}",
             view => kind == "count" ? OutcomeLedger.Number(view, action) / Digit(caller) % 10 : OutcomeLedger.Puts(view, marker));
-        Task<bool> writing = WriteAsync(client ?? (IKeyValueStore)workload.Store(node), kind, action, marker, caller);
+        Task<bool> writing = WriteAsync(client?.Client ?? (IKeyValueStore)workload.Store(node), kind, action, marker, caller);
         await (client is null ? KeyValueWorkload.AwaitAsync(writing, node) : writing).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         bool isTrusted = client is null ? trust.IsGiven : client.MisleadingResponses == misled;
         entry.IsJudged = () => isTrusted && !(kind == "count" && workload.WasDistorted);
@@ -169,5 +187,7 @@ internal sealed class OutcomeWorkload(KeyValueWorkload workload)
             not SimulationException when workload.WasDistorted => WriteOutcome.Unknown,
             var unexpected => throw new SimulationException($"{entry.What} failed: {unexpected}"),
         };
+        if (client is not null && isTrusted && entry.Outcome == WriteOutcome.Applied && kind is ("put" or "swap" or "update"))
+            await Task.WhenAll(Enumerable.Range(0, Readers).Select(_ => ReadBackAsync(client, marker))).ConfigureAwait(false);
     }
 }

@@ -8,7 +8,7 @@ internal static class Surroundings
 {
     /// <summary>The clock that holds are counted by, which goes on while the machine sleeps.</summary>
     public static TimeProvider TimeOf(IKeyValueStore store) =>
-        store is KeyValueStore member ? member.Time : (store as ISimulatedClient)?.Time ?? ContinuousClock.Instance;
+        store is KeyValueStore member ? member.Time : (store as IRemoteStore)?.Time ?? ContinuousClock.Instance;
 
     /// <summary>The application's clock by which the store ends leases, if it was given one.</summary>
     public static TimeProvider? GivenLeaseTimeOf(IKeyValueStore store) => (store as KeyValueStore)?.GivenLeaseTime;

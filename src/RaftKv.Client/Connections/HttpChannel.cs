@@ -1,0 +1,90 @@
+using System.Net;
+using System.Net.Http.Headers;
+using System.Net.Sockets;
+using Grpc.Core;
+using Grpc.Net.Client;
+
+namespace RaftKv.Client.Connections;
+
+/// <summary>The channel to a real server: gRPC over HTTP/2, with or without TLS.</summary>
+internal sealed class HttpChannel : IChannel
+{
+    private readonly GrpcChannel _channel;
+    private readonly HttpClient _http;
+    private readonly ClientTls? _tls;
+    private readonly Uri _probeAddress;
+    private readonly TimeSpan _silenceMax;
+    private readonly Action _closed;
+
+    public HttpChannel(Uri address, RaftKvClientOptions options, Action closed)
+    {
+        _closed = closed;
+        _probeAddress = new Uri(address, "/grpc.health.v1.Health/Check");
+        _tls = address.Scheme == Uri.UriSchemeHttps ? new ClientTls(options) : null;
+        _silenceMax = options.KeepAliveInterval / 2;
+        SocketsHttpHandler handler = new()
+        {
+            ConnectCallback = ConnectAsync,
+            ConnectTimeout = options.ConnectTimeout,
+            EnableMultipleHttp2Connections = true,
+            KeepAlivePingDelay = options.KeepAliveInterval,
+            KeepAlivePingTimeout = options.KeepAliveInterval,
+            KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
+            PooledConnectionIdleTimeout = Timeout.InfiniteTimeSpan,
+            UseProxy = false,
+        };
+        _http = new HttpClient(new SizeRefusals(handler)) { Timeout = Timeout.InfiniteTimeSpan };
+        _channel = GrpcChannel.ForAddress(address, new GrpcChannelOptions
+        {
+            // Given a handler, the channel would connect by itself, and rest for up to two minutes after a failure.
+            HttpClient = _http,
+            MaxReceiveMessageSize = options.AnswerBytesMax,
+            MaxSendMessageSize = null,
+        });
+        Invoker = _channel.CreateCallInvoker();
+    }
+
+    public CallInvoker Invoker { get; }
+
+    public async Task ProbeAsync(CancellationToken cancellationToken)
+    {
+        // A message of gRPC without content.
+        using HttpRequestMessage request = new(HttpMethod.Post, _probeAddress)
+        {
+            Version = HttpVersion.Version20,
+            VersionPolicy = HttpVersionPolicy.RequestVersionExact,
+            Content = new ByteArrayContent(new byte[5]) { Headers = { ContentType = new MediaTypeHeaderValue("application/grpc") } },
+            Headers = { TE = { new TransferCodingWithQualityHeaderValue("trailers") } },
+        };
+        using HttpResponseMessage response = await _http.SendAsync(request, cancellationToken).ConfigureAwait(false);
+    }
+
+    public void Dispose()
+    {
+        _channel.Dispose();
+        _http.Dispose();
+    }
+
+    private async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context, CancellationToken cancellationToken)
+    {
+        DnsEndPoint place = context.DnsEndPoint;
+        IPAddress[] addresses = IPAddress.TryParse(place.Host, out IPAddress? address)
+            ? [address]
+            : await Dns.GetHostAddressesAsync(place.Host, cancellationToken).ConfigureAwait(false);
+        Socket socket = await Dialer.DialAsync(addresses, place.Port, cancellationToken).ConfigureAwait(false);
+        TcpKeepalive.Enable(socket, _silenceMax);
+        WatchedStream plain = new(socket, _closed);
+        // The handler would secure all connections alike, with what the files held at first.
+        return _tls is null ? plain : await _tls.SecureAsync(plain, _probeAddress.IdnHost, cancellationToken).ConfigureAwait(false);
+    }
+
+    private sealed class WatchedStream(Socket socket, Action closed) : NetworkStream(socket, ownsSocket: true)
+    {
+        protected override void Dispose(bool disposing)
+        {
+            if (disposing)
+                closed();
+            base.Dispose(disposing);
+        }
+    }
+}

@@ -1,0 +1,31 @@
+using Grpc.Core;
+using RaftKv.Etcd.Errors;
+using RaftKv.Transactions;
+
+namespace RaftKv.Etcd.Services;
+
+/// <summary>Runs a client's write in its session, and reports the outcomes for which etcd has no status.</summary>
+internal static class SessionWriter
+{
+    public static async ValueTask<T> WriteAsync<T>(KeyValueStore store, Operation operation, WriteId id, CancellationToken cancellationToken)
+        where T : OperationResult
+    {
+        try
+        {
+            return (T?)await store.WriteOnceAsync(operation, id, cancellationToken).ConfigureAwait(false)
+                ?? throw new Status(StatusCode.FailedPrecondition, WriteStatuses.NoSession).Error();
+        }
+        catch (RaftKvException failed) when (failed.Error == RaftKvError.AnswerTooLarge)
+        {
+            // Clients of 0.1 know two of the texts. For the others they go by the code, and report an unknown outcome without a retry.
+            string text = WriteStatuses.OfLostResponse(failed, operation);
+            bool isOld = text is WriteStatuses.AnswerNotKept or WriteStatuses.AnswerTooLarge;
+            throw new Status(isOld ? StatusCode.ResourceExhausted : StatusCode.Aborted, text).Error();
+        }
+        catch (RaftKvException failed) when (WriteStatuses.ErrorToReport(failed) == RaftKvError.Busy)
+        {
+            // With this code, a client knows that the write is not in doubt.
+            throw new Status(StatusCode.ResourceExhausted, WriteStatuses.TooManyRequests).Error();
+        }
+    }
+}

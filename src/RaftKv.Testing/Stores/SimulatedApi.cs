@@ -1,0 +1,90 @@
+using Google.Protobuf;
+using Grpc.Core;
+using RaftKv.Etcd;
+using RaftKv.Etcd.Errors;
+using RaftKv.Etcd.Services;
+using RaftKv.Etcd.Wire;
+using RaftKv.Testing.Scenarios;
+using RaftKv.Testing.World;
+using RaftKv.Transactions;
+
+namespace RaftKv.Testing.Stores;
+
+/// <summary>Serves one client's requests from the members' stores, with the real server's translation of messages and errors.</summary>
+/// <remarks>It has only the calls for keys and sessions. Watches, leases and users are not simulated.</remarks>
+internal sealed class SimulatedApi(KeyValueWorkload workload, bool hasSessions)
+{
+    /// <summary>How many responses came from members with a distorted state.</summary>
+    public long MisleadingResponses { get; private set; }
+
+    /// <summary>Returns a response or an error status. Both are null if the member's process ended first.</summary>
+    public async Task<(IMessage? Response, Status? Error)> ServeAsync(SimulatedNode node, IMessage request, Metadata? headers)
+    {
+        KeyValueStore store = workload.Store(node);
+        if (!hasSessions && request is OpenSessionRequest)
+            return (null, new Status(StatusCode.Unimplemented, "unknown service raftkvpb.Writes"));
+        if (headers?.GetValue("hasleader") == "true" && store.Leader is null)
+            return (null, EtcdStatus.NoLeader);
+        StateTrust trust = workload.Trust(node);
+        Task<IMessage> running = RunAsync(store, request);
+        await KeyValueWorkload.AwaitAsync(running, node).ConfigureAwait(false);
+        MisleadingResponses += trust.IsGiven ? 0 : 1;
+        if (running.IsCompletedSuccessfully)
+            return (await running.ConfigureAwait(false), null);
+        return (null, running.Exception?.InnerException is { } failure ? StatusOf(failure, request) : null);
+    }
+
+    private static ResponseHeader Header(OperationResult result) => new() { Revision = result.Revision };
+
+    private static async Task<IMessage> RunAsync(KeyValueStore store, IMessage request)
+    {
+        switch (request)
+        {
+            case OpenSessionRequest:
+                return new OpenSessionResponse { Session = await store.OpenWriteSessionAsync().ConfigureAwait(false) };
+            case SessionWrite write:
+                return await WriteInSessionAsync(store, write).ConfigureAwait(false);
+            case RangeRequest range:
+                RangeResult found =
+                    await store.RangeAsync(Conversions.Range(range.Key, range.RangeEnd), TransactionReader.Options(range)).ConfigureAwait(false);
+                return Conversions.Range(found, Header(found));
+            case PutRequest put:
+                PutResult stored = await store.PutAsync(put.Key.Memory, put.Value.Memory, TransactionReader.Options(put)).ConfigureAwait(false);
+                return Conversions.Put(stored, Header(stored));
+            case TxnRequest transaction:
+                TransactionResult done = await store.TransactAsync(TransactionReader.Read(transaction)).ConfigureAwait(false);
+                return TransactionWriter.Write(transaction, done, Header(done));
+            default:
+                throw new SimulationException($"{request.Descriptor.Name} is not simulated.");
+        }
+    }
+
+    private static async Task<SessionResult> WriteInSessionAsync(KeyValueStore store, SessionWrite write)
+    {
+        WriteId id = new(write.Session, write.Slot, write.Sequence);
+        if (write.Put is { } put)
+        {
+            Operation operation = Operation.Put(put.Key.Memory, put.Value.Memory, TransactionReader.Options(put));
+            PutResult stored = await SessionWriter.WriteAsync<PutResult>(store, operation, id, default).ConfigureAwait(false);
+            return new SessionResult { Id = write.Id, Put = Conversions.Put(stored, Header(stored)) };
+        }
+        TxnRequest transaction = write.Txn ?? throw new SimulationException($"{write.RequestCase} is not simulated.");
+        Operation nested = Operation.Nested(TransactionReader.Read(transaction));
+        TransactionResult done = await SessionWriter.WriteAsync<TransactionResult>(store, nested, id, default).ConfigureAwait(false);
+        return new SessionResult { Id = write.Id, Txn = TransactionWriter.Write(transaction, done, Header(done)) };
+    }
+
+    private Status StatusOf(Exception failure, IMessage request)
+    {
+        Status? status = ErrorMap.Translate(failure, isRead: request is RangeRequest);
+        // No run opens as many sessions as the table holds by default.
+        if (status?.Detail == WriteStatuses.NoSession && !workload.Layers.HasFlag(Layers.FewSessions) && !workload.WasDistorted)
+            FailRun("A session is unknown although the table has room for all sessions.");
+        if (status is null && (failure is SimulationException || !workload.WasDistorted))
+            FailRun($"A remote call failed: {failure}");
+        return status ?? new Status(StatusCode.Unknown, failure.Message);
+    }
+
+    // The client would take an exception for a broken connection.
+    private void FailRun(string reason) => workload.Cluster.Events.After(0, () => throw new SimulationException(reason));
+}

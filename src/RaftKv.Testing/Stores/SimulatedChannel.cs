@@ -1,0 +1,168 @@
+using System.Threading.Channels;
+using Google.Protobuf;
+using Grpc.Core;
+using RaftKv.Client.Connections;
+using RaftKv.Etcd.Wire;
+using RaftKv.Raft;
+using RaftKv.Testing.Scenarios;
+using RaftKv.Testing.World;
+
+namespace RaftKv.Testing.Stores;
+
+/// <summary>
+/// Replaces gRPC between a client and one member. When the connection breaks, the request may be lost, be served at once, or be served after later
+/// attempts. Failures have the statuses and exceptions that gRPC for .NET reports.
+/// </summary>
+internal sealed class SimulatedChannel(KeyValueWorkload workload, SimulatedApi api, SimulatedNode node, SplittableRandom random, Action closed)
+    : CallInvoker, IChannel
+{
+    private const long LatencyMicrosMax = 500;
+    private const long LateMicrosMax = 500_000;
+    private const double BreakChance = 0.25;
+
+    public CallInvoker Invoker => this;
+
+    private bool IsListening => node.IsWorking;
+
+    public async Task ProbeAsync(CancellationToken cancellationToken)
+    {
+        await workload.PauseAsync(random.Next(LatencyMicrosMax)).ConfigureAwait(false);
+        if (!node.IsWorking)
+            throw Refused();
+    }
+
+    public override AsyncUnaryCall<TResponse> AsyncUnaryCall<TRequest, TResponse>(
+        Method<TRequest, TResponse> method, string? host, CallOptions options, TRequest request) => new(
+        CallAsync<TResponse>((IMessage)((IDeepCloneable<TRequest>)request).Clone(), options),
+        Task.FromResult(Metadata.Empty), static () => Status.DefaultSuccess, static () => Metadata.Empty, static () => { });
+
+    public override AsyncDuplexStreamingCall<TRequest, TResponse> AsyncDuplexStreamingCall<TRequest, TResponse>(
+        Method<TRequest, TResponse> method, string? host, CallOptions options)
+    {
+        object stream = new BatchStream(this, options.Headers);
+        return new AsyncDuplexStreamingCall<TRequest, TResponse>(
+            (IClientStreamWriter<TRequest>)stream, (IAsyncStreamReader<TResponse>)stream,
+            Task.FromResult(Metadata.Empty), static () => Status.DefaultSuccess, static () => Metadata.Empty, static () => { });
+    }
+
+    public override TResponse BlockingUnaryCall<TRequest, TResponse>(
+        Method<TRequest, TResponse> method, string? host, CallOptions options, TRequest request) => throw new NotSupportedException();
+
+    public override AsyncServerStreamingCall<TResponse> AsyncServerStreamingCall<TRequest, TResponse>(
+        Method<TRequest, TResponse> method, string? host, CallOptions options, TRequest request) => throw new NotSupportedException();
+
+    public override AsyncClientStreamingCall<TRequest, TResponse> AsyncClientStreamingCall<TRequest, TResponse>(
+        Method<TRequest, TResponse> method, string? host, CallOptions options) => throw new NotSupportedException();
+
+    public void Dispose()
+    {
+    }
+
+    private static HttpRequestException Refused() => new(HttpRequestError.ConnectionError, "Connection refused");
+
+    private static RpcException Unavailable(Exception cause) => new(new Status(StatusCode.Unavailable, cause.Message, cause));
+
+    private async Task<TResponse> CallAsync<TResponse>(IMessage request, CallOptions options)
+    {
+        TaskCompletionSource<IMessage> call = new();
+        using CancellationTokenRegistration cancelling =
+            options.CancellationToken.Register(() => call.TrySetException(new RpcException(new Status(StatusCode.Cancelled, "Call canceled"))));
+        void Fail(RpcException failed) => call.TrySetException(failed);
+        if (node.IsWorking)
+            Send([request], options.Headers, (_, response) => call.TrySetResult(response), (_, error) => Fail(new RpcException(error)), Fail);
+        else
+            After(LatencyMicrosMax, () => Fail(Unavailable(Refused())));
+        return (TResponse)await call.Task.ConfigureAwait(false);
+    }
+
+    // Sends requests in one message over an established connection.
+    private void Send<T>(T[] requests, Metadata? headers, Action<T, IMessage> responded, Action<T, Status> refused, Action<RpcException> broken)
+        where T : IMessage
+    {
+        bool breaks = random.Chance(BreakChance);
+        bool evicts = breaks && requests is [SessionWrite, ..] && workload.Layers.HasFlag(Layers.FewSessions) && random.Chance(0.5);
+        if (breaks && !evicts)
+            Break();
+        if (breaks && !evicts && random.Chance(0.2))
+            return;
+        After(breaks && random.Chance(0.3) ? LateMicrosMax : LatencyMicrosMax, () => Array.ForEach(requests, request => _ = ServeAsync(request)));
+
+        void Break() => After(LatencyMicrosMax, () =>
+        {
+            closed();
+            broken(Unavailable(new IOException("Connection reset by peer")));
+        });
+
+        async Task ServeAsync(T request)
+        {
+            (IMessage? response, Status? error) = node.IsWorking ? await api.ServeAsync(node, request, headers).ConfigureAwait(false) : default;
+            if (evicts)
+            {
+                // Other clients fill the session table before this one notices that its response is lost.
+                for (int opened = 0; opened < StoreLayers.SessionsMax(workload.Layers) && node.IsWorking; opened++)
+                    await api.ServeAsync(node, new OpenSessionRequest(), headers).ConfigureAwait(false);
+                Break();
+            }
+            if (breaks)
+                return;
+            if (response is not null)
+                After(LatencyMicrosMax, () => responded(request, response));
+            else if (error is { } status)
+                After(LatencyMicrosMax, () => refused(request, status));
+            else
+                Break();
+        }
+    }
+
+    private void After(long microsMax, Action arrive) => workload.Cluster.Events.After(random.Next(microsMax), arrive);
+
+    // The stream of writes. The server accepts it with an empty batch.
+    private sealed class BatchStream : IClientStreamWriter<WriteBatch>, IAsyncStreamReader<ResultBatch>
+    {
+        private readonly Channel<ResultBatch> _results = Channel.CreateUnbounded<ResultBatch>(new() { AllowSynchronousContinuations = true });
+        private readonly SimulatedChannel _channel;
+        private readonly Metadata? _headers;
+
+        public BatchStream(SimulatedChannel channel, Metadata? headers)
+        {
+            (_channel, _headers) = (channel, headers);
+            channel.After(LatencyMicrosMax, () =>
+            {
+                if (channel.IsListening)
+                    _results.Writer.TryWrite(new ResultBatch());
+                else
+                    End(Unavailable(Refused()));
+            });
+        }
+
+        public WriteOptions? WriteOptions { get; set; }
+
+        public ResultBatch Current { get; private set; } = new();
+
+        public async Task<bool> MoveNext(CancellationToken cancellationToken)
+        {
+            if (!await _results.Reader.WaitToReadAsync(CancellationToken.None).ConfigureAwait(false))
+                return false;
+            Current = await _results.Reader.ReadAsync(CancellationToken.None).ConfigureAwait(false);
+            return true;
+        }
+
+        public Task WriteAsync(WriteBatch message)
+        {
+            _channel.Send<SessionWrite>(
+                [.. message.Clone().Writes],
+                _headers,
+                (_, result) => Deliver((SessionResult)result),
+                (write, error) => Deliver(new() { Id = write.Id, Failure = new() { Code = (int)error.StatusCode, Message = error.Detail } }),
+                End);
+            return Task.CompletedTask;
+        }
+
+        // A client without a user completes a stream only after it has ended.
+        public Task CompleteAsync() => Task.CompletedTask;
+
+        private void Deliver(SessionResult result) => _results.Writer.TryWrite(new ResultBatch { Results = { result } });
+
+        private void End(RpcException failed) => _results.Writer.TryComplete(failed);
+    }
+}
