@@ -8,6 +8,8 @@ namespace RaftKv.Raft.Replication;
 /// </remarks>
 internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options)
 {
+    private WriteLatency _latency;
+
     public NodeId Id { get; } = id;
 
     public PeerState State { get; private set; }
@@ -57,12 +59,17 @@ internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options
     /// <summary>Heartbeats since the peer last spoke of the snapshot.</summary>
     public int SnapshotSilence { get; set; }
 
+    /// <summary>How long the peer takes to acknowledge entries.</summary>
+    public WriteLatency Latency => _latency;
+
     public bool CanSend => State switch
     {
         PeerState.Probe => !ProbeSent,
         PeerState.Replicate => !Inflight.IsFull,
         _ => false,
     };
+
+    public void Tick() => _latency.Tick(isWaiting: ProbeSent || Inflight.Count > 0);
 
     public void Sent(LogIndex last, long bytes)
     {
@@ -81,7 +88,10 @@ internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options
     {
         bool news = match > Match;
         if (news)
+        {
             Match = match;
+            _latency.Completed();
+        }
         if (State != PeerState.Replicate)
             Become(PeerState.Replicate);
         Next = LogIndex.Max(Next, Match.Next);

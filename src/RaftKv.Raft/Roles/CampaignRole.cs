@@ -1,20 +1,26 @@
-using System.Runtime.InteropServices;
 using RaftKv.Raft.Membership;
 using RaftKv.Raft.Messages;
 
 namespace RaftKv.Raft.Roles;
 
 /// <summary>Collects votes or pre-votes.</summary>
-internal abstract class CampaignRole(Protocol protocol) : RoleState(protocol)
+internal abstract class CampaignRole(Protocol protocol, Tally? votes) : RoleState(protocol)
 {
-    private readonly List<Ballot> _ballots = [];
+    /// <summary>
+    /// The votes of the current term; null unless this member has campaigned without interruption since it raised the term. They outlast the
+    /// candidate's timeout, or voters whose flush takes longer could never elect anybody. Trace: late_votes.
+    /// </summary>
+    public Tally? Votes => votes;
 
     /// <summary>How long it has campaigned.</summary>
     protected int Ticks { get; private set; }
 
+    /// <summary>How much longer than the election timeout it campaigns.</summary>
+    protected virtual int ExtraTicks => 0;
+
     public override void Tick()
     {
-        if (++Ticks < Protocol.ElectionTimeout)
+        if (++Ticks < Protocol.ElectionTimeout + ExtraTicks)
             return;
         if (Protocol.MayLead)
             Campaign();
@@ -29,6 +35,9 @@ internal abstract class CampaignRole(Protocol protocol) : RoleState(protocol)
             case MessageKind.AppendRequest or MessageKind.Heartbeat or MessageKind.SnapshotOffer:
                 Protocol.Become(Role.Follower, Protocol.Term, message.From);
                 return Protocol.Role.Receive(message);
+            case MessageKind.VoteResponse when Votes is not null:
+                CountVote(message.From, ((VoteResponse)message).Granted);
+                return ReceiveStatus.Accepted;
             case MessageKind.ProposeRequest:
                 return RefuseProposals((ProposeRequest)message);
             default:
@@ -36,27 +45,14 @@ internal abstract class CampaignRole(Protocol protocol) : RoleState(protocol)
         }
     }
 
-    protected void Count(NodeId voter, bool granted)
-    {
-        foreach (Ballot ballot in _ballots)
-        {
-            if (ballot.Node == voter)
-                return;
-        }
-        _ballots.Add(new Ballot(voter, granted));
-        Decide();
-    }
-
-    protected abstract void Won();
-
-    private void Decide()
+    /// <summary>Counts a vote for the current term.</summary>
+    protected void CountVote(NodeId voter, bool granted)
     {
         Invariant.Check(Protocol.Role == this);
-        ReadOnlySpan<Ballot> ballots = CollectionsMarshal.AsSpan(_ballots);
-        VoteResult result = JointQuorum.VoteResult(Protocol.Configuration, ballots);
+        VoteResult? result = Votes?.Count(voter, granted, Protocol.Configuration);
         if (result == VoteResult.Won)
-            Won();
-        else if (result == VoteResult.Lost)
+            Protocol.Become(Role.Leader, Protocol.Term, Protocol.Self);
+        else if (result == VoteResult.Lost && Kind == Role.Candidate)
             Protocol.Become(Role.Follower, Protocol.Term, NodeId.None);
     }
 }

@@ -3,7 +3,7 @@ using RaftKv.Raft.Messages;
 namespace RaftKv.Raft.Roles;
 
 /// <summary>Asks for votes (Raft 5.2). Its own vote counts once it is durable.</summary>
-internal sealed class CandidateRole(Protocol protocol, bool transfer) : CampaignRole(protocol)
+internal sealed class CandidateRole(Protocol protocol, bool transfer) : CampaignRole(protocol, new Tally())
 {
     // Who wins without a rival, or despite one, has won by then.
     private const int SplitTicks = 2;
@@ -11,7 +11,12 @@ internal sealed class CandidateRole(Protocol protocol, bool transfer) : Campaign
     // The best of the others who request votes in the same term; null while none does.
     private Contender? _rival;
 
+    private int _flushTicks;
+
     public override Role Kind => Role.Candidate;
+
+    // The voters' disks are probably as slow as this member's.
+    protected override int ExtraTicks => Protocol.FlushAllowance(Math.Max(0, _flushTicks - 1));
 
     public override void Enter()
     {
@@ -37,9 +42,12 @@ internal sealed class CandidateRole(Protocol protocol, bool transfer) : Campaign
     /// </summary>
     public override void Tick()
     {
+        // The requests are sent only after the flush.
+        if (!Protocol.IsVoteDurable && ++_flushTicks > 1)
+            return;
         base.Tick();
         bool isBest = _rival is { } rival && new Contender(Protocol.Self, Protocol.Log.Last).Beats(rival);
-        if (Protocol.Role == this && isBest && Ticks >= SplitTicks + Protocol.Options.ElectionDelayTicks)
+        if (Protocol.Role == this && isBest && Ticks >= SplitTicks + ExtraTicks + Protocol.Options.ElectionDelayTicks)
             Campaign();
     }
 
@@ -49,16 +57,6 @@ internal sealed class CandidateRole(Protocol protocol, bool transfer) : Campaign
     public override void Persisted()
     {
         if (Protocol.IsVoteDurable)
-            Count(Protocol.Self, granted: true);
+            CountVote(Protocol.Self, granted: true);
     }
-
-    public override ReceiveStatus Receive(Message message)
-    {
-        if (message.Kind != MessageKind.VoteResponse)
-            return base.Receive(message);
-        Count(message.From, ((VoteResponse)message).Granted);
-        return ReceiveStatus.Accepted;
-    }
-
-    protected override void Won() => Protocol.Become(Role.Leader, Protocol.Term, Protocol.Self);
 }

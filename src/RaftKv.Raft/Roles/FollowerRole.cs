@@ -35,6 +35,9 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
     {
         DropReads(_reads.Tick());
         AnswerProposals(_proposals.Tick(), ProposeStatus.Unknown);
+        // A candidate cannot win before this member's vote has been flushed and sent.
+        if (Protocol.Leader == NodeId.None && !Protocol.IsVoteDurable)
+            Heard();
         _ticksSinceContact++;
         if (_ticksSinceContact < Protocol.ElectionTimeout && !Protocol.EarlyElection.IsDue)
             return;

@@ -8,6 +8,9 @@ namespace RaftKv.Raft.Roles;
 /// <summary>Leads: appends, replicates, commits, confirms reads.</summary>
 internal sealed class LeaderRole : RoleState
 {
+    // Equal disks can differ by a factor of two, because a write may have to wait for the flush before it.
+    private const int FasterFactor = 3;
+
     private readonly Replicator _replicator;
     private readonly ReadConfirmation _reads;
     private readonly MembershipLead _membership;
@@ -69,10 +72,14 @@ internal sealed class LeaderRole : RoleState
 
     public override void Tick()
     {
-        if (Protocol.IsDiskStuck)
+        foreach (PeerProgress peer in _replicator.Peers)
+            peer.Tick();
+        // A new leader helps only if it can commit without this disk, and much faster. Traces: disk_stuck, all_disks_slow.
+        int fastTicks = Protocol.Disk.WaitingTicks / FasterFactor;
+        if (Protocol.IsDiskStuck && _replicator.HasQuorumWithin(fastTicks) && _transfer.Best(fastTicks) is { } successor)
         {
             Protocol.Outbox.Add(new DiskStuck { Term = Protocol.Term });
-            HandOver();
+            HandOver(successor);
             return;
         }
         if (++_ticksSinceQuorumCheck >= Protocol.Options.ElectionTicks)
@@ -106,7 +113,7 @@ internal sealed class LeaderRole : RoleState
         _replicator.Pump();
         _transfer.Pump();
         if (_membership.IsRemoved)
-            HandOver();
+            HandOver(_transfer.Best(latencyTicksMax: null));
     }
 
     public override ProposeResult Propose(ReadOnlySpan<Proposal> proposals)
@@ -201,10 +208,11 @@ internal sealed class LeaderRole : RoleState
         Protocol.Rest.Begin();
     }
 
-    // Somebody who holds the whole log is asked to take over, so that the group need not wait for a timeout.
-    private void HandOver()
+    // A successor that holds the whole log is told to campaign, so that the group need not wait for a timeout.
+    private void HandOver(NodeId? successor)
     {
-        _transfer.StartToBest();
+        if (successor is { } target)
+            _transfer.Start(target);
         _transfer.Pump();
         Protocol.Become(Role.Follower, Protocol.Term, NodeId.None);
     }

@@ -10,7 +10,7 @@ namespace RaftKv.Raft.Roles;
 internal sealed class LeadershipTransfer(Protocol protocol, Replicator replicator)
 {
     private NodeId _target;
-    private int _ticks;
+    private int _ticksLeft;
     private bool _told;
 
     public bool IsUnderWay => _target != NodeId.None;
@@ -29,7 +29,9 @@ internal sealed class LeadershipTransfer(Protocol protocol, Replicator replicato
             return TransferStatus.InvalidTarget;
         if (target == _target)
             return TransferStatus.Started;
-        (_target, _ticks, _told) = (target, 0, false);
+        // The target flushes the rest of the log, and then its vote. Writes wait meanwhile, so it gets extra time only if this disk is as slow.
+        int flushTicks = Math.Min(protocol.Disk.WholeTicks, replicator.Find(target)?.Latency.WholeTicks ?? 0);
+        (_target, _ticksLeft, _told) = (target, protocol.Options.ElectionTicks + protocol.FlushAllowance(flushTicks), false);
         return TransferStatus.Started;
     }
 
@@ -41,22 +43,22 @@ internal sealed class LeadershipTransfer(Protocol protocol, Replicator replicato
         return _told ? TransferCancelStatus.MayStillHappen : TransferCancelStatus.Cancelled;
     }
 
-    /// <summary>Starts towards whoever holds most of the log, if anybody may lead.</summary>
-    public void StartToBest()
+    /// <summary>The responsive peer that holds most of the log, among those that may lead and are fast enough; null if there is none.</summary>
+    public NodeId? Best(int? latencyTicksMax)
     {
         PeerProgress? best = null;
         foreach (PeerProgress peer in replicator.Peers)
         {
-            if (MayLead(peer.Id) && peer.Active && (best is null || peer.Match > best.Match))
+            bool isFit = latencyTicksMax is { } ticks ? Replicator.IsWithin(peer, ticks) : peer.Active;
+            if (MayLead(peer.Id) && isFit && (best is null || peer.Match > best.Match))
                 best = peer;
         }
-        if (best is not null)
-            Start(best.Id);
+        return best?.Id;
     }
 
     public void Tick()
     {
-        if (IsUnderWay && ++_ticks >= protocol.Options.ElectionTicks)
+        if (IsUnderWay && --_ticksLeft <= 0)
             Abort();
     }
 

@@ -222,7 +222,7 @@ internal sealed class MembershipLead(Protocol protocol, Replicator replicator)
     }
 
     // Thesis 4.2.1: replicate in rounds, each up to where the log ended when it began; a round that takes less than an election
-    // timeout shows that the rest would not stall the group for longer than an election does.
+    // timeout shows that the rest would not stall the group for longer than an election does. With slow disks, both take longer.
     private bool HasCaughtUp(NodeId joining)
     {
         if (replicator.Find(joining) is not { } peer || !protocol.Spoken.SpeaksActive(joining))
@@ -234,7 +234,7 @@ internal sealed class MembershipLead(Protocol protocol, Replicator replicator)
         }
         if (peer.Match < round.Target)
             return false;
-        if (round.Ticks <= protocol.Options.ElectionTicks)
+        if (round.Ticks <= protocol.Options.ElectionTicks + protocol.FlushAllowance(protocol.Disk.WholeTicks))
             return true;
         _rounds[joining] = new CatchUpRound(protocol.Log.LastIndex);
         return false;

@@ -1,10 +1,13 @@
+using RaftKv.Raft.Membership;
 using RaftKv.Raft.Messages;
 
 namespace RaftKv.Raft.Roles;
 
 /// <summary>Asks whether an election could be won, without raising its term (thesis 9.6).</summary>
-internal sealed class PreCandidateRole(Protocol protocol) : CampaignRole(protocol)
+internal sealed class PreCandidateRole(Protocol protocol, Tally? votes) : CampaignRole(protocol, votes)
 {
+    private readonly Tally _preVotes = new();
+
     public override Role Kind => Role.PreCandidate;
 
     public override void Enter()
@@ -43,5 +46,13 @@ internal sealed class PreCandidateRole(Protocol protocol) : CampaignRole(protoco
         return ReceiveStatus.Accepted;
     }
 
-    protected override void Won() => Protocol.Become(Role.Candidate, Protocol.Term.Next, NodeId.None);
+    private void Count(NodeId voter, bool granted)
+    {
+        Invariant.Check(Protocol.Role == this);
+        VoteResult result = _preVotes.Count(voter, granted, Protocol.Configuration);
+        if (result == VoteResult.Won)
+            Protocol.Become(Role.Candidate, Protocol.Term.Next, NodeId.None);
+        else if (result == VoteResult.Lost)
+            Protocol.Become(Role.Follower, Protocol.Term, NodeId.None);
+    }
 }

@@ -17,7 +17,7 @@ internal sealed class Protocol
     private long _readSequence;
     private long _leaderHeardAt;
     private long _refusedShorterLogAt = long.MinValue / 2;
-    private int _ticksWithoutDiskProgress;
+    private WriteLatency _disk;
 
     // Whether entries could have been taken at some moment since the last tick.
     private bool _hadRoom = true;
@@ -97,7 +97,16 @@ internal sealed class Protocol
     /// Whether writes wait and the disk has finished none for an election timeout, or there was no room for any to wait: a disk that other
     /// groups have filled with work and that hangs has none for this one, and others must lead it too.
     /// </summary>
-    public bool IsDiskStuck => _ticksWithoutDiskProgress >= Options.ElectionTicks;
+    public bool IsDiskStuck => _disk.WaitingTicks >= Options.ElectionTicks;
+
+    /// <summary>How fast this member's disk is.</summary>
+    public WriteLatency Disk => _disk;
+
+    /// <summary>
+    /// The time to allow, in addition to a timeout, for a step that waits for up to three flushes in a row. It is capped, because the last flush may
+    /// have been a stall that has ended.
+    /// </summary>
+    public int FlushAllowance(int flushTicks) => (int)Math.Min(3L * flushTicks, 20L * Options.ElectionTicks);
 
     /// <summary>
     /// This role's own draw: from [n, 1.5 n) while a leader is known, from [n, 2 n) when none is, n being ElectionTicks. Whoever loses a
@@ -188,7 +197,7 @@ internal sealed class Protocol
         Role = next switch
         {
             Raft.Role.Follower => new FollowerRole(this),
-            Raft.Role.PreCandidate => new PreCandidateRole(this),
+            Raft.Role.PreCandidate => new PreCandidateRole(this, (Role as CampaignRole)?.Votes),
             Raft.Role.Candidate => new CandidateRole(this, transfer),
             _ => new LeaderRole(this),
         };
@@ -312,7 +321,7 @@ internal sealed class Protocol
         if (Rest.IsResting)
             return;
         Rest.Tick();
-        _ticksWithoutDiskProgress = IsWriting || !_hadRoom ? _ticksWithoutDiskProgress + 1 : 0;
+        _disk.Tick(isWaiting: IsWriting || !_hadRoom);
         _hadRoom = !IsFull;
         Applier.Tick();
         Role.Tick();
@@ -383,7 +392,7 @@ internal sealed class Protocol
     /// </summary>
     public bool Persisted(long number)
     {
-        _ticksWithoutDiskProgress = 0;
+        _disk.Completed();
         bool moved = Log.Persisted(number);
         bool voted = _hardState.Persisted(number);
         if (!moved && !voted)
@@ -398,7 +407,7 @@ internal sealed class Protocol
     {
         (_, Raft.Role.Follower) => true,
         (not Raft.Role.Leader, Raft.Role.PreCandidate or Raft.Role.Candidate) => true,    // a timed-out candidate asks for pre-votes again
-        (Raft.Role.Candidate, Raft.Role.Leader) => true,
+        (Raft.Role.Candidate or Raft.Role.PreCandidate, Raft.Role.Leader) => true,      // and may still win by late votes
         _ => false,                                                         // a leader never campaigns; nobody leads unelected
     };
 

@@ -92,6 +92,16 @@ internal sealed class Replicator
         return JointQuorum.VoteResult(_protocol.Configuration, heard) == VoteResult.Won;
     }
 
+    /// <summary>Whether the responsive peers that acknowledge entries within a time form a quorum without the leader.</summary>
+    public bool HasQuorumWithin(int ticks)
+    {
+        Ballot[] fast = [.. _peers.Select(peer => new Ballot(peer.Id, IsWithin(peer, ticks)))];
+        return JointQuorum.VoteResult(_protocol.Configuration, fast) == VoteResult.Won;
+    }
+
+    /// <summary>Whether a peer is responsive, and acknowledges entries within a time.</summary>
+    public static bool IsWithin(PeerProgress peer, int ticks) => peer.IsHeard && peer.Latency.Ticks <= ticks;
+
     public void Heartbeat(long round)
     {
         foreach (PeerProgress peer in _peers)

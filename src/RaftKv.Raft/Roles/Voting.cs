@@ -10,6 +10,9 @@ internal static class Voting
         bool isNewTerm = request.Term > protocol.Term;
         if (isNewTerm && IsBound(protocol, request))
             return ReceiveStatus.LeaderInContact;
+        // The response would leave together with the vote, and help to depose the leader that the vote elects.
+        if (isNewTerm && protocol.VotedFor != NodeId.None && !protocol.IsVoteDurable)
+            return ReceiveStatus.NotForThisRole;
         bool isPreferred = protocol.EarlyElection.YieldsTo(request);
         bool granted = IsUpToDate(protocol, request.Last) && isNewTerm && !protocol.IsStranger && isPreferred;
         protocol.Send(new PreVoteResponse

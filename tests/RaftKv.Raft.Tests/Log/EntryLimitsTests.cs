@@ -91,7 +91,7 @@ public sealed class EntryLimitsTests
     }
 
     [Fact]
-    public void A_leader_for_whom_the_disk_has_no_room_for_an_election_timeout_hands_over()
+    public void A_disk_without_room_for_an_election_timeout_is_stuck_but_a_sole_voter_keeps_leading()
     {
         RaftCore core = Sole();
         int ticks = new RaftOptions { Self = new NodeId(1) }.ElectionTicks;
@@ -101,10 +101,11 @@ public sealed class EntryLimitsTests
             core.Limit(Roomy with { UnwrittenBytes = 0 });
             core.Tick();
         }
-        Assert.Equal(Role.Leader, core.Role);
+        Assert.False(core.Protocol.IsDiskStuck);
         for (int tick = 0; tick <= ticks; tick++)
             core.Tick();
-        Assert.Equal(Role.Follower, core.Role);
+        Assert.True(core.Protocol.IsDiskStuck);
+        Assert.Equal(Role.Leader, core.Role);
     }
 
     private static AppendRequest FirstEntry() => new()

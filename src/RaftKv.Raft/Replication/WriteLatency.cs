@@ -1,0 +1,38 @@
+namespace RaftKv.Raft.Replication;
+
+/// <summary>Estimates how many ticks a disk takes for a write: this member's disk, or a peer's as its acknowledgements show it.</summary>
+/// <remarks>It follows the slowest recent write, so that one lucky write does not make an erratic disk look fast.</remarks>
+internal struct WriteLatency
+{
+    // An idle disk gives no samples, and a stall that has ended must not be held against it permanently.
+    private const int HalfLifeTicks = 100;
+
+    private int _peak;
+    private int _idleTicks;
+    private bool _hasCompletedInTick;
+
+    /// <summary>For how many ticks writes have been waiting without any of them completing.</summary>
+    public int WaitingTicks { get; private set; }
+
+    /// <summary>The estimate, including the write in flight.</summary>
+    public readonly int Ticks => Math.Max(_peak, WaitingTicks);
+
+    /// <summary>The estimate from completed writes, rounded down. It is 0 for a write that merely spans a tick.</summary>
+    public readonly int WholeTicks => Math.Max(0, _peak - 1);
+
+    public void Tick(bool isWaiting)
+    {
+        _hasCompletedInTick = false;
+        (WaitingTicks, _idleTicks) = isWaiting ? (WaitingTicks + 1, 0) : (0, _idleTicks + 1);
+        if (_idleTicks == HalfLifeTicks)
+            (_peak, _idleTicks) = (_peak / 2, 0);
+    }
+
+    /// <summary>A write has completed. Those that complete in one tick count once, because one flush acknowledges many.</summary>
+    public void Completed()
+    {
+        if (!_hasCompletedInTick)
+            _peak = Math.Max(WaitingTicks, (int)(_peak * 7L / 8));
+        (WaitingTicks, _hasCompletedInTick) = (0, true);
+    }
+}
