@@ -136,6 +136,17 @@ internal static partial class NodeLog
     [LoggerMessage(53, LogLevel.Error, "Node {Node}, group {Group} cannot read its state as of entry {Position}: {Damage}")]
     public static partial void StateDamaged(ILogger logger, NodeId node, GroupId group, LogPosition position, string damage);
 
+    [LoggerMessage(55, LogLevel.Warning,
+        "Node {Node} has a slow disk: a flush of its log took {Milliseconds} ms, and writes wait that long. Move the log to a faster disk")]
+    public static partial void SlowFlush(ILogger logger, NodeId node, long milliseconds);
+
+    [LoggerMessage(56, LogLevel.Warning,
+        "Node {Node}, group {Group} gives up leadership: its disk has completed no write for an election timeout, and a quorum has faster disks")]
+    public static partial void DiskStuck(ILogger logger, NodeId node, GroupId group);
+
+    [LoggerMessage(57, LogLevel.Error, "Node {Node}, group {Group} has found damage in its state: {Damage}. {Consequence}")]
+    public static partial void DamageReported(ILogger logger, NodeId node, GroupId group, string damage, string consequence);
+
     [LoggerMessage(28, LogLevel.Warning,
         "Node {Node} listens on {Address} with neither certificates nor a shared secret: any client that reaches it can act as a member")]
     public static partial void OpenToAnybody(ILogger logger, NodeId node, EndPoint address);

@@ -10,7 +10,7 @@ internal static class OptionsCheck
     // Of an election timeout four ticks are lost to rounding and drift before a lease begins to hold.
     private const int LeaseElectionTicksMin = 6;
 
-    private const int LogSegmentBytesMin = 64 * 1024;
+    internal const int LogSegmentBytesMin = 64 * 1024;
     private const int LogSegmentBytesLimit = 1024 * 1024 * 1024;
     private const int ClusterIdLengthMax = 64;
     private const int VotersMax = 9;

@@ -289,12 +289,12 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
         }
         if (_parts.Host.Disk.IsFull && (Leader is null || Leader == NodeId))
         {
-            return ValueTask.FromException<CommandResult>(Refusal(RaftKvError.NoSpace,
+            return ValueTask.FromException<CommandResult>(DiskRefusal(
                 "The disk has no space for the log, and no other member is the leader."));
         }
         if (_parts.LacksRoomFor(payload))
         {
-            return ValueTask.FromException<CommandResult>(Refusal(RaftKvError.NoSpace,
+            return ValueTask.FromException<CommandResult>(DiskRefusal(
                 "The disk is nearly full, so only commands that free space are accepted. Delete keys and compact, or free disk space."));
         }
         if (_parts.Host.Memory.Entries.IsFull && (Leader is null || Leader == NodeId))
@@ -320,12 +320,15 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
         return ended;
     }
 
-    private RaftKvException Refusal(RaftKvError error, string message)
+    // The inner exception tells a full disk from a store that has reached its quota.
+    private RaftKvException DiskRefusal(string message) => Refusal(RaftKvError.NoSpace, message, new Storage.StorageFullException(message));
+
+    private RaftKvException Refusal(RaftKvError error, string message, Exception? inner = null)
     {
         // A stopped node never frees its memory or its disk, so a caller that retried Busy or NoSpace would retry in vain.
         if (error != RaftKvError.TooLarge && Status.StopReason is { } reason)
             return new RaftKvException(reason.Message, WriteOutcome.NotApplied, null, reason) { Error = reason.Error };
         _parts.Host.Metrics.Refused(error);
-        return new RaftKvException(message, WriteOutcome.NotApplied, Leader) { Error = error };
+        return new RaftKvException(message, WriteOutcome.NotApplied, Leader, inner) { Error = error };
     }
 }

@@ -1,6 +1,7 @@
 using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Tests.Support;
+using RaftKv.Watch;
 
 namespace RaftKv.Tests;
 
@@ -50,25 +51,35 @@ public sealed class AttestationTests
         Assert.Equal("value 7", (await ReadAsync(trio.Stores[Odd], "k7"))!.ValueText);
     }
 
-    [Fact(Timeout = 900_000)]
-    public async Task A_member_that_meets_damage_in_its_store_while_it_applies_is_rebuilt_at_its_next_start()
+    [Theory(Timeout = 900_000)]
+    [InlineData("read", false)]
+    [InlineData("read", true)]
+    [InlineData("watch", false)]
+    [InlineData("write", false)]
+    [InlineData("write", true)]
+    [InlineData("compaction", false)]
+    [InlineData("transfer", true)]
+    public async Task A_member_that_finds_damage_in_its_store_is_rebuilt_without_a_restart(string finder, bool leads)
     {
         const int Odd = 1;
-        await using Trio trio = await Trio.OpenAsync(attestationInterval: TimeSpan.Zero);
-        int writes = await PutManyAsync(trio, 8000);
+        await using Trio trio = await Trio.OpenAsync(logBytesKeptMax: 0, attestationInterval: TimeSpan.Zero);
+        // A member needs a snapshot only once it has released log, which takes thousands of entries.
+        int writes = await PutManyAsync(trio, finder == "transfer" ? 10_000 : 3000);
+        if (finder == "compaction")
+            await PutManyAsync(trio, writes);
         await trio.Stores[Odd].DisposeAsync();
-        trio.Damage(Odd);
+        trio.Damage(Odd, "value 700"u8);
         await trio.ReopenAsync(Odd);
-        for (int i = 0; !trio.Stores[Odd].Completion.IsCompleted; i = (i + 1) % writes)
-            await PutAsync(trio.Stores[0], i);
-        RaftKvException fault = await Assert.ThrowsAsync<RaftKvException>(() => trio.Stores[Odd].Completion);
-        Assert.Contains("checksum", fault.Message, StringComparison.Ordinal);
-        await trio.Stores[Odd].DisposeAsync();
+        await trio.LeadAsync(leads ? Odd : 0);
+        Assert.False(WasRebuilt(trio));
 
-        await trio.ReopenAsync(Odd);
+        await FindDamageAsync(trio, Odd, finder, writes);
 
-        writes = await RebuiltAsync(trio, Odd, writes);
-        Assert.Equal($"value {writes - 1}", (await ReadAsync(trio.Stores[Odd], $"k{writes - 1}"))!.ValueText);
+        await Until.True(
+            () => trio.Log.Lines.Any(line => line.Contains($"Node {Odd + 1}, group 0 was rebuilt", StringComparison.Ordinal)),
+            "the member is rebuilt");
+        Assert.Equal("value 700", (await ReadAsync(trio.Stores[Odd], "k700"))!.ValueText);
+        Assert.False(trio.Stores[Odd].Completion.IsCompleted);
     }
 
     [Fact(Timeout = 900_000)]
@@ -106,6 +117,35 @@ public sealed class AttestationTests
         Assert.Equal("value 7", (await ReadAsync(trio.Stores[Odd], "k7"))!.ValueText);
         Assert.Equal(trio.Stores[0].Hash(writes), trio.Stores[Odd].Hash(writes));
         Assert.False(WasRebuilt(trio));
+    }
+
+    private static async Task FindDamageAsync(Trio trio, int odd, string finder, int writes)
+    {
+        KeyValueStore damaged = trio.Stores[odd];
+        switch (finder)
+        {
+            case "read":
+                await Assert.ThrowsAsync<RaftKvException>(() => Patient.AskAsync(() => damaged.GetAsync("k700", cancellationToken: Cancel)));
+                break;
+            case "watch":
+                IAsyncEnumerable<WatchBatch> history = damaged.WatchAsync(KeyRange.Prefix("k700"), new WatchOptions { FromRevision = 2 }, Cancel);
+                await Assert.ThrowsAsync<RaftKvException>(() => history.CountAsync(Cancel).AsTask());
+                break;
+            case "write":
+                await PutAsync(trio.Stores[0], 700);
+                await PutManyAsync(trio, writes);
+                break;
+            case "compaction":
+                await trio.Stores[0].CompactAsync(2 * writes, Cancel);
+                break;
+            default:
+                // The third member loses its store, and asks the leader first.
+                await trio.UntilLogIsShorterAsync(2, writes);
+                await trio.Stores[2].DisposeAsync();
+                trio.Cut(2);
+                await trio.ReopenAsync(2);
+                break;
+        }
     }
 
     private static bool WasRebuilt(Trio trio) =>

@@ -126,7 +126,8 @@ internal sealed class CallGate(
 
     private async ValueTask<RpcException> FailAsync(Exception met, ServerCallContext context, CallMeasure measure)
     {
-        if (met is RaftKvException { Error: RaftKvError.NoSpace })
+        // The alarm blocks all members until it is disarmed. It is for the quota, not for one member's disk, which recovers automatically.
+        if (met is RaftKvException { Error: RaftKvError.NoSpace, InnerException: not Storage.StorageFullException })
             await alarms.NoteFullAsync(context.CancellationToken).ConfigureAwait(false);
         RpcException told = Translate(met, context);
         measure.Code = told.StatusCode;

@@ -80,6 +80,14 @@ public sealed class CommandApplier(
     /// <param name="format">The log format that is active there.</param>
     public void GoOnAfter(LogIndex index, LogFormat format) => (_applied, _format) = (index, format);
 
+    /// <summary>Forgets the commands that were collected for the state machine.</summary>
+    internal void DiscardBatch()
+    {
+        _commands.Clear();
+        _ownRequests.Clear();
+        _results.Clear();
+    }
+
     void ICommandResults.Begin(int index) => _begun = index;
 
     bool ICommandResults.IsAwaited(int index) => _ownRequests[index] != 0;
@@ -140,9 +148,7 @@ public sealed class CommandApplier(
             };
         }
         CollectAnswers();
-        _commands.Clear();
-        _ownRequests.Clear();
-        _results.Clear();
+        DiscardBatch();
     }
 
     // The batch is not tried again command by command: what the machine has done of it, it alone knows.

@@ -86,6 +86,14 @@ public interface INodeObserver
         // Only of interest to those who tell or count.
     }
 
+    /// <summary>The state machine has reported damage (<see cref="IDamageAwareMachine.Damage"/>).</summary>
+    /// <param name="damage">The file, the offset and the defect.</param>
+    /// <param name="isRebuilt">Whether the state is now rebuilt. It is not while this member is the only voter that stores data.</param>
+    internal void DamageReported(string damage, bool isRebuilt)
+    {
+        // Optional.
+    }
+
     /// <summary>Another member's state took the place of the own one, which was not to be trusted.</summary>
     void StateRebuilt(LogPosition position)
     {

@@ -63,8 +63,8 @@ public sealed class NodeDriver
     public bool IsRepairing => _repairs.IsRepairing;
 
     /// <summary>
-    /// Whether the machine's state is not what the majority of the members holds: no request is taken any more, and once another member
-    /// leads nothing is sent or taken that the protocol knows of, until another's state has taken its place. A damaged log is mended first.
+    /// Whether the machine's state is damaged, or differs from the majority's. The member rejects requests, and takes no part in the protocol once
+    /// another member leads, until it has installed another member's state. A damaged log is repaired first.
     /// </summary>
     public bool IsRebuilding => _repairs.IsRebuilding;
 
@@ -153,7 +153,7 @@ public sealed class NodeDriver
             _stopping.Drain(drain.GraceTicks);
         else if (_parts.Repair is { } repair)
             _repairs.Handle(input, repair);
-        else if (_parts.Attestation.Diverged is not null && input is RequestInput or StateOpenedInput)
+        else if (_parts.Attestation.IsDistrusted && input is RequestInput or StateOpenedInput)
             _stopping.Refuse(input, StopReasons.Rebuilding());
         else if (_stopping.IsAsked && input is RequestInput)
             _stopping.Refuse(input, StopReasons.Stopping());
@@ -187,7 +187,7 @@ public sealed class NodeDriver
         // What it owed the others before it left is on its way.
         if (_parts.Membership.IsRemoved(_core.Commit))
             Stop(StopReasons.Removed(_context.Options.Self));
-        _repairs.IsolateIfDiverged();
+        _repairs.IsolateIfDistrusted();
     }
 
     /// <summary>Ends every request and refuses all later ones. Calling it again changes nothing.</summary>
@@ -300,7 +300,8 @@ public sealed class NodeDriver
         _parts.Requests.TryAgain();
         _parts.Requests.Expire();
         _parts.Requests.HandOver.Tick(_state.Tick, _core);
-        if (_parts.Attestation.Diverged is not null)
+        _repairs.CheckForDamage();
+        if (_parts.Attestation.IsDistrusted)
             _parts.Requests.HandOver.Attempt(_core);
         _parts.Attestation.Tick(ActiveFormat);
         _parts.Membership.Tick(_state.Tick, _core, _context.Transport);

@@ -126,6 +126,18 @@ public sealed class NodeDriverOptions
     /// <summary>Whether the disk has little room left: then the log is given up as soon as that is safe.</summary>
     internal Func<bool>? IsShortOfRoom { get; init; }
 
+    /// <summary>Whether the log's disk will soon be short of space. Only <see cref="LogBytesKeptWhenLow"/> are then kept for other members.</summary>
+    internal Func<bool>? IsLowOnSpace { get; init; }
+
+    /// <summary>How much log is kept for other members while <see cref="IsLowOnSpace"/>, in bytes.</summary>
+    internal long LogBytesKeptWhenLow { get; init; } = long.MaxValue;
+
+    /// <inheritdoc cref="IDamageAwareMachine.Damage"/>
+    internal Func<Storage.StorageCorruptException?>? StateDamage { get; init; }
+
+    /// <summary>Whether <see cref="StateDamage"/> has failed a batch, so that nothing is applied until the state is replaced.</summary>
+    internal Func<bool>? IsApplyHalted { get; init; }
+
     /// <summary>What is said to whom no leader was found for.</summary>
     internal string WithOutages(string sentence) => Outages?.Invoke() is { Length: > 0 } outages ? $"{sentence} {outages}" : sentence;
 }

@@ -34,7 +34,7 @@ internal sealed class Readiness(DriverContext context, DriverParts parts, Stoppi
             return WitnessRefusal.Message;
         if (parts.Repair is LogRepair)
             return "The member's damaged log is being repaired.";
-        if (parts.Repair is not null || parts.Attestation.Diverged is not null)
+        if (parts.Repair is not null || parts.Attestation.IsDistrusted)
             return "The member's state is being rebuilt from another member's.";
         if (context.State.Leader == NodeId.None || _catchUp.HasLostLeader)
             return Impasse ?? _leaderless;

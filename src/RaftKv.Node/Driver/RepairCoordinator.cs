@@ -11,13 +11,14 @@ namespace RaftKv.Node.Driver;
 internal sealed class RepairCoordinator(DriverContext context, DriverParts parts, Stopping stopping)
 {
     private readonly Attestation _attestation = parts.Attestation;
+    private bool _hasLoggedDamage;
 
     /// <summary>Whether damage in the log is being mended.</summary>
     public bool IsRepairing => parts.Repair is LogRepair { IsOver: false };
 
     /// <summary>Whether the machine's state is not what the majority of the members holds; a damaged log is mended first.</summary>
     public bool IsRebuilding =>
-        parts.Repair is StateRebuild { IsOver: false } || _attestation.Diverged is not null || (context.Options.IsDistrusted && IsRepairing);
+        parts.Repair is StateRebuild { IsOver: false } || _attestation.IsDistrusted || (context.Options.IsDistrusted && IsRepairing);
 
     /// <summary>Whether what was to be mended is.</summary>
     public bool IsOver => parts.Repair is { IsOver: true };
@@ -72,36 +73,69 @@ internal sealed class RepairCoordinator(DriverContext context, DriverParts parts
     /// <summary>A digest was worked out here, or another member tells one. With a state that differs nothing is answered any more.</summary>
     public void HandleAttestation(NodeInput input)
     {
-        bool wasSound = _attestation.Diverged is null;
+        bool wasSound = !_attestation.IsDistrusted;
         if (input is AttestedInput own)
             _attestation.Take(own);
         else if (input is AttestationHeardInput heard)
             _attestation.Heard(heard.From, heard.Notice);
-        if (!wasSound || _attestation.Diverged is null)
-            return;
-        // What waits would be answered from what is not to be trusted. A leader goes on leading until another does.
-        parts.Requests.Proposals.Stop(StopReasons.Rebuilding());
-        parts.Requests.Reads.Stop(StopReasons.Rebuilding());
-        parts.Requests.HandOver.Attempt(context.Core);
+        if (wasSound && _attestation.IsDistrusted)
+            StopServing();
     }
 
-    /// <summary>Begins to rebuild a state that differs, unless this member leads.</summary>
-    public void IsolateIfDiverged()
+    /// <summary>
+    /// Distrusts a state in which damage was found. The only voter that stores data continues to serve the undamaged parts, because no other
+    /// member could lead meanwhile.
+    /// </summary>
+    public void CheckForDamage()
     {
-        if (_attestation.Diverged is not { } slice || stopping.Reason is not null || context.State.Role == Role.Leader)
+        if (_attestation.IsDistrusted || context.Options.StateDamage?.Invoke() is not { } damage)
+            return;
+        bool canRebuild = CanRebuild(parts.Membership.Configuration, context.Options.Self);
+        if (canRebuild || !_hasLoggedDamage)
+            context.Observer.DamageReported(damage.Message, canRebuild);
+        _hasLoggedDamage = true;
+        if (canRebuild)
+        {
+            _attestation.Damage = damage;
+            StopServing();
+        }
+        else if (context.Options.IsApplyHalted?.Invoke() == true)
+        {
+            // The last other voter has left since the batch failed.
+            stopping.Stop(StopReasons.From(damage));
+        }
+    }
+
+    /// <summary>Whether another voter stores data, so that it can lead and give its state.</summary>
+    public static bool CanRebuild(Configuration members, NodeId self) =>
+        members.Members().Any(member => member != self && members.IsVoter(member) && !members.IsWitness(member));
+
+    /// <summary>Begins to rebuild a distrusted state, unless this member leads.</summary>
+    public void IsolateIfDistrusted()
+    {
+        if (!_attestation.IsDistrusted || stopping.Reason is not null || context.State.Role == Role.Leader)
             return;
         if (_attestation.Rebuilds >= Persistence.NodeState.RebuildsMax)
         {
             context.Log.Distrust();
-            string begins = Attestation.Describe(slice);
-            stopping.Stop(StopReasons.DivergesAgain(
-                context.Options.Self, slice.Position, begins, isUnreadable: slice.Damage is not null, _attestation.Rebuilds));
+            (NodeId self, int rebuilds) = (context.Options.Self, _attestation.Rebuilds);
+            stopping.Stop(_attestation.Diverged is { } slice
+                ? StopReasons.DivergesAgain(self, slice.Position, Attestation.Describe(slice), isUnreadable: slice.Damage is not null, rebuilds)
+                : StopReasons.DamagedAgain(self, _attestation.Damage!, rebuilds));
             return;
         }
         stopping.EndRequests(StopReasons.Rebuilding());
         StateRebuild rebuild = Rebuild();
         parts.Repair = rebuild;
         rebuild.Begin();
+    }
+
+    // Pending requests would be served from the distrusted state. A leader keeps leading until another member does.
+    private void StopServing()
+    {
+        parts.Requests.Proposals.Stop(StopReasons.Rebuilding());
+        parts.Requests.Reads.Stop(StopReasons.Rebuilding());
+        parts.Requests.HandOver.Attempt(context.Core);
     }
 
     private StateRebuild Rebuild() => new(context, parts.Membership, parts.Transfer.LastFetch);

@@ -49,7 +49,7 @@ internal static class StopReasons
         WriteOutcome.NotApplied) { Error = RaftKvError.Repairing };
 
     public static RaftKvException Rebuilding() => new(
-        "The member's state has diverged and is being rebuilt from another member's. Send requests to another member meanwhile.",
+        "The member's state is damaged or has diverged, and is being rebuilt from another member's. Send requests to another member meanwhile.",
         WriteOutcome.NotApplied) { Error = RaftKvError.Repairing };
 
     /// <summary>To rebuild it for ever would hide what is wrong.</summary>
@@ -64,6 +64,11 @@ internal static class StopReasons
         + "CPU, memory or disk of this member is faulty. Check the state machine and the hardware, and restart the member. It is then "
         + "rebuilt once more.",
         WriteOutcome.NotApplied) { Error = isUnreadable ? RaftKvError.Storage : RaftKvError.Faulted };
+
+    public static RaftKvException DamagedAgain(NodeId node, StorageCorruptException damage, int rebuilds) => new(
+        $"The state of member {node} is damaged ({damage.Message}), and was rebuilt {rebuilds} times since it was last verified completely. Check "
+        + "the disk and the memory, and restart the member. It is then rebuilt once more.",
+        WriteOutcome.NotApplied, null, damage) { Error = RaftKvError.Storage };
 
     /// <summary>Only a machine whose state travels can be rebuilt.</summary>
     public static RaftKvException CannotRebuild(NodeId node) => new(

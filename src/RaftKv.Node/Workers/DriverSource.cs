@@ -59,6 +59,10 @@ internal sealed class DriverSource(
             GivesState = machine.GivesState,
             LogBytesKeptMax = options.LogBytesKeptMax,
             ReleaseEntriesMin = options.ReleaseEntriesMin,
+            StateDamage = () => machine.Damage,
+            IsApplyHalted = () => machine.IsHalted,
+            IsLowOnSpace = () => host.Log.IsLowOnSpace,
+            LogBytesKeptWhenLow = options.LogSegmentBytes / 2,
             IsShortOfRoom = () => !host.Log.HasRoom || machine.Room is { IsShort: true },
         };
         IsAdmitted = driverOptions.AdmittedAt is not null || !isWhole;

@@ -70,7 +70,8 @@ internal sealed class HostParts : IObservedHost
         ReadThreads = Create(ExecutorKind.Read);
         _diskThread = Create(ExecutorKind.Log);
         CatchUpPace pace = new(options.CatchUpBytesPerSecond, _time);
-        Disk = new DiskWorker(_diskThread, log, Transport, Metrics, pace, _time, full => TellOfRoom(options.NodeId, full), Fail);
+        SlowFlushWarning slowFlushes = new(Logger, options.NodeId, _time);
+        Disk = new DiskWorker(_diskThread, log, Transport, Metrics, slowFlushes, pace, _time, full => TellOfRoom(options.NodeId, full), Fail);
         Metrics.Observe(this);
         if (options.AlsoListen.Prepend(ListenEndPoint).FirstOrDefault(place => Listener.IsOpenToAnybody(place, options)) is { } open)
             NodeLog.OpenToAnybody(Logger, options.NodeId, open);

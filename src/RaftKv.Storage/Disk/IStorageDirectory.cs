@@ -8,6 +8,9 @@ public interface IStorageDirectory : IDisposable
     /// <summary>The directory's path, for messages.</summary>
     string Path { get; }
 
+    /// <summary>How many more bytes the directory's disk can hold; null if that is unknown, which is the default. It may wait for the disk.</summary>
+    long? MeasureFreeBytes() => null;
+
     /// <summary>Names of the files, in ordinal order; subdirectories are not listed.</summary>
     IReadOnlyList<string> List();
 

@@ -54,6 +54,20 @@ public sealed class OsDirectory : IStorageDirectory
     }
 
     /// <inheritdoc/>
+    public long? MeasureFreeBytes()
+    {
+        try
+        {
+            return new DriveInfo(Path).AvailableFreeSpace;
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException or ArgumentException)
+        {
+            // A network share on Windows has no drive.
+            return null;
+        }
+    }
+
+    /// <inheritdoc/>
     public IReadOnlyList<string> List()
     {
         try

@@ -66,6 +66,12 @@ public sealed class MvccStore : IDisposable
     public bool CompactionPending
         => _store.Current.Marks[MvccMark.SweptRevision] < _store.Current.Marks[MvccMark.CompactedRevision];
 
+    /// <summary>
+    /// The first damaged page that any read, write, check or compaction has found since the store was opened; null if none has. The undamaged parts
+    /// stay readable.
+    /// </summary>
+    internal StorageCorruptException? Damage => _store.File.Damage;
+
     /// <summary>Bytes of the file up to its last used page.</summary>
     public long FileBytes => _store.File.OffsetOf(_store.FreeList.PageCount);
 

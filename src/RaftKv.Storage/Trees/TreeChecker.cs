@@ -142,7 +142,7 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
             for (long done = 0; done < run.Length; done += _run.Length)
             {
                 Span<byte> part = _run.AsSpan(0, (int)Math.Min(_run.Length, run.Length - done));
-                store.File.File.ReadExactly(store.File.OffsetOf(run.Page) + done, part);
+                store.File.ReadUnchecked(store.File.OffsetOf(run.Page) + done, part);
                 running = PageChecksum.Append(running, part);
             }
         }

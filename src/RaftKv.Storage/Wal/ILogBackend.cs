@@ -11,6 +11,8 @@ internal interface ILogBackend : IDisposable
 
     bool HasRoom { get; }
 
+    bool IsLowOnSpace { get; }
+
     void Append(WalBatch batch);
 
     long FirstIndex(long group);

@@ -39,6 +39,8 @@ internal sealed class SegmentLog : ILogBackend
 
     public bool HasRoom => _writer.Next.HasRoom;
 
+    public bool IsLowOnSpace => _files.IsLowOnSpace;
+
     public static SegmentLog Open(IStorageDirectory directory, WalOptions options)
     {
         options.Validate();

@@ -35,6 +35,12 @@ public sealed class WriteAheadLog : IDisposable
     /// </summary>
     public bool HasRoom => _backend.HasRoom;
 
+    /// <summary>
+    /// Whether the disk had space for fewer than two more segments when the newest one was prepared. It is an early warning, before
+    /// <see cref="HasRoom"/> becomes false.
+    /// </summary>
+    internal bool IsLowOnSpace => _backend.IsLowOnSpace;
+
     /// <summary>Whether lost entries can be restored with <see cref="WalBatch.AddRepair"/>. It is false for an <see cref="ILogStore"/>.</summary>
     public bool CanRepair => _backend is SegmentLog;
 

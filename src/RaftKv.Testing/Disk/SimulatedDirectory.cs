@@ -11,6 +11,8 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedNames name
 
     public string Path => "/" + names.Path;
 
+    public long? MeasureFreeBytes() => Math.Max(0, disk.CapacityBytes - disk.UsedBytes);
+
     public IReadOnlyList<string> List()
     {
         lock (disk.Gate)

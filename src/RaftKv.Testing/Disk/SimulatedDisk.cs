@@ -109,6 +109,13 @@ public sealed class SimulatedDisk(SplittableRandom random)
         }
     }
 
+    /// <summary>The total length of the files whose paths begin with a prefix.</summary>
+    internal long BytesUnder(string prefix)
+    {
+        lock (Gate)
+            return Files().Where(path => path.StartsWith(prefix, StringComparison.Ordinal)).Sum(path => Find(path).Length);
+    }
+
     /// <summary>The content of a file as the running machine sees it. No fault applies.</summary>
     /// <param name="path">The path with slashes, relative to the root.</param>
     public byte[] ReadFile(string path)

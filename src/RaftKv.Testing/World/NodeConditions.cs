@@ -23,4 +23,7 @@ public sealed class NodeConditions
     /// <summary>Whether log writes hang. They resume when it becomes false.</summary>
     /// <value>Default false.</value>
     public bool DiskHangs { get; set; }
+
+    /// <summary>The time that every flush of the log takes in addition, in microseconds.</summary>
+    internal long FlushMicros { get; set; }
 }

@@ -108,6 +108,14 @@ internal sealed class ProcessObserver(SimulatedCluster cluster, SimulatedNode no
         probe.Note($"cannot read its state: {damage}");
     }
 
+    void INodeObserver.DamageReported(string damage, bool isRebuilt)
+    {
+        runtime.DamageReported(damage, isRebuilt);
+        probe.Note($"finds its state damaged: {damage}");
+        node.IsIsolated |= isRebuilt;
+        probe.Check(() => cluster.StateJudged?.Invoke(node, StateVerdict.Damaged));
+    }
+
     public void StateRebuilt(LogPosition position)
     {
         runtime.StateRebuilt(position);

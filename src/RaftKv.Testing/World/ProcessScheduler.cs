@@ -21,6 +21,8 @@ internal sealed class ProcessScheduler(SimulatedCluster cluster, SimulatedNode n
     private long _micros;
     private long _jumped;
 
+    private long FlushMicros => node.Conditions.FlushMicros;
+
     public override long GetTimestamp()
     {
         long now = cluster.NowMicros;
@@ -80,6 +82,10 @@ internal sealed class ProcessScheduler(SimulatedCluster cluster, SimulatedNode n
         {
             // No simulated job blocks.
         }
+
+        public override ValueTask WaitForFlushAsync() => scheduler.FlushMicros == 0
+            ? ValueTask.CompletedTask
+            : PauseAsync(TimeSpan.FromMicroseconds(scheduler.FlushMicros), scheduler, CancellationToken.None);
 
         public override Task StopAsync() => Task.CompletedTask;
 

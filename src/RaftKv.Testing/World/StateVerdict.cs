@@ -9,6 +9,9 @@ internal enum StateVerdict
     /// <summary>The member has learnt that it is not the majority's.</summary>
     Diverged,
 
+    /// <summary>The member has found damage in it.</summary>
+    Damaged,
+
     /// <summary>The leader knows that states differ, but not which of them is right.</summary>
     Disputed,
 

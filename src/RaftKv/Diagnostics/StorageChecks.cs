@@ -5,7 +5,7 @@ namespace RaftKv.Diagnostics;
 /// <summary>Whether the disks are quick and have space, and whether the stores are small enough and equal.</summary>
 internal static class StorageChecks
 {
-    // A heartbeat by default. Writes wait that long, and ten times as much costs a leader its office.
+    // A heartbeat by default. Writes wait that long, and at ten times as much a leader steps down for a faster member.
     private const double FlushMillisecondsMax = 100;
     private const int FlushesMin = 5;
 
@@ -86,9 +86,10 @@ internal static class StorageChecks
             yield return answer.Damage is { } damage
                 ? new Finding(
                     Checks.Hash, IsCritical: true, [name], $"The store of member {name} cannot be read: {damage}",
-                    "Check its disk, and restart it with an empty directory. It then copies the data from the other members.")
+                    "Check its disk. If there is another voter, the member rebuilds damaged data automatically. If reads keep failing, restart it "
+                    + "with an empty directory on another disk, or restore a backup if it is the only member.")
                 : new Finding(
-                    Checks.Hash, IsCritical: false, [name], $"The state of member {name} differed from the majority's, and is being rebuilt.",
+                    Checks.Hash, IsCritical: false, [name], $"The state of member {name} was damaged or had diverged, and is being rebuilt.",
                     "Wait for the rebuild. If it happens again, check the memory and the disk of its machine.");
         }
         // A compaction between two hashes makes them differ rightly.

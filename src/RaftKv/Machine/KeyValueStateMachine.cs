@@ -19,7 +19,7 @@ namespace RaftKv;
 /// returns an error; it never stops the member.
 /// </remarks>
 public sealed class KeyValueStateMachine
-    : ISnapshotMachine, IAttestedMachine, ISpaceAwareMachine, IRevisionedMachine, IApplyHints, IDisposable
+    : ISnapshotMachine, IAttestedMachine, ISpaceAwareMachine, IRevisionedMachine, IApplyHints, IDamageAwareMachine, IDisposable
 {
     // Versions removed or pages moved in a slice: well under a millisecond of work.
     private const int TidySteps = 64;
@@ -103,6 +103,8 @@ public sealed class KeyValueStateMachine
     internal RevisionSignal Signal { get; }
 
     long IRevisionedMachine.Revision => Signal.Revision;
+
+    StorageCorruptException? IDamageAwareMachine.Damage => _store?.Damage;
 
     /// <summary>
     /// Whether closing has waited long enough, so that a batch under way is dropped: nobody waits for its answers any more, and the next start

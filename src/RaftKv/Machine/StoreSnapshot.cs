@@ -1,11 +1,12 @@
 using RaftKv.Node;
+using RaftKv.Node.Transport;
 using RaftKv.Raft;
 using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Machine;
 
 /// <summary>The store as of one checkpoint, on its way to another member.</summary>
-internal sealed class StoreSnapshot(StoreBackup backup) : IMachineSnapshot
+internal sealed class StoreSnapshot(StoreBackup backup) : IMachineSnapshot, IVerifiableSnapshot
 {
     public LogPosition Position => new(new Term(backup.Position.Term), new LogIndex(backup.Position.Index));
 
@@ -17,6 +18,9 @@ internal sealed class StoreSnapshot(StoreBackup backup) : IMachineSnapshot
         backup.Read(offset, destination[..count]);
         return count;
     }
+
+    // The store records what the check finds.
+    public void Verify() => backup.FindDefects(progress: null);
 
     public void Dispose() => backup.Dispose();
 }

@@ -94,9 +94,11 @@ public abstract partial class DoctorTests
         int keys = 0;
         await Until.True(async () => !await cluster.TryPutAsync($"k{keys++}", 256 * Kibibyte), "puts are refused");
         JsonNode full = await FindAsync(cluster, "space", Critical);
+        JsonNode report = await ExamineUntilAsync(cluster, before: null, static (code, _) => code == Critical);
 
         Assert.Matches(@"has only [\d.]+ MiB free", (string?)low["text"]);
         Assert.Contains("is full", (string?)full["text"], StringComparison.Ordinal);
+        Assert.DoesNotContain("quota", report["findings"]!.ToJsonString(), StringComparison.Ordinal);
     }
 
     [Fact]

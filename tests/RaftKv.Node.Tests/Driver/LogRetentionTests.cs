@@ -10,6 +10,7 @@ public sealed class LogRetentionTests
     private static readonly LogIndex Last = new(10);
 
     private bool _isShort;
+    private bool _isLow;
 
     [Theory]
     [InlineData(100, false)]
@@ -45,17 +46,77 @@ public sealed class LogRetentionTests
         Assert.Equal(givesState ? Last : null, retention.Next(Last, nowTick: 121));
     }
 
-    private LogRetention Applied(int entryBytes, bool givesState)
+    [Fact]
+    public void A_disk_that_runs_low_keeps_less_for_a_lagging_member()
+    {
+        LogRetention retention = Applied(1 << 20, givesState: true);
+        Assert.Null(retention.Next(Last, nowTick: 1));
+        _isLow = true;
+
+        Assert.InRange(retention.Next(Last, nowTick: 2)!.Value.Value, 5, 9);
+    }
+
+    [Fact]
+    public void A_disk_that_runs_low_cancels_a_transfer_that_holds_back_more_than_it_can_spare()
+    {
+        OpenSnapshot snapshot = new();
+        LogRetention retention = Applied(1 << 20, givesState: true, snapshot);
+        retention.PeerApplied(new NodeId(3), Last);
+        Assert.Null(retention.Next(Last, nowTick: 100));
+        Assert.False(snapshot.IsCancelled);
+        _isLow = true;
+
+        Assert.Equal(Last, retention.Next(Last, nowTick: 101));
+        Assert.True(snapshot.IsCancelled);
+    }
+
+    [Theory]
+    [InlineData(5 << 20, true)]
+    [InlineData(20 << 20, false)]
+    public void A_transfer_that_holds_back_more_than_the_bound_is_cancelled_unless_it_outruns_the_log(long sentBytes, bool isCancelled)
+    {
+        OpenSnapshot snapshot = new(sentBytes);
+        LogRetention retention = Applied(1 << 20, givesState: true, snapshot, keptBytesMax: 1 << 20);
+
+        Assert.Equal(isCancelled, retention.Next(Last, nowTick: 100) is not null);
+        Assert.Equal(isCancelled, snapshot.IsCancelled);
+    }
+
+    private LogRetention Applied(int entryBytes, bool givesState, OpenSnapshot? sent = null, long keptBytesMax = 256 << 20)
     {
         NodeId self = new(1);
         RaftRestore three = new() { Configuration = Configuration.Of(1, 2, 3) };
         RaftCore core = new(new RaftOptions { Self = self, Session = 1 }, three, new SplittableRandom(1));
-        LogRetention retention = new(
-            new NodeDriverOptions { Self = self, Session = 1, GivesState = givesState, IsShortOfRoom = () => _isShort }, core.Status);
+        NodeDriverOptions options = new()
+        {
+            Self = self,
+            Session = 1,
+            GivesState = givesState,
+            LogBytesKeptMax = keptBytesMax,
+            LogBytesKeptWhenLow = 3 << 20,
+            IsShortOfRoom = () => _isShort,
+            IsLowOnSpace = () => _isLow,
+        };
+        LogRetention retention = new(options, core.Status);
+        if (sent is not null)
+            retention.Transfers.Opened(sent, nowTick: 0);
         retention.Applying([.. Enumerable.Range(1, (int)Last.Value)
             .Select(index => new Entry(new LogPosition(new Term(1), new LogIndex(index)), EntryKind.Command, new byte[entryBytes]))]);
         retention.Checkpointed(Last);
         retention.PeerApplied(new NodeId(2), Last);
         return retention;
+    }
+
+    private sealed class OpenSnapshot(long sentBytes = 0) : StateOpenedInput(LogPosition.Zero)
+    {
+        public bool IsCancelled { get; private set; }
+
+        internal override long BytesSent => sentBytes;
+
+        internal override void Cancel(string reason) => IsCancelled = true;
+
+        protected internal override void Admit(Configuration configuration) => throw new NotSupportedException();
+
+        protected internal override void Refuse() => throw new NotSupportedException();
     }
 }

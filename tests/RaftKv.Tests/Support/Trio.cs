@@ -141,16 +141,15 @@ internal sealed class Trio : IAsyncDisposable
         store.Checkpoint();
     }
 
-    /// <summary>Damages pages of the store of a member that does not run, but not those that are read when it is opened.</summary>
-    public void Damage(int place)
+    /// <summary>Damages the pages that contain a text, in the store of a member that does not run.</summary>
+    public void Damage(int place, ReadOnlySpan<byte> text)
     {
         string folder = Path.Combine(_folder.Path, $"{place + 1}", "store");
         string path = Path.Combine(folder, MvccStore.FileName);
         byte[] content = File.ReadAllBytes(path);
+        byte[] sought = text.ToArray();
         int[] pages =
-        [
-            .. Enumerable.Range(0, content.Length / PageBytes).Where(page => HoldsValues(content.AsSpan(page * PageBytes, PageBytes))),
-        ];
+            [.. Enumerable.Range(0, content.Length / PageBytes).Where(page => content.AsSpan(page * PageBytes, PageBytes).IndexOf(sought) >= 0)];
         Assert.NotEmpty(pages);
         foreach (int page in pages)
             content[page * PageBytes + PageBytes / 2] ^= 0x20;
@@ -193,6 +192,4 @@ internal sealed class Trio : IAsyncDisposable
     // Whoever led a moment ago does no longer, or hands over by itself already.
     private static bool IsPassing(RaftKvException failure) =>
         failure.Error is RaftKvError.NotLeader or RaftKvError.NoLeader or RaftKvError.Timeout or RaftKvError.Busy;
-
-    private static bool HoldsValues(ReadOnlySpan<byte> page) => page.IndexOf("value "u8) >= 0;
 }

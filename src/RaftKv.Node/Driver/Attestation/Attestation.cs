@@ -1,5 +1,6 @@
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
+using RaftKv.Storage;
 
 namespace RaftKv.Node.Driver;
 
@@ -24,6 +25,12 @@ internal sealed class Attestation
 
     /// <summary>The slice in which the own state is not what the majority's is; null while there is none.</summary>
     public AttestedInput? Diverged => _own.Diverged;
+
+    /// <summary>Damage that the state machine has reported, and that is to be repaired by a rebuild; null while there is none.</summary>
+    public StorageCorruptException? Damage { get; set; }
+
+    /// <summary>Whether the state has diverged or is damaged, so that nothing may be served from it.</summary>
+    public bool IsDistrusted => Diverged is not null || Damage is not null;
 
     /// <summary>Whether this member leads and knows that states differ, but not who is right.</summary>
     public bool IsDisputed => _rounds.IsDisputed;
@@ -57,7 +64,11 @@ internal sealed class Attestation
     }
 
     /// <summary>Another member's state took the place of this one's.</summary>
-    public void Replaced() => _own.Replaced();
+    public void Replaced()
+    {
+        _own.Replaced();
+        Damage = null;
+    }
 
     private void Judge(LogPosition position, ReadOnlyMemory<byte> majority)
     {

@@ -22,6 +22,9 @@ public sealed class StateProgressedInput(long fetch, long bytes) : StateInput(fe
 {
     /// <summary>Bytes so far.</summary>
     public long Bytes { get; } = bytes;
+
+    /// <summary>The last entry that the state includes.</summary>
+    internal LogIndex Through { get; init; }
 }
 
 /// <summary>The state has arrived whole, is durable and was examined.</summary>
@@ -71,6 +74,17 @@ public abstract class StateOpenedInput(LogPosition position) : NodeInput
 {
     /// <summary>The last command that the state includes.</summary>
     public LogPosition Position { get; } = position;
+
+    /// <summary>Whether the snapshot is known to be still open. It tells apart transfers of the same position.</summary>
+    internal virtual bool IsOpen => false;
+
+    /// <summary>How much of the state has been read for the other member.</summary>
+    internal virtual long BytesSent => 0;
+
+    /// <summary>Called on the driver's thread: the log is no longer kept, so the transfer must fail.</summary>
+    internal virtual void Cancel(string reason)
+    {
+    }
 
     /// <summary>Called once, on the driver's thread, with the configuration as of the position.</summary>
     protected internal abstract void Admit(Configuration configuration);

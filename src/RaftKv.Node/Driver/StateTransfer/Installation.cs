@@ -20,6 +20,9 @@ internal sealed class Installation(DriverContext context)
     private int _failures;
     private bool _isFetching;
     private bool _hasState;
+
+    // Which leader offered the state that is being fetched, and the last entry that it includes, once that is known.
+    private (NodeId Leader, LogIndex Through) _fetching;
     private LogPosition _position;
     private Configuration _configuration = Configuration.Empty;
 
@@ -39,7 +42,10 @@ internal sealed class Installation(DriverContext context)
             Begin(order.AtLeast, order.Configuration, hasState: false);
             return;
         }
-        _isFetching = true;
+        // The leader repeats its offer whenever it releases log. To start over each time would never end under continuous writes.
+        if (_isFetching && _fetching.Leader == order.From && _fetching.Through >= order.AtLeast.Index)
+            return;
+        (_isFetching, _fetching) = (true, (order.From, LogIndex.Zero));
         if (context.Machine.Receive(++_fetch) is { } sink)
             context.Transport.FetchSnapshot(context.Options.Group, order with { From = Source(order) }, sink);
         else
@@ -53,6 +59,7 @@ internal sealed class Installation(DriverContext context)
         switch (input)
         {
             case StateProgressedInput progressed:
+                _fetching.Through = progressed.Through;
                 _core.SnapshotProgressed(progressed.Bytes);
                 break;
             case StateFetchedInput fetched when _core.ShouldInstallSnapshot(fetched.Description.Position):

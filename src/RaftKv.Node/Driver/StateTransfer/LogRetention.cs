@@ -9,15 +9,14 @@ namespace RaftKv.Node.Driver;
 /// </summary>
 internal sealed class LogRetention
 {
-    // A state that was sent is put in place before the log is asked for again.
-    private const int ClosedTicks = 600;
-
     // Few entries are worth giving up when they are this large together.
     private const long ReleaseBytesMin = 4 * 1024 * 1024;
 
     private readonly SortedList<NodeId, LogIndex> _peersApplied = [];
-    private readonly List<(LogIndex From, long? UntilTick)> _sent = [];
     private readonly LogBytes _bytes;
+    private readonly LogBytes _bytesWhenLow;
+    private readonly long _keptWhenLow;
+    private readonly Func<bool>? _isLowOnSpace;
 
     // An entry after each ReleaseBytesMin of those that are not released.
     private readonly Queue<LogIndex> _marks = [];
@@ -44,8 +43,14 @@ internal sealed class LogRetention
         _machineDurable = options.MachineDurable.Index;
         _released = start.Base.Index;
         _bytes = new LogBytes(start.Applied, options.LogBytesKeptMax);
+        (_isLowOnSpace, _keptWhenLow) = (options.IsLowOnSpace, options.LogBytesKeptWhenLow);
+        _bytesWhenLow = new LogBytes(start.Applied, Math.Min(options.LogBytesKeptMax, _keptWhenLow));
+        Transfers = new OutgoingTransfers(options);
         Follow(start.Configuration);
     }
+
+    /// <summary>The snapshots that are being sent. Their receivers need the entries that follow.</summary>
+    public OutgoingTransfers Transfers { get; }
 
     public void Checkpointed(LogIndex durable) => _machineDurable = LogIndex.Max(_machineDurable, durable);
 
@@ -60,8 +65,10 @@ internal sealed class LogRetention
     public void Applying(ReadOnlySpan<Entry> entries)
     {
         _bytes.Add(entries);
+        _bytesWhenLow.Add(entries);
         foreach (Entry entry in entries)
         {
+            Transfers.Applying(entry.SizeBytes);
             _bytesSinceMark += entry.SizeBytes;
             if (_bytesSinceMark < ReleaseBytesMin)
                 continue;
@@ -89,16 +96,6 @@ internal sealed class LogRetention
         _isWitness = configuration.IsWitness(_self);
     }
 
-    /// <summary>State up to an entry is being sent: whoever takes it needs what follows.</summary>
-    public void Sending(LogIndex through) => _sent.Add((through, null));
-
-    public void Sent(LogIndex through, long nowTick)
-    {
-        int at = _sent.FindIndex(sent => sent.From == through && sent.UntilTick is null);
-        if (at >= 0)
-            _sent[at] = (through, nowTick + ClosedTicks);
-    }
-
     public void Released(LogIndex through)
     {
         _released = LogIndex.Max(_released, through);
@@ -113,6 +110,7 @@ internal sealed class LogRetention
         _released = through;
         _isReleasing = false;
         _bytes.Reset(through);
+        _bytesWhenLow.Reset(through);
         _marks.Clear();
     }
 
@@ -131,14 +129,14 @@ internal sealed class LogRetention
         LogIndex through = Durable(applied);
         // The bound is on what is kept for others: what the own machine still needs comes on top.
         // A disk that stays short keeps nothing for them. Puts are refused meanwhile, so the members that run have caught up.
-        LogIndex keptFrom = !_givesState ? LogIndex.Zero : nowTick - _hadRoomAt > _shortTicksMax ? through : _bytes.First;
+        bool keepsNothing = nowTick - _hadRoomAt > _shortTicksMax;
+        bool isLow = isShort || _isLowOnSpace?.Invoke() == true;
+        LogIndex keptFrom = !_givesState ? LogIndex.Zero : keepsNothing ? through : isLow ? _bytesWhenLow.First : _bytes.First;
         foreach (LogIndex peer in _peersApplied.Values)
             through = LogIndex.Min(through, LogIndex.Max(peer, keptFrom));
-        _sent.RemoveAll(sent => sent.UntilTick <= nowTick);
-        foreach ((LogIndex from, _) in _sent)
-            through = LogIndex.Min(through, from);
+        through = Transfers.Limit(through, spareBytes: keepsNothing ? ReleaseBytesMin : isLow ? _keptWhenLow : null, nowTick);
         bool isLarge = _marks.TryPeek(out LogIndex mark) && mark <= through;
-        if (through.Value - _released.Value < (isShort || isLarge ? 1 : _entriesMin))
+        if (through.Value - _released.Value < (isLow || isLarge ? 1 : _entriesMin))
             return null;
         _isReleasing = true;
         return through;

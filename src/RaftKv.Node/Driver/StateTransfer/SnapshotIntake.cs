@@ -26,13 +26,14 @@ public sealed class SnapshotIntake(IMachineReceiver receiver, long fetch, Action
         _description = description;
         if (offset == 0)
             receiver.Begin(description.Length);
+        Report(offset);
     }
 
     /// <inheritdoc/>
     public void Write(long offset, ReadOnlySpan<byte> bytes)
     {
         receiver.Write(offset, bytes);
-        answer(new StateProgressedInput(fetch, offset + bytes.Length));
+        Report(offset + bytes.Length);
     }
 
     /// <inheritdoc/>
@@ -44,4 +45,6 @@ public sealed class SnapshotIntake(IMachineReceiver receiver, long fetch, Action
 
     /// <inheritdoc/>
     public void Abort(string reason) => answer(new StateFailedInput(fetch, reason));
+
+    private void Report(long bytes) => answer(new StateProgressedInput(fetch, bytes) { Through = _description!.Position.Index });
 }

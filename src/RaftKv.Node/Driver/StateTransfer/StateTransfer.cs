@@ -68,7 +68,7 @@ internal sealed class StateTransfer(DriverContext context, RaftStatus start)
             case StateDistrustedInput:
                 break;
             case StateClosedInput closed:
-                _retention.Sent(closed.Position.Index, context.State.Tick);
+                _retention.Transfers.Closed(closed.Position.Index, context.State.Tick);
                 break;
             default:
                 throw new System.Diagnostics.UnreachableException();
@@ -94,7 +94,7 @@ internal sealed class StateTransfer(DriverContext context, RaftStatus start)
             opened.Refuse();
             return;
         }
-        _retention.Sending(opened.Position.Index);
+        _retention.Transfers.Opened(opened, context.State.Tick);
         opened.Admit(context.Core.ConfigurationAt(opened.Position.Index));
     }
 }

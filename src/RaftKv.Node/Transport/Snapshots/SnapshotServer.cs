@@ -56,6 +56,8 @@ internal sealed class SnapshotServer : IDisposable
             FrameStatus status = FrameReader.Read(connection, connection.Format, Handshake.BytesMax, out FrameKind kind, out _);
             if (status == FrameStatus.Done && kind == FrameKind.SnapshotDone)
                 _shelf!.Close(peer, request.Group, connection);
+            else if (!stopping.IsCancellationRequested)
+                Verify(session, connection);
             return "";
         }
         catch (SnapshotRefusedException e)
@@ -100,6 +102,19 @@ internal sealed class SnapshotServer : IDisposable
         connection.Send(frames.Written.Span);
     }
 
+    // Only the receiver checks the pages, and it closes the connection without a response if one is damaged.
+    private static void Verify(SnapshotSession session, Connection owner)
+    {
+        try
+        {
+            session.Verify(owner);
+        }
+        catch (Exception e)
+        {
+            throw new SnapshotRefusedException($"its state cannot be verified: {e.Message}");
+        }
+    }
+
     private static int Read(SnapshotSession session, Connection owner, long offset, Span<byte> chunk)
     {
         int? count;
@@ -109,7 +124,7 @@ internal sealed class SnapshotServer : IDisposable
         }
         catch (Exception e)
         {
-            throw new SnapshotRefusedException($"its state cannot be read: {e.Message}");
+            throw new SnapshotRefusedException(e is OperationCanceledException ? e.Message : $"its state cannot be read: {e.Message}");
         }
         return count ?? throw new SnapshotRefusedException("another connection replaced this one");
     }

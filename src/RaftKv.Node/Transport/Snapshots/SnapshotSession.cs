@@ -57,6 +57,16 @@ internal sealed class SnapshotSession(ISnapshotReader reader) : IDisposable
         }
     }
 
+    /// <inheritdoc cref="IVerifiableSnapshot.Verify"/>
+    public void Verify(object owner)
+    {
+        lock (_lock)
+        {
+            if (!_disposed && _owner == owner)
+                (reader as IVerifiableSnapshot)?.Verify();
+        }
+    }
+
     public void Dispose()
     {
         lock (_lock)

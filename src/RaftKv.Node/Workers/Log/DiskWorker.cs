@@ -29,6 +29,7 @@ internal sealed class DiskWorker
 
     private readonly ITransport _transport;
     private readonly NodeMetrics _metrics;
+    private readonly SlowFlushWarning _slowFlushes;
     private readonly WorkQueue<LogJob> _jobs;
     private readonly WalBatch _batch = new();
     private readonly List<GroupLogSink> _touched = [];
@@ -48,14 +49,19 @@ internal sealed class DiskWorker
         WriteAheadLog log,
         ITransport transport,
         NodeMetrics metrics,
+        SlowFlushWarning slowFlushes,
         CatchUpPace pace,
         TimeProvider time,
         Action<string?> roomChanged,
         Action<Exception> failed)
     {
-        (_thread, _time) = (thread, time);
+        (_thread, _time, _slowFlushes) = (thread, time, slowFlushes);
         _roomChanged = roomChanged;
-        _append = () => log.Append(_batch);
+        _append = () =>
+        {
+            slowFlushes.Begin();
+            log.Append(_batch);
+        };
         _lookForRoom = () => LookForRoom(log);
         Pace = pace;
         _metrics = metrics;
@@ -177,6 +183,9 @@ internal sealed class DiskWorker
             group.Stage(_batch);
         long start = _metrics.Start();
         await DoOnceThereIsRoomAsync(_append).InPlace();
+        if (!_batch.IsEmpty)
+            await _thread.WaitForFlushAsync().InPlace();
+        _slowFlushes.Flushed();
         _metrics.Written(_batch.Bytes, start);
         Pace.Wrote(_batch.Bytes);
         foreach (GroupLogSink group in _touched)

@@ -46,6 +46,7 @@ internal sealed class ApplyQueue : IApplySink
     private readonly Lock _moving = new();
     private IMachineReceiver? _receiver;
     private bool _idles;
+    private volatile bool _isHalted;
     private int _checkpointQueued;
     private long _putOffAt;
 
@@ -78,6 +79,12 @@ internal sealed class ApplyQueue : IApplySink
 
     /// <summary>How many pages wait.</summary>
     public int Waiting => _jobs.Waiting;
+
+    /// <summary>Whether the driver will replace the state after an exception of the state machine. Otherwise the exception stops the group.</summary>
+    public required Func<Exception, bool> IsRepairable { private get; init; }
+
+    /// <summary>Whether a repairable exception has occurred. Entries are then dropped until a snapshot is installed.</summary>
+    public bool IsHalted => _isHalted;
 
     public async Task StopAsync()
     {
@@ -185,6 +192,7 @@ internal sealed class ApplyQueue : IApplySink
             _slices?.Discard();
             if (hasState)
                 _receiver!.Install();
+            _isHalted = false;
             _applier.GoOnAfter(position.Index, format);
             _answer(new MachineInstalledInput(_machine.Durable));
         }
@@ -211,10 +219,23 @@ internal sealed class ApplyQueue : IApplySink
             job.Work?.Invoke();
         }
         await ApplyPagesAsync().InPlace();
-        if (_jobs.Waiting > 0 || _idles || !_machine.Idle())
+        if (_jobs.Waiting > 0 || _idles || !HasIdleWorkLeft())
             return;
         _idles = true;
         Add(new ApplyJob(default, Idle));
+    }
+
+    private bool HasIdleWorkLeft()
+    {
+        try
+        {
+            return !_isHalted && _machine.Idle();
+        }
+        catch (Exception e) when (IsRepairable(e))
+        {
+            _isHalted = true;
+            return false;
+        }
     }
 
     private void Idle()
@@ -230,7 +251,7 @@ internal sealed class ApplyQueue : IApplySink
             return;
         long start = _metrics.Start();
         AppliedInput? applied = null;
-        for (bool isRetry = false; applied is null; isRetry = true)
+        for (bool isRetry = false; applied is null && !_isHalted; isRetry = true)
         {
             try
             {
@@ -240,6 +261,16 @@ internal sealed class ApplyQueue : IApplySink
             {
                 await _room.WaitForRoomAsync(full).InPlace();
             }
+            catch (Exception e) when (IsRepairable(e))
+            {
+                _isHalted = true;
+                _applier.DiscardBatch();
+            }
+        }
+        if (applied is null)
+        {
+            _pages.Clear();
+            return;
         }
         _metrics.Applied(_pages.Sum(page => page.Length), start);
         _pages.Clear();

@@ -39,7 +39,7 @@ internal sealed class GroupMachine
         IStateMachine applied = options.Probe?.Intercept(Room ?? machine) ?? Room ?? machine;
         Applier = new CommandApplier(
             applied, options.NodeId, session: 0, machine.Applied.Index, options.Formats, _slices is { } slices ? slices.Open : null);
-        _queue = new ApplyQueue(host, machine, Applier, _slices, Room, timer, post, FailMachine);
+        _queue = new ApplyQueue(host, machine, Applier, _slices, Room, timer, post, FailMachine) { IsRepairable = IsRepairable };
     }
 
     public LogPosition Applied => _machine.Applied;
@@ -51,6 +51,12 @@ internal sealed class GroupMachine
 
     /// <summary>Whether it gives its state to other members.</summary>
     public bool GivesState => _machine is ISnapshotMachine;
+
+    /// <inheritdoc cref="IDamageAwareMachine.Damage"/>
+    public StorageCorruptException? Damage => (_machine as IDamageAwareMachine)?.Damage;
+
+    /// <inheritdoc cref="ApplyQueue.IsHalted"/>
+    public bool IsHalted => _queue.IsHalted;
 
     /// <summary>Applies the commands; each driver begins with it.</summary>
     public CommandApplier Applier { get; }
@@ -121,6 +127,10 @@ internal sealed class GroupMachine
     }
 
     private void Fail(Exception met) => _post(new FaultInput(StopReasons.From(met)));
+
+    // The driver finds the damage with its next tick, and rebuilds the state.
+    private bool IsRepairable(Exception met) => met.GetBaseException() is StorageCorruptException && Damage is not null
+        && RepairCoordinator.CanRebuild(_publisher.Status.Raft.Configuration, _publisher.Status.NodeId);
 
     // The next start gets the state from another member, if there is one that keeps any.
     private void FailMachine(Exception met)

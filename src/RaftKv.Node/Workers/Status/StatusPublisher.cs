@@ -93,6 +93,9 @@ internal sealed class StatusPublisher(ILogger logger, NodeMetrics metrics, NodeI
                 IsOutdated = true;
                 NodeLog.MembersChanged(logger, self, group, changed.Index, changed.Configuration.ToString());
                 break;
+            case DiskStuck:
+                NodeLog.DiskStuck(logger, self, group);
+                break;
             case LeaderChanged leader when leader.Leader == NodeId.None:
                 NodeLog.LeaderUnknown(logger, self, group, leader.Term);
                 break;
@@ -156,6 +159,10 @@ internal sealed class StatusPublisher(ILogger logger, NodeMetrics metrics, NodeI
     }
 
     void INodeObserver.StateDamaged(LogPosition position, string damage) => NodeLog.StateDamaged(logger, self, group, position, damage);
+
+    void INodeObserver.DamageReported(string damage, bool isRebuilt) => NodeLog.DamageReported(logger, self, group, damage, isRebuilt
+        ? "It rejects requests until it is rebuilt from another member's"
+        : "No other voter can replace it, so reads of the damaged part fail. Add a voter, restore a backup, or salvage the file");
 
     void INodeObserver.StateRebuilt(LogPosition position)
     {

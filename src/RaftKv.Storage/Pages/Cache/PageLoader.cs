@@ -11,14 +11,12 @@ internal sealed unsafe class PageLoader(Lock cacheLock, PageFile file, PageTable
             uint checksum = seals.ChecksumOf(pointer);
             if (checksum == 0)
                 throw file.Corrupt(pointer.Page, $"a pointer leads to page {pointer.Page}, which was never written");
-            try
-            {
-                return Read(pointer.Page, checksum, reader);
-            }
-            catch (StorageCorruptException) when (WasWrittenSince(pointer, checksum))
-            {
-                // A checkpoint seals a spilled page in its frame and in its place: there it is now, or has a new checksum.
-            }
+            byte* frame = TryRead(pointer.Page, checksum, reader);
+            if (frame != null)
+                return frame;
+            // A checkpoint seals a spilled page in its frame and in its place: there it is now, or has a new checksum.
+            if (!WasWrittenSince(pointer, checksum))
+                throw file.WrongChecksum(pointer.Page);
         }
     }
 
@@ -31,21 +29,29 @@ internal sealed unsafe class PageLoader(Lock cacheLock, PageFile file, PageTable
         }
     }
 
-    private byte* Read(uint page, uint checksum, ReaderSlot reader)
+    // Null if the checksum does not match.
+    private byte* TryRead(uint page, uint checksum, ReaderSlot reader)
     {
         var frame = (byte*)frames.Take(reader);
+        bool isValid = false;
         try
         {
-            file.Read(page, checksum, new Span<byte>(frame, file.PageSizeBytes));
+            var bytes = new Span<byte>(frame, file.PageSizeBytes);
+            file.ReadUnchecked(file.OffsetOf(page), bytes);
+            if (!PageFile.Matches(checksum, bytes))
+                return null;
             if (new NodePage(frame).Validate(page, file.PageSizeBytes) is string defect)
                 throw file.Corrupt(page, defect);
+            isValid = true;
+            return frame;
         }
-        catch
+        finally
         {
-            lock (cacheLock)
-                frames.Free((long)frame);
-            throw;
+            if (!isValid)
+            {
+                lock (cacheLock)
+                    frames.Free((long)frame);
+            }
         }
-        return frame;
     }
 }

@@ -19,6 +19,10 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
     // Keeps the file from becoming shorter during a read, which may wait for the disk and so must not hold up writers.
     private readonly Lock _shrinking = new();
     private byte[] _padded = [];
+    private StorageCorruptException? _damage;
+
+    /// <summary>The first damage that any reader of the file has found.</summary>
+    public StorageCorruptException? Damage => Volatile.Read(ref _damage);
 
     public int PageSizeBytes => pageSizeBytes;
 
@@ -35,16 +39,33 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
     /// <exception cref="StorageCorruptException">The bytes are not those the pointer speaks of; nothing may be taken from them.</exception>
     public void Read(uint page, uint checksum, Span<byte> destination)
     {
-        file.ReadExactly(OffsetOf(page), destination);
+        ReadUnchecked(OffsetOf(page), destination);
         Check(page, checksum, destination);
     }
+
+    /// <summary>Reads bytes that a pointer leads to, so a file that ends before them is damaged. The caller checks them.</summary>
+    public void ReadUnchecked(long offset, Span<byte> destination)
+    {
+        try
+        {
+            file.ReadExactly(offset, destination);
+        }
+        catch (StorageCorruptException truncated)
+        {
+            Record(truncated);
+            throw;
+        }
+    }
+
+    /// <summary>Whether bytes have a checksum.</summary>
+    public static bool Matches(uint checksum, ReadOnlySpan<byte> bytes) => PageChecksum.Of(bytes) == checksum;
 
     /// <summary>Checks what was read at a page.</summary>
     /// <inheritdoc cref="Read" path="/exception"/>
     public void Check(uint page, uint checksum, ReadOnlySpan<byte> bytes)
     {
-        if (PageChecksum.Of(bytes) != checksum)
-            throw Corrupt(page, $"page {page} does not have the checksum its pointer carries");
+        if (!Matches(checksum, bytes))
+            throw WrongChecksum(page);
     }
 
     /// <summary>Reads a run and checks it; returns its length.</summary>
@@ -124,7 +145,17 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
 
     public void Flush() => file.Flush();
 
-    public StorageCorruptException Corrupt(uint page, string what) => new(file.Name, OffsetOf(page), what);
+    /// <summary>Records damage as <see cref="Damage"/>, and returns the exception for it.</summary>
+    public StorageCorruptException Corrupt(uint page, string what) => Record(new StorageCorruptException(file.Name, OffsetOf(page), what));
+
+    /// <inheritdoc cref="Corrupt"/>
+    public StorageCorruptException WrongChecksum(uint page) => Corrupt(page, $"page {page} does not have the checksum its pointer carries");
 
     public void Dispose() => file.Dispose();
+
+    private StorageCorruptException Record(StorageCorruptException damage)
+    {
+        Interlocked.CompareExchange(ref _damage, damage, null);
+        return damage;
+    }
 }

@@ -42,7 +42,7 @@ internal sealed class RunReader(PageFile file)
         byte[] bytes = ArrayPool<byte>.Shared.Rent(ReadBytesMax);
         try
         {
-            file.File.ReadExactly(file.OffsetOf(_waiting[0].Run.Page), bytes.AsSpan(0, PlaceOf(last) + (int)last.Length));
+            file.ReadUnchecked(file.OffsetOf(_waiting[0].Run.Page), bytes.AsSpan(0, PlaceOf(last) + (int)last.Length));
             foreach ((RunReference run, Memory<byte> destination) in _waiting)
             {
                 ReadOnlySpan<byte> value = bytes.AsSpan(PlaceOf(run), (int)run.Length);

@@ -12,6 +12,10 @@ internal sealed class SegmentFiles(IStorageDirectory directory, WalOptions optio
     private readonly Lock _gate = new();
     private readonly List<string> _spares = [];
     private readonly HashSet<string> _distrusted = [];
+    private volatile bool _isLowOnSpace;
+
+    /// <inheritdoc cref="WriteAheadLog.IsLowOnSpace"/>
+    public bool IsLowOnSpace => _isLowOnSpace;
 
     /// <summary>A file in which damage was found is deleted, not written again: the device may be what damaged it.</summary>
     public void Distrust(string name)
@@ -63,6 +67,7 @@ internal sealed class SegmentFiles(IStorageDirectory directory, WalOptions optio
             long length = Math.Max(options.SegmentBytes, (neededBytes + SegmentHeader.AreaBytes - 1) & -SegmentHeader.AreaBytes);
             if (file.Length != length)
                 file.SetLength(length);
+            _isLowOnSpace = directory.MeasureFreeBytes() < 2 * options.SegmentBytes;
             SegmentHeader header = new(identity, sequence, length);
             byte[] area = new byte[SegmentHeader.AreaBytes + RecordHeader.Bytes];
             header.Write(area.AsSpan(0, SegmentHeader.AreaBytes));

@@ -29,6 +29,8 @@ internal sealed class StoredLog : ILogBackend
     // A store tells of a lack of room only by throwing.
     public bool HasRoom => true;
 
+    public bool IsLowOnSpace => false;
+
     private FlushMark? Mark { get; init; }
 
     public static StoredLog? OpenExisting(ILogStore given, IStorageDirectory? markDirectory)

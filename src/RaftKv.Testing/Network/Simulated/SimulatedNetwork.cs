@@ -35,6 +35,7 @@ public sealed class SimulatedNetwork
         _trace = trace;
         _member = member;
         OpenSnapshots = new SimulatedSnapshotShelf(events);
+        Bandwidth = new LinkBandwidth(events);
     }
 
     /// <summary>How messages are treated from now on.</summary>
@@ -45,6 +46,8 @@ public sealed class SimulatedNetwork
 
     /// <summary>Asked before a member opens its state for another, when set: whether it may.</summary>
     internal Func<NodeId, NodeId, bool>? MayGive { get; set; }
+
+    internal LinkBandwidth Bandwidth { get; }
 
     /// <summary>Messages that arrived.</summary>
     public long Delivered { get; private set; }
@@ -110,6 +113,11 @@ public sealed class SimulatedNetwork
             Damage([.. bytes]);
             return;
         }
+        if (Bandwidth.Enqueue(message.From, message.To, bytes.Length) is not { } queued)
+        {
+            Lost++;
+            return;
+        }
         for (int copies = Copies(); copies > 0; copies--)
         {
             if (IsLost())
@@ -117,7 +125,7 @@ public sealed class SimulatedNetwork
             if (!_spare.TryPop(out Parcel? parcel))
                 parcel = new Parcel(Arrive);
             parcel.Fill(message.From, message.To, bytes);
-            _events.After(Delay(), parcel.Arrive);
+            _events.After(queued + Delay(), parcel.Arrive);
         }
     }
 
@@ -189,10 +197,10 @@ public sealed class SimulatedNetwork
     }
 
     /// <summary>One step of a connection: it works after the delay of a message, or breaks as a message is lost.</summary>
-    internal void Step(NodeId from, NodeId to, Action works, Action breaks)
+    internal void Step(NodeId from, NodeId to, int bytes, Action works, Action breaks)
     {
         bool isLost = _random.Chance(Faults.LossChance);
-        _events.After(Delay(), () =>
+        _events.After(Bandwidth.Transfer(from, to, bytes) + Delay(), () =>
         {
             if (isLost || _cut.Contains((from, to)) || _cut.Contains((to, from)))
                 breaks();

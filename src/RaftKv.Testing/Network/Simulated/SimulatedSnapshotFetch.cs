@@ -42,7 +42,7 @@ internal sealed class SimulatedSnapshotFetch(
         run(() => sink.Abort(reason));
     }
 
-    private void Connect() => Step(() =>
+    private void Connect() => Step(bytes: 0, () =>
     {
         if (!network.Serve(order.From, Open))
             Retry();
@@ -97,11 +97,20 @@ internal sealed class SimulatedSnapshotFetch(
         Continue();
     }
 
-    private void Continue() => Step(() =>
+    private void Continue() => Step(PieceBytes, () =>
     {
         byte[] piece = new byte[PieceBytes];
         int? count = null;
-        network.Serve(order.From, _ => count = network.OpenSnapshots.Find(order.From, To, Group)?.Read(_heldBytes, piece));
+        try
+        {
+            network.Serve(order.From, _ => count = network.OpenSnapshots.Find(order.From, To, Group)?.Read(_heldBytes, piece));
+        }
+        catch (OperationCanceledException cancelled)
+        {
+            network.OpenSnapshots.Close(order.From, To, Group);
+            Abort($"member {order.From} refused: {cancelled.Message}");
+            return;
+        }
         if (count is null)
             Break();
         else if (count == 0)
@@ -121,8 +130,15 @@ internal sealed class SimulatedSnapshotFetch(
     private void Complete()
     {
         network.Ended(this);
+        bool isAccepted = false;
+        run(() =>
+        {
+            sink.Complete();
+            isAccepted = true;
+        });
+        if (!isAccepted)
+            network.Serve(order.From, _ => (network.OpenSnapshots.Find(order.From, To, Group) as IVerifiableSnapshot)?.Verify());
         network.OpenSnapshots.Close(order.From, To, Group);
-        run(sink.Complete);
     }
 
     private void Break()
@@ -133,7 +149,7 @@ internal sealed class SimulatedSnapshotFetch(
             events.After(RetryMicros, WhileUnderWay(Connect));
     }
 
-    private void Step(Action works) => network.Step(order.From, To, WhileUnderWay(works), WhileUnderWay(Break));
+    private void Step(int bytes, Action works) => network.Step(order.From, To, bytes, WhileUnderWay(works), WhileUnderWay(Break));
 
     private Action WhileUnderWay(Action work) => () =>
     {

@@ -296,7 +296,7 @@ internal sealed class BackupKeeper : IDisposable
             await StepDownAsync().InPlace();
     }
 
-    // Damage in a page that no write needs is never repaired, and would fail every backup of this member.
+    // The node repairs a damaged page, but not a device that fails reads, which would fail every backup of this member.
     private async Task StepDownAsync()
     {
         if (_steppedDownAt is { } at && _node.Time.GetElapsedTime(at) < StepDownPause)

@@ -1,0 +1,59 @@
+using RaftKv.Raft;
+
+namespace RaftKv.Node.Driver;
+
+/// <summary>The snapshots that this member sends. Each holds back the log after it, and is cancelled when that costs too much disk space.</summary>
+/// <remarks>
+/// A transfer may hold back as much log as a lagging member, or as much as it has sent if that is more. If the log grows faster than the link
+/// carries, the receiver could never catch up anyway. A receiver that the quorum needs is never overtaken, because nothing is committed without it.
+/// </remarks>
+internal sealed class OutgoingTransfers(NodeDriverOptions options)
+{
+    // The receiver installs the snapshot before it asks for the log.
+    private const int ClosedTicks = 600;
+
+    private readonly List<Transfer> _transfers = [];
+    private long _appliedBytes;
+
+    public void Applying(long bytes) => _appliedBytes += bytes;
+
+    public void Opened(StateOpenedInput snapshot, long nowTick) => _transfers.Add(new Transfer(snapshot, nowTick, _appliedBytes));
+
+    public void Closed(LogIndex through, long nowTick)
+    {
+        if (_transfers.Find(sent => sent is { UntilTick: null, Snapshot.IsOpen: false } && sent.Snapshot.Position.Index == through) is { } closed)
+            closed.UntilTick = nowTick + ClosedTicks;
+    }
+
+    /// <summary>Cancels the transfers that hold back too much, and returns how far the others allow the log to be released.</summary>
+    /// <param name="through">How far it could be released without any transfer.</param>
+    /// <param name="spareBytes">How much the disk can spare for them; null if it has plenty of space.</param>
+    /// <param name="nowTick">The current tick.</param>
+    public LogIndex Limit(LogIndex through, long? spareBytes, long nowTick)
+    {
+        for (int i = _transfers.Count - 1; i >= 0; i--)
+        {
+            Transfer transfer = _transfers[i];
+            long held = _appliedBytes - transfer.AppliedBytes;
+            // Connecting takes a moment, in which even a fast transfer sends nothing.
+            bool isOvertaken = nowTick - transfer.OpenedTick > 2 * options.ElectionTicks
+                && held > Math.Max(options.LogBytesKeptMax, transfer.Snapshot.BytesSent);
+            bool isTooCostly = isOvertaken || held > spareBytes;
+            if (isTooCostly)
+            {
+                transfer.Snapshot.Cancel($"the transfer was cancelled, because {held} bytes of log had to be kept for it. "
+                    + "The link is too slow for the rate of writes, or the sender is low on disk space");
+            }
+            if (isTooCostly || transfer.UntilTick <= nowTick)
+                _transfers.RemoveAt(i);
+            else
+                through = LogIndex.Min(through, transfer.Snapshot.Position.Index);
+        }
+        return through;
+    }
+
+    private sealed record Transfer(StateOpenedInput Snapshot, long OpenedTick, long AppliedBytes)
+    {
+        public long? UntilTick { get; set; }
+    }
+}

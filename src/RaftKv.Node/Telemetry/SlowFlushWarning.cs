@@ -1,0 +1,26 @@
+using Microsoft.Extensions.Logging;
+using RaftKv.Raft;
+
+namespace RaftKv.Node.Telemetry;
+
+/// <summary>Logs flushes of the log that take a second or longer, at most twice a minute. Only the log's thread calls it.</summary>
+internal sealed class SlowFlushWarning(ILogger logger, NodeId self, TimeProvider time)
+{
+    // The threshold of etcd's "slow fdatasync" warning.
+    private static readonly TimeSpan Threshold = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan Pause = TimeSpan.FromSeconds(30);
+
+    private long _beganAt;
+    private long? _warnedAt;
+
+    public void Begin() => _beganAt = time.GetTimestamp();
+
+    public void Flushed()
+    {
+        TimeSpan took = time.GetElapsedTime(_beganAt);
+        if (took < Threshold || (_warnedAt is { } at && time.GetElapsedTime(at) < Pause))
+            return;
+        _warnedAt = time.GetTimestamp();
+        NodeLog.SlowFlush(logger, self, (long)took.TotalMilliseconds);
+    }
+}

@@ -1,0 +1,34 @@
+using RaftKv.Raft;
+using RaftKv.Testing.World;
+
+namespace RaftKv.Testing.Network;
+
+/// <summary>Limits how many bytes a second the links of a member carry. Each connection has the full rate, and a bounded queue.</summary>
+internal sealed class LinkBandwidth(EventQueue events)
+{
+    private const long QueueMicrosMax = 1_000_000;
+
+    private readonly Dictionary<NodeId, long> _bytesPerSecond = [];
+    private readonly Dictionary<(NodeId From, NodeId To), long> _busyUntil = [];
+
+    public void Limit(NodeId member, long bytesPerSecond) => _bytesPerSecond[member] = bytesPerSecond;
+
+    public void Restore() => _bytesPerSecond.Clear();
+
+    /// <summary>How long bytes take on an idle connection, in microseconds.</summary>
+    public long Transfer(NodeId from, NodeId to, int bytes) => _bytesPerSecond.Count == 0
+        ? 0
+        : bytes * 1_000_000L / Math.Min(_bytesPerSecond.GetValueOrDefault(from, long.MaxValue), _bytesPerSecond.GetValueOrDefault(to, long.MaxValue));
+
+    /// <summary>Queues a message. Returns the microseconds until it has been sent, or null if the queue is full.</summary>
+    public long? Enqueue(NodeId from, NodeId to, int bytes)
+    {
+        if (Transfer(from, to, bytes) is not (> 0 and var micros))
+            return 0;
+        long queued = Math.Max(0, _busyUntil.GetValueOrDefault((from, to)) - events.NowMicros);
+        if (queued > QueueMicrosMax)
+            return null;
+        _busyUntil[(from, to)] = events.NowMicros + queued + micros;
+        return queued + micros;
+    }
+}
