@@ -40,7 +40,8 @@ public sealed class MutantTests
     private static Find? Try(Mutant mutant, ulong seed) =>
         ActiveMutant.With(mutant.Name, () => Run(mutant, seed)) is { } failure && Run(mutant, seed) is null ? new Find(seed, failure) : null;
 
-    private static string? Run(Mutant mutant, ulong seed) => mutant.Project == "RaftKv.Raft" ? RunSchedule(seed)
+    private static string? Run(Mutant mutant, ulong seed) =>
+        mutant.Project == "RaftKv.Raft" && !mutant.Name.StartsWith("Progress", StringComparison.Ordinal) ? RunSchedule(seed)
         : mutant.Name.StartsWith("Peers", StringComparison.Ordinal) ? RunPeers(seed)
         : mutant.Name.StartsWith("Upgrade", StringComparison.Ordinal) ? Upgrades.Run(seed).Failure
         : Store.Run(Catalog.ScenarioOf(mutant, seed) is { } text ? Scenario.Parse(text) : Store.Scenario(seed)).Failure;

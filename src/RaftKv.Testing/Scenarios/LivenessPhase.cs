@@ -24,6 +24,7 @@ internal sealed class LivenessPhase(
     public void Demand()
     {
         run.Cluster.Network.Heal();
+        run.Cluster.Network.Bandwidth.Restore();
         run.Cluster.Network.Faults = Network.NetworkFaults.None;
         // While the membership changes nobody can tell what a quorum is.
         if (!atlas.IsChanging && Core() is { } core)

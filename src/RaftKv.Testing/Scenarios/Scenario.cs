@@ -7,13 +7,15 @@ namespace RaftKv.Testing.Scenarios;
 /// <summary>A sequence of faults and client actions for a simulated cluster. Together with its seed, it determines the whole run.</summary>
 /// <remarks>
 /// The text form begins with <c>raftkv-scenario 1</c>, followed by <c>seed</c>, <c>members</c> and <c>run</c> (the microseconds until all faults are
-/// healed). <c>build</c>, <c>attests</c>, <c>holds</c> and <c>window</c> are optional. Then there is one line <c>at micros words</c> per step.
-/// <c>#</c> begins a comment.
+/// healed). <c>build</c>, <c>attests</c>, <c>holds</c>, <c>window</c> and <c>progress</c> are optional. Then there is one line
+/// <c>at micros words</c> per step. <c>#</c> begins a comment.
 /// </remarks>
 public sealed class Scenario
 {
     /// <summary>The first line.</summary>
     public const string Header = "raftkv-scenario 1";
+
+    private long? _flushMicrosMax;
 
     /// <summary>The seed for all random choices that the steps leave open.</summary>
     public required ulong Seed { get; init; }
@@ -46,6 +48,13 @@ public sealed class Scenario
     /// <summary>What is turned on beside the usual. As text it is <c>layers</c> with the sum of the flags.</summary>
     internal Layers Layers { get; set; }
 
+    /// <summary>Whether <see cref="ProgressCheck"/> runs. The faults must then spare a quorum. As text it is <c>progress 1</c>.</summary>
+    internal bool DemandsProgress { get; set; }
+
+    /// <summary>The longest time that a <c>flush</c> step makes a flush take.</summary>
+    internal long FlushMicrosMax => _flushMicrosMax ??= Steps.Select(step => step.Words.Split(' '))
+        .Select(words => words is ["flush", _, var micros] ? long.Parse(micros, CultureInfo.InvariantCulture) : 0).DefaultIfEmpty().Max();
+
     /// <summary>The steps, ascending by time.</summary>
     public required IReadOnlyList<ScenarioStep> Steps { get; init; }
 
@@ -58,6 +67,7 @@ public sealed class Scenario
         Seed = Seed,
         Members = Members,
         Layers = Layers,
+        DemandsProgress = DemandsProgress,
         RunMicros = runMicros,
         Build = Build,
         AttestationTicks = AttestationTicks,
@@ -75,6 +85,8 @@ public sealed class Scenario
             text.Append(CultureInfo.InvariantCulture, $"build {Build}\n");
         if (Layers != Layers.None)
             text.Append(CultureInfo.InvariantCulture, $"layers {(int)Layers}\n");
+        if (DemandsProgress)
+            text.Append("progress 1\n");
         if (AttestationTicks > 0)
             text.Append(CultureInfo.InvariantCulture, $"attests {AttestationTicks}\n");
         if (HoldsFormat)
@@ -107,7 +119,7 @@ public sealed class Scenario
                 hasHeader = true;
             else if (words is ["at", var at, var what] && long.TryParse(at, CultureInfo.InvariantCulture, out long micros))
                 steps.Add(new ScenarioStep(micros, what));
-            else if (words is ["seed" or "members" or "run" or "layers" or "build" or "attests" or "holds" or "window", _])
+            else if (words is ["seed" or "members" or "run" or "layers" or "build" or "attests" or "holds" or "window" or "progress", _])
                 settings[words[0]] = words[1];
             else
                 throw new FormatException($"Line {i + 1}: '{line}' is neither a setting nor a step.");
@@ -117,6 +129,7 @@ public sealed class Scenario
             Seed = Setting<ulong>(settings, "seed"),
             Members = Setting<int>(settings, "members"),
             Layers = settings.ContainsKey("layers") ? (Layers)Setting<int>(settings, "layers") : Layers.None,
+            DemandsProgress = settings.ContainsKey("progress") && Setting<int>(settings, "progress") != 0,
             RunMicros = Setting<long>(settings, "run"),
             Build = settings.ContainsKey("build") ? Setting<int>(settings, "build") : Builds.First,
             AttestationTicks = settings.ContainsKey("attests") ? Setting<int>(settings, "attests") : 0,

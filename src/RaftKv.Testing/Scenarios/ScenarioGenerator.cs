@@ -29,7 +29,8 @@ internal static class ScenarioGenerator
     };
 
     public static Scenario Draw(ulong seed, Workload workload) =>
-        workload.Extend(Draw(seed, workload, SwarmOptions.Generate(new SplittableRandom(seed).Fork("swarm"))));
+        (workload.ChecksProgress ? ProgressScenarios.Draw(seed, workload) : null)
+        ?? workload.Extend(Draw(seed, workload, SwarmOptions.Generate(new SplittableRandom(seed).Fork("swarm"))));
 
     public static Scenario Draw(ulong seed, Workload workload, SwarmOptions swarm)
     {

@@ -25,6 +25,7 @@ internal sealed class ScenarioRun : IDisposable
     private readonly SplittableRandom _random;
     private readonly SortedSet<string> _busy = new(StringComparer.Ordinal);
     private readonly SortedDictionary<NodeId, IStateMachine> _machines = [];
+    private ProgressCheck? _progress;
     private Exception? _failure;
     private long _actions;
 
@@ -45,8 +46,9 @@ internal sealed class ScenarioRun : IDisposable
             RaisesFormat = !scenario.HoldsFormat,
             EntryWindowBytes = scenario.EntryWindowBytes,
             ReleaseEntriesMin = 8,
+            RequestTicks = (int)Math.Max(50, PatientRequestMicros / 100_000),
             // In some worlds who misses a few writes gets state already, in others the log goes on for longer than anybody is away.
-            LogBytesKeptMax = _random.Chance(0.4) ? ShortLogBytes : LongLogBytes,
+            LogBytesKeptMax = _random.Chance(0.4) || scenario.DemandsProgress ? ShortLogBytes : LongLogBytes,
         })
         {
             TraceLine = traceLine,
@@ -62,6 +64,9 @@ internal sealed class ScenarioRun : IDisposable
 
     public Layers Layers => _scenario.Layers;
 
+    /// <summary>A request timeout that is long enough for the scenario's slow flushes.</summary>
+    public long PatientRequestMicros => 5 * _scenario.FlushMicrosMax;
+
     public bool WasDistorted => Cluster.Nodes.Any(node => _atlas.Distortions(node.Id) > 0);
 
     public void Dispose()
@@ -72,6 +77,9 @@ internal sealed class ScenarioRun : IDisposable
 
     /// <summary>Whether a member's stored state was damaged.</summary>
     public bool IsDamaged(SimulatedNode node) => _atlas.IsDamaged(node.Id);
+
+    /// <inheritdoc cref="ProgressCheck.DamageFound"/>
+    public void DamageFound(SimulatedNode node, Func<bool> isRepaired) => _progress?.DamageFound(node, isRepaired);
 
     /// <summary>Lets virtual time pass.</summary>
     public Task DelayAsync(long micros)
@@ -135,8 +143,14 @@ internal sealed class ScenarioRun : IDisposable
     {
         foreach (ScenarioStep step in _scenario.Steps)
             Cluster.Events.After(step.AtMicros, () => Take(step));
+        _progress = _scenario.DemandsProgress ? new ProgressCheck(this, _scenario, _workload) : null;
+        _progress?.Begin();
         for (long at = 0; at < _scenario.RunMicros; at += PollMicros)
+        {
             Run(Math.Min(PollMicros, _scenario.RunMicros - at));
+            _progress?.Check();
+        }
+        _progress?.Finish();
         if (_scenario.HoldsFormat && !_faults.HasActivated && Cluster.Checks.NewestFormat != Cluster.Options.Formats.Min)
             throw new SimulationException($"Seed {_scenario.Seed}: {Cluster.Checks.NewestFormat} is written although nobody activated it.");
     }
@@ -155,6 +169,7 @@ internal sealed class ScenarioRun : IDisposable
         {
             Cluster.TraceLine?.Invoke($"{Cluster.NowMicros,10} {step.Words}");
             _faults.Do(step.Words);
+            _progress?.Notice(step.Words);
             return;
         }
         string[] words = step.Words.Split(' ', 4);

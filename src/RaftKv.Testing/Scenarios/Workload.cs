@@ -97,6 +97,15 @@ public abstract class Workload
     /// <summary>Fails the run if a task that nobody awaits throws.</summary>
     internal void Guard(Task task) => _ = Run.GuardAsync(task);
 
+    /// <summary>Whether some seeds draw <see cref="ProgressScenarios"/>. They use the actions <c>bulk</c> and <c>verify</c>.</summary>
+    internal virtual bool ChecksProgress => false;
+
+    /// <inheritdoc cref="ScenarioRun.PatientRequestMicros"/>
+    internal long PatientRequestMicros => Run.PatientRequestMicros;
+
+    /// <inheritdoc cref="ProgressCheck.DamageFound"/>
+    internal void DamageFound(SimulatedNode node, Func<bool> isRepaired) => Run.DamageFound(node, isRepaired);
+
     /// <summary>Adds steps to a scenario that was drawn.</summary>
     internal virtual Scenario Extend(Scenario scenario) => scenario;
 

@@ -61,6 +61,8 @@ public sealed class KeyValueWorkload : Workload
     /// <inheritdoc/>
     protected override int FormatMax => Builds.KeyValueFormatMax;
 
+    internal override bool ChecksProgress => true;
+
     private OutcomeWorkload Outcomes => field ??= new OutcomeWorkload(this);
 
     /// <inheritdoc/>
@@ -124,6 +126,9 @@ public sealed class KeyValueWorkload : Workload
             ["handle", var name, var millis] => HandleLock.ContendAsync(this, name, [node, After(node), After(After(node))], Number(millis), random),
             ["lock", var name, var token] => LockAsync(client, node, name, token, random),
             ["compact", var back] => CompactAsync(node, Back(back)),
+            // The condition never holds, so the log grows and the store does not.
+            ["bulk", var bytes] => CallAsync(client, node, $"txn bulk=set ? put bulk {Incompressible(random, Number(bytes))} :"),
+            ["verify"] => VerifyAsync(node),
             ["hold", var millis] => HoldAsync(node, NowMicros + (1000 * Number(millis))),
             _ => throw new FormatException($"'{words}' is no action of a client."),
         };
@@ -242,7 +247,7 @@ public sealed class KeyValueWorkload : Workload
     // Watches find some of what they missed in memory.
     private KeyValueStoreOptions Options(SimulatedNode node) => new()
     {
-        RequestTimeout = StoreLayers.RequestTimeout(Layers),
+        RequestTimeout = StoreLayers.RequestTimeout(Layers, PatientRequestMicros),
         HistoryBytesMax = Layers.HasFlag(Layers.BoundedHistory) ? StoreLayers.HistoryBytesMax : null,
         WatchCacheBytes = 4096,
         Backup = _backups?.Site.Options(node),
@@ -272,6 +277,9 @@ public sealed class KeyValueWorkload : Workload
     }
 
     private static KeyValueStateMachine Machine(SimulatedNode node) => (KeyValueStateMachine)node.Machine!;
+
+    private static string Incompressible(SplittableRandom random, long length) =>
+        string.Concat(Enumerable.Range(0, (int)length / 16).Select(_ => random.NextUInt64().ToString("x16", CultureInfo.InvariantCulture)));
 
     private static long Number(string word) => long.Parse(word, CultureInfo.InvariantCulture);
 
@@ -323,6 +331,8 @@ public sealed class KeyValueWorkload : Workload
         await AwaitAsync(asked, node).ConfigureAwait(false);
         if (!asked.IsCompletedSuccessfully)
         {
+            if (asked.Exception?.InnerException is RaftKvException { InnerException: StorageCorruptException } && node.IsWorking)
+                DamageFound(node);
             bool mayHaveHappened = asked.IsCompleted ? MayHaveHappened(asked.Exception!.InnerException!, call, trust) : !call.IsReadOnly;
             Record(at => Refused(at, mayHaveHappened));
             return null;
@@ -437,6 +447,21 @@ public sealed class KeyValueWorkload : Workload
                 return;
         }
         await CallAsync(client, node, $"txn {key}={token} ? del {key} :").ConfigureAwait(false);
+    }
+
+    // As a full backup does.
+    private Task VerifyAsync(SimulatedNode node)
+    {
+        using StoreBackup checkpoint = Machine(node).Store.BeginBackup();
+        if (checkpoint.FindDefects(progress: null).Count > 0)
+            DamageFound(node);
+        return Task.CompletedTask;
+    }
+
+    private void DamageFound(SimulatedNode node)
+    {
+        MvccStore damaged = Machine(node).Store;
+        DamageFound(node, () => Machine(node).Store != damaged);
     }
 
     // What a reader saw it goes on seeing, whatever is written, compacted and written to disk meanwhile.

@@ -12,7 +12,8 @@ internal static class StoreLayers
     public static int SessionsMax(Layers layers) => layers.HasFlag(Layers.FewSessions) ? 3 : SessionTable.SessionsMax;
 
     /// <summary>The long timeout exceeds the node's own, so that writes in doubt are retried. The short one ends retries early.</summary>
-    public static TimeSpan RequestTimeout(Layers layers) => TimeSpan.FromSeconds(layers.HasFlag(Layers.TightBudget) ? 1 : 15);
+    public static TimeSpan RequestTimeout(Layers layers, long patientMicros) =>
+        layers.HasFlag(Layers.TightBudget) ? TimeSpan.FromSeconds(1) : TimeSpan.FromSeconds(15) + TimeSpan.FromMicroseconds(patientMicros);
 
     /// <summary>The smallest budget that the options allow would take megabytes of responses to use up, so its share is set directly.</summary>
     public static void LimitResponses(KeyValueStateMachine machine, Layers layers)

@@ -27,6 +27,8 @@ namespace RaftKv.Testing.Scenarios;
 /// reject a b     a firewall between them, until mend       refuse a b   one connection of a to b is refused, though b runs
 /// weather loss repeat late corrupt delay   per mille each, and microseconds
 /// slow n micros, hang n, unhang n          the log's disk
+/// flush n micros every flush of the log takes that much longer, until the final healing
+/// narrow n rate  the member's links carry so many bytes a second, until then; bandwidth n rate  the same, but enough for a healthy member
 /// memory n bytes the host leaves so many to entries, each for those kept, applied and written; room n  as many as usual
 /// fill n, empty n, flushfails n, writefails n
 /// loses n, strays n (a write of the machine's files is lost, or goes to another place), rot n place (a byte of them)
@@ -34,6 +36,7 @@ namespace RaftKv.Testing.Scenarios;
 /// wipe n         an empty disk                 copy n, restore n    what the disk had when it was copied
 /// volume n       an empty disk whatever the atlas says, and the next time its own again; never drawn
 /// come           a node more joins             leave n, replace n (by a new one), demote n, promote n
+/// learner        a new node joins as a learner
 /// upgrade n, downgrade n  the process ends and starts as the next build, or as the one before
 /// activate       the newest log format that every member speaks, where it does not come by itself
 /// distort n bit  a bit of the next command is another one as the machine sees it, where states are compared
@@ -79,6 +82,9 @@ internal sealed class FaultActions
             case ("come", []):
                 _membership.Come();
                 break;
+            case ("learner", []):
+                _membership.Come(asLearner: true);
+                break;
             case ("activate", []):
                 ActivateFormat();
                 break;
@@ -104,6 +110,9 @@ internal sealed class FaultActions
                 break;
             case ("refuse", [var member, var peer]) when IsMember(member):
                 Node(member).Take(new PeerGoneInput(new NodeId(peer)));
+                break;
+            case ("narrow" or "bandwidth", [var member, var bytesPerSecond]):
+                _cluster.Network.Bandwidth.Limit(new NodeId(member), bytesPerSecond);
                 break;
             case ("clog", [var from, var to]):
                 _cluster.Network.Clog(new NodeId(from), new NodeId(to));
@@ -137,6 +146,7 @@ internal sealed class FaultActions
         node.Disk.CapacityBytes = long.MaxValue;
         node.Conditions.TickMicros = _cluster.Options.TickMicros;
         node.Conditions.DiskMicrosMax = _cluster.Options.DiskMicrosMax;
+        node.Conditions.FlushMicros = 0;
         node.Conditions.EntryBytesMax = null;
         node.EndHang();
         node.Resume();
@@ -240,6 +250,9 @@ internal sealed class FaultActions
                 break;
             case "memory":
                 node.Conditions.EntryBytesMax = number;
+                break;
+            case "flush":
+                node.Conditions.FlushMicros = number;
                 break;
             case "slow":
                 node.Conditions.DiskMicrosMax = number;

@@ -1,3 +1,4 @@
+using System.Net;
 using RaftKv.Node;
 using RaftKv.Raft;
 using RaftKv.Testing.World;
@@ -13,11 +14,12 @@ internal sealed class MembershipActions(SimulatedCluster cluster, FaultAtlas atl
     private const int NewNodesMax = 4;
 
     /// <summary>A node more, which is to be a member.</summary>
-    public void Come()
+    public void Come(bool asLearner = false)
     {
         if (!atlas.MayCome() || Leader() is not { } leader || NewNode(leader) is not { } node)
             return;
-        Ask(leader, MembershipChange.Add(node.Id, SimulatedCluster.AddressOf(node.Id)), NodeId.None);
+        EndPoint address = SimulatedCluster.AddressOf(node.Id);
+        Ask(leader, asLearner ? MembershipChange.AddLearner(node.Id, address) : MembershipChange.Add(node.Id, address), NodeId.None);
     }
 
     /// <summary>The newest log format that every member speaks is to be written from now on.</summary>

@@ -1,0 +1,182 @@
+using RaftKv.Raft;
+using RaftKv.Testing.World;
+
+namespace RaftKv.Testing.Scenarios;
+
+/// <summary>
+/// Checks the property Progress: while a quorum can write and communicate, however slowly, patient requests complete, the leader is stable, files
+/// stay within their bounds, and damage that was found is repaired. Nothing is healed for it: slowness and the faults of a minority continue.
+/// </summary>
+/// <remarks>A member is faulty from the first step that does more to it than slow its flushes. Its requests need not complete.</remarks>
+internal sealed class ProgressCheck(ScenarioRun run, Scenario scenario, Workload workload)
+{
+    private const long PauseMicros = 700_000;
+
+    // The default election timeout. A shorter flush is no reason to replace a leader.
+    private const long SlowFlushMicros = 1_000_000;
+
+    private const long HandOverMicrosMax = 10_000_000;
+    private const long ReportMicrosMax = 1_000_000;
+
+    // The open segment, the next one, one that is partly released, and two for the entries since a checkpoint and during a transfer.
+    private const int SegmentsMax = 5;
+
+    // A slow flush writes the bulk of all clients, about a segment. One such batch waits for its commit, one for its checkpoint, and the release of
+    // the third waits for the next flush.
+    private const int SlowFlushSegments = 3;
+
+    private const long StoreBytesMax = 512 * 1024;
+
+    private readonly SimulatedCluster _cluster = run.Cluster;
+    private readonly SortedSet<NodeId> _faulty = [];
+    private readonly SortedDictionary<NodeId, Term> _terms = [];
+
+    // When each patient client began the request that it waits for.
+    private readonly SortedDictionary<NodeId, long> _waitingSince = [];
+    private readonly SortedDictionary<NodeId, (long FoundAt, Func<bool> IsRepaired)> _damage = [];
+    private (SimulatedNode Node, Term Term)? _established;
+    private long _fastLeaderAt;
+    private int _clients;
+    private bool _isEnding;
+
+    // An election takes up to four flushes and may have to be repeated. A request is a write and a read.
+    private long PatienceMicros => 15_000_000 + (16 * scenario.FlushMicrosMax);
+
+    /// <summary>Starts a patient client on each initial member.</summary>
+    public void Begin()
+    {
+        foreach (SimulatedNode node in _cluster.Nodes)
+            _ = run.GuardAsync(RequestAsync(node));
+    }
+
+    /// <summary>Notes which member a fault makes faulty.</summary>
+    public void Notice(string fault)
+    {
+        if (fault.Split(' ') is [not ("flush" or "bandwidth"), var member, ..])
+            _faulty.Add(new NodeId(long.Parse(member, System.Globalization.CultureInfo.InvariantCulture)));
+    }
+
+    /// <summary>Notes that a reader has found damage in a member's state.</summary>
+    /// <param name="node">The member.</param>
+    /// <param name="isRepaired">Whether the damaged state has been replaced.</param>
+    public void DamageFound(SimulatedNode node, Func<bool> isRepaired) => _damage.TryAdd(node.Id, (_cluster.NowMicros, isRepaired));
+
+    /// <summary>Continues under the same conditions until every patient client has completed one more request, and all damage is repaired.</summary>
+    public void Finish()
+    {
+        _isEnding = true;
+        while (_clients > 0 || _damage.Count > 0)
+        {
+            run.Run(ScenarioRun.PollMicros);
+            Check();
+        }
+    }
+
+    /// <exception cref="SimulationException">The property is violated.</exception>
+    public void Check()
+    {
+        CheckRequests();
+        CheckLeaderIsStable();
+        CheckSlowLeaderIsReplaced();
+        CheckDamage();
+        if (_cluster.NowMicros % (10 * ScenarioRun.PollMicros) == 0)
+            CheckFiles();
+    }
+
+    private async Task RequestAsync(SimulatedNode node)
+    {
+        _clients++;
+        for (bool isLast = false; !isLast && !_faulty.Contains(node.Id);)
+        {
+            await run.DelayAsync(PauseMicros).ConfigureAwait(false);
+            (isLast, _waitingSince[node.Id]) = (_isEnding, _cluster.NowMicros);
+            while (!_faulty.Contains(node.Id) && !await workload.ProbeAsync(node).ConfigureAwait(false))
+                await run.DelayAsync(ScenarioRun.PollMicros).ConfigureAwait(false);
+            _waitingSince.Remove(node.Id);
+        }
+        _clients--;
+    }
+
+    private void CheckRequests()
+    {
+        foreach ((NodeId member, long since) in _waitingSince)
+        {
+            if (_cluster.NowMicros - since <= PatienceMicros)
+                continue;
+            if (!_faulty.Contains(member))
+                throw Violation($"a request at member {member} has not completed within {PatienceMicros / 1_000_000} s");
+            // The request of a paused process ends only when the process does.
+            _cluster.Node(member).Crash();
+            return;
+        }
+    }
+
+    // A leader is established once every healthy member has acknowledged an entry of its term, and no member has a later term. Before that, a member
+    // may still be flushing the term, and cannot respond to heartbeats. From then on only a faulty member may depose the leader.
+    private void CheckLeaderIsStable()
+    {
+        foreach (SimulatedNode node in _cluster.Nodes.Where(node => node.IsWorking))
+            _terms[node.Id] = node.Driver!.Term;
+        if (_established is var (leader, term))
+        {
+            if (_faulty.Contains(leader.Id) || IsSlowerThanQuorum(leader) || _faulty.Any(member => IsDeposing(member, leader, term)))
+                _established = null;
+            else if (leader.Driver!.Role != Role.Leader || leader.Driver.Term != term)
+                throw Violation($"member {leader.Id} has lost its leadership of term {term}, although no other member would lead better");
+        }
+        else if (_cluster.Leader is { IsWorking: true, Driver: { } driver } elected && _terms.Values.All(known => known <= driver.Term)
+            && !_faulty.Contains(elected.Id) && !IsSlowerThanQuorum(elected)
+            && driver.Status.Peers.All(peer => peer.Match > LogIndex.Zero || _faulty.Contains(peer.Peer)))
+        {
+            _established = (elected, driver.Term);
+        }
+    }
+
+    // A member that merely followed the others into a later term has not caused it.
+    private bool IsDeposing(NodeId member, SimulatedNode leader, Term term) =>
+        _terms.GetValueOrDefault(member) > term && (leader.Driver!.Role == Role.Leader || leader.Driver.Term > term);
+
+    private void CheckSlowLeaderIsReplaced()
+    {
+        if (_cluster.Leader is not { IsWorking: true, IsPaused: false } leader || !IsSlowerThanQuorum(leader, healthyOnly: true))
+            _fastLeaderAt = _cluster.NowMicros;
+        else if (_cluster.NowMicros - _fastLeaderAt > HandOverMicrosMax)
+            throw Violation($"member {leader.Id} keeps leading with a slow disk, although a quorum has fast disks");
+    }
+
+    private bool IsSlowerThanQuorum(SimulatedNode leader, bool healthyOnly = false) =>
+        (leader.Conditions.DiskHangs || leader.Conditions.FlushMicros > SlowFlushMicros)
+        && 2 * _cluster.Nodes.Take(scenario.Members).Count(
+            other => other != leader && other.Conditions.FlushMicros == 0 && !(healthyOnly && _faulty.Contains(other.Id))) > scenario.Members;
+
+    private void CheckDamage()
+    {
+        foreach ((NodeId member, (long foundAt, Func<bool> isRepaired)) in _damage.ToArray())
+        {
+            SimulatedNode node = _cluster.Node(member);
+            long micros = _cluster.NowMicros - foundAt;
+            if (node.IsWorking && isRepaired())
+                _damage.Remove(member);
+            else if (micros > ReportMicrosMax && node is { IsWorking: true, Driver.NotReadyReason: null })
+                throw Violation($"member {member} is ready, although a reader has found damage in its state");
+            else if (micros > 2 * PatienceMicros)
+                throw Violation($"the damaged state of member {member} was not rebuilt within {2 * PatienceMicros / 1_000_000} s");
+        }
+    }
+
+    // A simulated log store never returns space.
+    private void CheckFiles()
+    {
+        int segments = SegmentsMax + (scenario.FlushMicrosMax > 0 ? SlowFlushSegments : 0);
+        long logBytesMax = _cluster.Options.LogBytesKeptMax + (segments * _cluster.Options.SegmentBytes);
+        foreach (SimulatedNode node in _cluster.Nodes.Take(scenario.Members).Where(node => !_faulty.Contains(node.Id)))
+        {
+            if (!node.HasLogStore && node.Disk.BytesUnder("wal/") is var log && log > logBytesMax)
+                throw Violation($"the log of member {node.Id} has {log} bytes, but its bound is {logBytesMax}");
+            if (node.Disk.BytesUnder("store/store.db") is var store && store > StoreBytesMax)
+                throw Violation($"the store of member {node.Id} has {store} bytes, but its bound is {StoreBytesMax}");
+        }
+    }
+
+    private SimulationException Violation(string what) => new($"Seed {scenario.Seed}, {_cluster.NowMicros} us: Progress is violated: {what}.");
+}

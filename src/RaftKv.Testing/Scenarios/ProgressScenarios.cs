@@ -1,0 +1,136 @@
+using RaftKv.Raft;
+
+namespace RaftKv.Testing.Scenarios;
+
+/// <summary>
+/// Draws scenarios for <see cref="ProgressCheck"/>. Disks and links become slow and stay slow, and one member suffers a fault that lasts or recurs.
+/// </summary>
+internal sealed class ProgressScenarios
+{
+    // After the first election.
+    private const long OnsetMicros = 3_000_000;
+
+    private const long BulkPauseMicros = 200_000;
+
+    private static readonly long[] FlushMicros = [300_000, 1_300_000, 1_300_000, 2_000_000, 5_000_000];
+    private static readonly (string Fault, string End)[] Recurring =
+        [("crash", "start"), ("kill", "start"), ("stop", "start"), ("pause", "resume"), ("hang", "unhang")];
+
+    private readonly SplittableRandom _random;
+    private readonly List<ScenarioStep> _steps = [];
+    private readonly int _members;
+    private readonly long _flushMicros;
+    private readonly long _runMicros;
+
+    private ProgressScenarios(SplittableRandom random)
+    {
+        _random = random;
+        _members = random.Chance(0.8) ? 3 : 5;
+        _flushMicros = random.Chance(0.55) ? FlushMicros[random.Next(FlushMicros.Length)] : 0;
+        _runMicros = OnsetMicros + 12_000_000 + (2 * _flushMicros);
+    }
+
+    /// <summary>The scenario of a seed; null for the five seeds in six that run short faults of every kind instead.</summary>
+    public static Scenario? Draw(ulong seed, Workload workload)
+    {
+        SplittableRandom random = new SplittableRandom(seed).Fork("progress");
+        return random.Next(6) == 0 ? new ProgressScenarios(random).Build(seed, workload) : null;
+    }
+
+    private Scenario Build(ulong seed, Workload workload)
+    {
+        Scenario calm = workload.Extend(ScenarioGenerator.Draw(seed, workload, new SwarmOptions
+        {
+            Members = _members,
+            RunMicros = _runMicros,
+            ActionsPerSecond = 1 + (3 * _random.NextDouble()),
+            Build = Builds.First + _random.Next(Builds.Last),
+            AttestationTicks = _random.Chance(0.7) ? 0 : 20 + _random.Next(40),
+            FaultsPerSecond = new Dictionary<string, double>(),
+        }));
+        AddSlowness();
+        AddFault(1 + _random.Next(_members));
+        Scenario scenario = calm.With([.. calm.Steps.Concat(_steps).Where(step => step.AtMicros < _runMicros).OrderBy(step => step.AtMicros)]);
+        // Its requests time out after a second, so they are not patient.
+        scenario.Layers &= ~Layers.TightBudget;
+        scenario.DemandsProgress = true;
+        return scenario;
+    }
+
+    private void AddSlowness()
+    {
+        // A single slow member is the leader often enough to test that it hands over.
+        int only = _random.Chance(0.35) ? 1 + _random.Next(_members) : 0;
+        double share = _random.Chance(0.65) ? 1 : 0.6;
+        bool isNarrow = _random.Chance(0.2);
+        for (int member = 1; member <= _members; member++)
+        {
+            if (_flushMicros > 0 && (only == 0 ? _random.Chance(share) : member == only))
+                Add(OnsetMicros, $"flush {member} {_flushMicros}");
+            if (isNarrow)
+                Add(OnsetMicros, $"bandwidth {member} {128 * 1024}");
+        }
+    }
+
+    private void AddFault(int victim)
+    {
+        long at = OnsetMicros + _random.Next(3_000_000);
+        switch (_random.Next(_flushMicros == 0 ? 6 : 9))
+        {
+            case 0 or 5:
+                AddSlowTransfer(at, victim);
+                break;
+            case 1 or 2:
+                AddDamage(at, victim);
+                break;
+            case 3:
+                AddRecurring(at, victim);
+                break;
+            case 4 or 6:
+                Add(at, $"{(_random.Chance(_flushMicros == 0 ? 0.7 : 0.3) ? "hang" : _random.Chance(0.5) ? "kill" : "crash")} {victim}");
+                break;
+            default:
+                break;
+        }
+    }
+
+    // A new learner, or a follower that has missed too much, fetches the state more slowly than the log grows.
+    private void AddSlowTransfer(long at, int victim)
+    {
+        if (_random.Chance(0.5))
+        {
+            victim = _members + 1;
+            Add(at + 1_000_000, $"learner");
+        }
+        else
+        {
+            Add(at - 1_000_000, $"kill {victim}");
+            Add(at + 1_000_000, $"start {victim}");
+        }
+        Add(at + 1_000_000, $"narrow {victim} {4096 << _random.Next(2)}");
+        if (_random.Chance(0.3))
+            AddRecurring(at + 3_000_000, victim);
+        for (long next = OnsetMicros; next < _runMicros; next += BulkPauseMicros)
+            Add(next, $"do bulk{next / BulkPauseMicros % 8} {1 + _random.Next(_members)} bulk 8192");
+    }
+
+    private void AddDamage(long at, int victim)
+    {
+        for (int flips = 1 + _random.Next(16); flips > 0; flips--)
+            Add(at, $"rot {victim} {_random.Next(1 << 20)}");
+        Add(at + _random.Next(500_000), $"do verifier {victim} verify");
+    }
+
+    private void AddRecurring(long at, int victim)
+    {
+        for (; at < _runMicros; at += 200_000 + _random.Next(2_500_000))
+        {
+            (string fault, string end) = Recurring[_random.Next(Recurring.Length)];
+            Add(at, $"{fault} {victim}");
+            at += 100_000 + _random.Next(2_000_000);
+            Add(at, $"{end} {victim}");
+        }
+    }
+
+    private void Add(long atMicros, FormattableString words) => _steps.Add(new ScenarioStep(atMicros, FormattableString.Invariant(words)));
+}
