@@ -167,7 +167,7 @@ public sealed class RaftNodeOptions
     /// </value>
     public EndPoint? Address { get; init; }
 
-    /// <summary>With <see cref="Peers"/>, how long a voter may be unreachable before its vote moves to a learner.</summary>
+    /// <summary>With <see cref="Peers"/>, how long a voter may be unreachable, or behind the log, before its vote moves to a learner.</summary>
     /// <value>
     /// Default 10 s; more than 0, and effectively at least two election timeouts. Too small: votes move during pauses. Too large: fault tolerance
     /// stays reduced for longer.
@@ -428,6 +428,9 @@ public sealed class RaftNodeOptions
 
     /// <inheritdoc cref="Driver.INodeProbe"/>
     internal Driver.INodeProbe? Probe { get; init; }
+
+    /// <summary>The pod ordinal of a simulated member, which has no host name to read it from.</summary>
+    internal int? Ordinal { get; init; }
 
     /// <summary>The members' numbers, this one's at least.</summary>
     internal NodeId[] AllMembers() => Members.Count > 0 ? [.. Members.Keys] : [NodeId];

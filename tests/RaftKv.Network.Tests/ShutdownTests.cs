@@ -74,6 +74,13 @@ public sealed class ShutdownTests
         Pod[] high = await set.StartAsync(hosts[2..]);
         await high[0].PutAsync("key", "value");
         Pod[] pods = [.. await set.StartAsync(hosts[..2]), .. high];
+        // The preference alone would take minutes. A voter that stops hands its vote to the lowest ordinal at once.
+        foreach (int ordinal in (int[])[3, 4])
+        {
+            await set.StopAsync(pods[ordinal]);
+            pods[ordinal] = (await set.StartAsync(hosts[ordinal]))[0];
+        }
+
         long[] lowest = [.. (await Task.WhenAll(pods[..3].Select(static pod => pod.ReadyAsync()))).Select(static status => status.Id).Order()];
         await Task.WhenAll(pods.Select(pod => pod.UntilAsync(status => status.Voters.Order().SequenceEqual(lowest), "pods 0 to 2 vote")));
         await set.StopAsync(pods);

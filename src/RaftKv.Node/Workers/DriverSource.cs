@@ -46,7 +46,7 @@ internal sealed class DriverSource(
             IsRemoved = options.AutomaticVoters == 0 && store.Repair.IsRemoved(options.NodeId, machine.Applied),
             Voters = options.AutomaticVoters,
             Zone = options.Zone,
-            Ordinal = options.FindsPeers ? HostOrdinal.Of(Environment.MachineName) : null,
+            Ordinal = options.FindsPeers ? HostOrdinal.Of(Environment.MachineName) : options.Ordinal,
             MembersChanged = configuration => host.Follow(id, configuration),
             MembersCommitted = configuration => host.Register.Commit(id, configuration, incarnation),
             Outages = () => publisher.Explain(host.Outages()),

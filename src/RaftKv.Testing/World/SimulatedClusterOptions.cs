@@ -75,6 +75,9 @@ public sealed class SimulatedClusterOptions
 
     internal const long UsualEntryWindowBytes = 1L << 20;
 
+    /// <summary>With <see cref="Voters"/>, the ordinal of each member's pod.</summary>
+    internal Func<NodeId, int?>? OrdinalOf { get; init; }
+
     /// <summary>Whether two members in three keep their log in a <see cref="SimulatedLogStore"/>.</summary>
     internal bool HasLogStores { get; init; }
 
@@ -93,6 +96,7 @@ public sealed class SimulatedClusterOptions
             JoinsExisting = !isInitial,
             AutomaticVoters = Voters,
             Zone = ZoneOf?.Invoke(node.Id),
+            Ordinal = OrdinalOf?.Invoke(node.Id),
             Formats = node.Speaks,
             ActivatesFormats = RaisesFormat,
             TickInterval = tick,

@@ -95,7 +95,7 @@ internal sealed class PeersStory(ulong seed) : IDisposable
     private void Live()
     {
         Worsen();
-        int step = Random.Next(7);
+        int step = Random.Next(9);
         _world.Note($"step {step}");
         if (step == 0)
             ScaleUp();
@@ -108,14 +108,28 @@ internal sealed class PeersStory(ulong seed) : IDisposable
         else if (step == 4)
             ShutDownSlowly();
         else if (step == 5)
+            WhenHealthy(new LastingFaults(_world).HangDisk);
+        else if (step == 6)
+            WhenHealthy(new LastingFaults(_world).CrashLoop);
+        else if (step == 7)
             Partition();
         else if (Any() is { } replica)
             Fail(replica);
-        if (step >= 5 && _members is { Learners: [var learner, ..] } && Random.Chance(0.5))
+        if (step >= 7 && _members is { Learners: [var learner, ..] } && Random.Chance(0.5))
             _world.Cluster.Leader?.Change(MembershipChange.Remove(learner));
         _world.Run(Random.Next(Random.Chance(0.1) ? 40_000 : 4000));
         if (Random.Chance(0.5))
             Settle();
+    }
+
+    private void WhenHealthy(Action step)
+    {
+        Settle();
+        UntilAllVotersRun();
+        if (_world.Running.Count < _world.Voters)
+            return;
+        _world.UntilAllAreReady();
+        step();
     }
 
     private void ScaleUp()
@@ -152,7 +166,7 @@ internal sealed class PeersStory(ulong seed) : IDisposable
         voters = voters[..(1 + Random.Next(voters.Length))];
         SimulatedReplica[] learners = [.. Enumerable.Range(0, voters.Length + Random.Next(2)).Select(_ => _world.Start(null, _world.FreeAddress()))];
         _world.AnchorNode = _world.Running.Except(voters).First().Node.Id;
-        _world.RunUntil(() => _world.Running.All(static replica => replica.Node.Driver!.NotReadyReason is null), "all are ready");
+        _world.UntilAllAreReady();
         if (Random.Chance(0.3))
             _world.Cluster.Leader!.TransferLeadership();
         int pauseMax = Random.Chance(0.5) ? 0 : 9000;
@@ -364,10 +378,7 @@ internal sealed class PeersStory(ulong seed) : IDisposable
             [.. _writes.Index().Where(static write => write.Item.IsCompletedSuccessfully).Select(static write => $"{write.Index}")];
         foreach (SimulatedReplica replica in _world.Running)
         {
-            Task<PutResult>? write = null;
-            _world.RunUntil(
-                () => (write is { IsFaulted: false } ? write : write = replica.Store.PutAsync("last", "").AsTask()).IsCompletedSuccessfully,
-                "each replica writes");
+            _world.UntilWritten(replica, "each replica writes");
             Task<RangeResult> read = replica.Store.RangeAsync(KeyRange.Between("0", ":"), new RangeOptions { Serializable = true }).AsTask();
             _world.RunUntil(() => read.IsCompleted, "each replica reads");
             IReadOnlyList<KeyValue> stored = read.Result.Items;

@@ -35,6 +35,7 @@ internal sealed class PeersWorld : IDisposable
         Voters = Random.Chance(0.2) ? 5 : 3;
         IsTranslated = Random.Chance(0.15);
         Discovery = new SimulatedDiscovery(this);
+        bool hasOrdinals = Random.Chance(0.5);
         Cluster = new SimulatedCluster(new SimulatedClusterOptions
         {
             Seed = seed,
@@ -43,6 +44,8 @@ internal sealed class PeersWorld : IDisposable
             Formats = LibraryFormat.With(1, MachineFormatMax),
             OpenMachine = OpenMachine,
             LogBytesKeptMax = Random.Chance(0.5) ? 0 : 1 << 20,
+            OrdinalOf = node => hasOrdinals ? (int)node.Value + (Preferred.Contains(node) ? 0 : 1000) : null,
+            ZoneOf = node => hasOrdinals ? null : Preferred.Contains(node) ? $"zone-{node}" : "crowded",
         });
     }
 
@@ -66,6 +69,9 @@ internal sealed class PeersWorld : IDisposable
     public NodeId AnchorNode { get; set; }
 
     public string Anchor => _addresses[AnchorNode];
+
+    /// <summary>The members that the policy prefers as voters from their next start on: by a low ordinal, or by a zone of their own.</summary>
+    public HashSet<NodeId> Preferred { get; } = [];
 
     /// <summary>Links that are cut, each in one direction.</summary>
     public HashSet<(NodeId From, NodeId To)> Cuts { get; } = [];
@@ -149,6 +155,15 @@ internal sealed class PeersWorld : IDisposable
             if (_millis > end)
                 throw new SimulationException($"No progress until {what}:\n{string.Join('\n', _running.Select(Describe))}");
         }
+    }
+
+    public void UntilAllAreReady() => RunUntil(() => _running.All(static replica => replica.Node.Driver!.NotReadyReason is null), "all are ready");
+
+    /// <summary>Repeats a write at a replica until it succeeds.</summary>
+    public void UntilWritten(SimulatedReplica replica, string what)
+    {
+        Task<PutResult>? write = null;
+        RunUntil(() => (write is { IsFaulted: false } ? write : write = replica.Store.PutAsync("last", "").AsTask()).IsCompletedSuccessfully, what);
     }
 
     /// <summary>Plans something that does not happen if a replica's run is over by then.</summary>

@@ -16,6 +16,14 @@ public sealed class MembershipPolicyTests
     [InlineData(3, "V V Vabsent L", "")]
     [InlineData(3, "V V Vdead L", "+4 -3")]
     [InlineData(3, "V V Vdead Lnew", "")]
+    [InlineData(3, "V V Vbehind L", "")]
+    [InlineData(3, "V V Vhung L", "+4 -3")]
+    [InlineData(3, "V V Vhung Lhung", "")]
+    [InlineData(3, "V::1 V::2 Vdead::3 Lunproven::0 L::4", "+5 -3")]
+    [InlineData(3, "V V Vdead Lunproven", "+4 -3")]
+    [InlineData(3, "V::2 V::3 V::4 Lunproven::0", "")]
+    [InlineData(3, "V::2 Vunproven::0 Vunproven::3 L::1", "")]
+    [InlineData(3, "V:a V:a V:a Lunproven:b", "")]
     [InlineData(3, "V V Vdead Lbehind Lstopping Labsent", "")]
     [InlineData(3, "V V Vgone", "")]
     [InlineData(3, "V Vdead Vdead L L", "")]
@@ -66,7 +74,7 @@ public sealed class MembershipPolicyTests
     [Fact]
     public void Whatever_the_members_are_no_step_lowers_the_failures_borne_and_the_steps_end()
     {
-        string[] states = ["", "", "", "", "", "new", "behind", "absent", "dead", "gone", "stopping", "released"];
+        string[] states = ["", "", "", "", "", "new", "unproven", "behind", "hung", "absent", "dead", "gone", "stopping", "released"];
         SplittableRandom random = new(26);
         for (int round = 0; round < 5000; round++)
         {
@@ -131,12 +139,14 @@ public sealed class MembershipPolicyTests
             IsLeader = at == 0,
             SilentTicks = state switch { "absent" => Replace - 1, "dead" => Replace, "gone" => Remove, _ => 0 },
             IsAbsent = state is "absent" or "dead" or "gone" or "killed",
-            IsBehind = state == "behind",
+            IsBehind = state is "behind" or "hung",
+            BehindTicks = state switch { "behind" => Replace - 1, "hung" => Replace, _ => 0 },
+            IsProven = state == "",
             IsStopping = state is "stopping" or "released" or "draining" or "killed",
             IsDraining = state is "draining" or "killed",
             StoppingTicks = state == "draining" ? Steady : 0,
             IsReleased = state == "released",
-            FitTicks = state switch { "" => Steady, "new" => Steady - 1, _ => null },
+            FitTicks = state switch { "" or "unproven" => Steady, "new" => Steady - 1, _ => null },
             Zone = parts.ElementAtOrDefault(1),
             Ordinal = parts is [_, _, var ordinal] ? ordinal[0] - '0' : null,
         };

@@ -32,6 +32,63 @@ public sealed class AutopilotTests
         }
     }
 
+    [Fact]
+    public void A_voter_whose_disk_hangs_loses_its_vote_to_a_learner_so_that_another_voter_may_fail()
+    {
+        SimulatedCluster cluster = Started(1, learners: 1);
+        (SimulatedNode leader, SimulatedNode learner) = (cluster.Leader!, cluster.Nodes[3]);
+        SimulatedNode hung = Followers(cluster)[0];
+        hung.Conditions.DiskHangs = true;
+        Write(cluster);
+
+        cluster.Run(9 * Second);
+        Assert.True(Members(leader).IsVoter(hung.Id));
+        cluster.Run(5 * Second);
+        Assert.Equal((false, true), (Members(leader).IsVoter(hung.Id), Members(leader).IsVoter(learner.Id)));
+        leader.Crash();
+        Write(cluster);
+    }
+
+    [Fact]
+    public void No_voter_loses_its_vote_when_all_disks_are_equally_slow()
+    {
+        SimulatedCluster cluster = Started(1, learners: 1);
+        Configuration before = Members(cluster.Leader!);
+        foreach (SimulatedNode node in cluster.Nodes)
+            node.Conditions.DiskMicrosMax = 2_600_000;
+
+        for (int tenth = 0; tenth < 600; tenth++)
+        {
+            cluster.Nodes[0].Propose([1]);
+            cluster.Run(Second / 10);
+            Assert.All(cluster.Nodes, node => Assert.Equal(before.Voters, Members(node).Voters));
+        }
+    }
+
+    [Theory]
+    [InlineData(15, false)]
+    [InlineData(15, true)]
+    [InlineData(170, false)]
+    [InlineData(170, true)]
+    public void Preferred_pods_that_keep_crashing_get_no_votes_until_they_stay(int lifeSeconds, bool byZone)
+    {
+        SimulatedCluster cluster = byZone
+            ? Started(1, learners: 2, zoneOf: member => member.Value <= 3 ? "a" : $"{member}")
+            : Started(1, learners: 2, ordinalOf: member => (int)(member.Value + 1) % 5);
+        SimulatedNode[] pods = [cluster.Nodes[3], cluster.Nodes[4]];
+        for (int life = 0; life < 3; life++)
+        {
+            cluster.Run(lifeSeconds * Second);
+            Assert.DoesNotContain(pods, pod => Members(cluster.Leader!).IsVoter(pod.Id));
+            Array.ForEach(pods, pod => pod.Crash());
+            cluster.Run(3 * Second);
+            Write(cluster);
+            Array.ForEach(pods, pod => pod.Start());
+        }
+
+        cluster.RunUntil(() => pods.All(pod => Members(pod).IsVoter(pod.Id)), 400 * Second);
+    }
+
     [Theory]
     [InlineData(1)]
     [InlineData(3)]
@@ -98,7 +155,8 @@ public sealed class AutopilotTests
     public void Votes_spread_over_the_zones()
     {
         SimulatedCluster cluster = Started(1, learners: 4, zoneOf: Zone);
-        cluster.RunUntil(() => Members(cluster.Leader!) is { IsJoint: false } members && members.Voters.ToArray().DistinctBy(Zone).Count() == 3);
+        cluster.RunUntil(
+            () => Members(cluster.Leader!) is { IsJoint: false } members && members.Voters.ToArray().DistinctBy(Zone).Count() == 3, 190 * Second);
         Configuration spread = Members(cluster.Leader!);
         cluster.Run(20 * Second);
         Assert.Equal(spread.Voters, Members(cluster.Leader!).Voters);
@@ -179,11 +237,13 @@ public sealed class AutopilotTests
             leader.Change(MembershipChange.AddLearner(node.Id, SimulatedCluster.AddressOf(node.Id)));
     }
 
-    private static SimulatedCluster Started(ulong seed, int founders = 3, int learners = 0, Func<NodeId, string?>? zoneOf = null)
+    private static SimulatedCluster Started(
+        ulong seed, int founders = 3, int learners = 0, Func<NodeId, string?>? zoneOf = null, Func<NodeId, int?>? ordinalOf = null)
     {
         SimulatedCluster cluster = new(new SimulatedClusterOptions
         {
-            Seed = seed, Members = founders, Voters = 3, ZoneOf = zoneOf, Formats = Today, OpenMachine = (_, _) => new ListMachine(),
+            Seed = seed, Members = founders, Voters = 3, ZoneOf = zoneOf, OrdinalOf = ordinalOf, Formats = Today,
+            OpenMachine = (_, _) => new ListMachine(),
         });
         Write(cluster, 3);
         for (int i = 0; i < learners; i++)

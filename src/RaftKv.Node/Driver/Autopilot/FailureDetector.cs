@@ -8,9 +8,13 @@ namespace RaftKv.Node.Driver;
 /// <param name="commit">What is committed when the term begins.</param>
 internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit)
 {
+    // Election timeouts until a fit member is proven: three minutes by default, which is longer than a failing liveness probe lets a pod run.
+    private const int ProvenTimeouts = 180;
+
     private readonly Dictionary<NodeId, MemberReport> _reports = [];
     private readonly Dictionary<NodeId, long> _fitSince = [];
     private readonly Dictionary<NodeId, long> _stoppingSince = [];
+    private readonly Dictionary<NodeId, long> _behindSince = [];
     private readonly HashSet<NodeId> _released = [];
 
     // What was committed one to two election timeouts ago, and what takes its place next.
@@ -38,8 +42,12 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
         Configuration configuration = status.Configuration;
         if (nowTick - _next.Tick >= options.ElectionTicks)
             (_due, _next) = (_next.Commit, (nowTick, status.Commit));
-        foreach (NodeId gone in _reports.Keys.Where(member => !configuration.IsMember(member)).ToArray())
+        foreach (NodeId gone in _reports.Keys.Union(_behindSince.Keys).Except(configuration.Members()).ToArray())
+        {
             Forget(gone);
+            // Unlike the rest, this outlasts a restart: a voter that restarts before it has caught up is still failing.
+            _behindSince.Remove(gone);
+        }
         PeerStatus self =
             new(status.Self, PeerState.Replicate, status.Last.Index, default, 0, 0, Active: true, status.Formats) { HasAnswered = true };
         return [.. status.Peers.Append(self).Where(peer => configuration.IsMember(peer.Peer)).OrderBy(peer => peer.Peer)
@@ -53,27 +61,36 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
         bool isSteady = peer.HasAnswered && peer.SilentTicks < options.ElectionTicks && !isBehind && peer.Match > LogIndex.Zero
             && report is { IsShuttingDown: false } && configuration.IncarnationOf(peer.Peer) != 0
             && peer.Formats?.Covers(configuration.Format) == true;
-        if (isSteady)
-            _fitSince.TryAdd(peer.Peer, nowTick);
-        else
-            _fitSince.Remove(peer.Peer);
-        if (report is { IsShuttingDown: true })
-            _stoppingSince.TryAdd(peer.Peer, nowTick);
+        long? steadyTicks = Track(_fitSince, peer.Peer, isSteady, nowTick);
         return new MemberView(peer.Peer, MemberKinds.Of(peer.Peer, configuration))
         {
             IsLeader = peer.Peer == options.Self,
             SilentTicks = peer.SilentTicks,
             IsAbsent = peer.SilentTicks >= (peer.HasAnswered ? 2 : 1) * options.ElectionTicks,
             IsBehind = isBehind,
+            BehindTicks = Track(_behindSince, peer.Peer, isBehind, nowTick) ?? 0,
             IsStopping = report is { IsShuttingDown: true },
             IsDraining = report is { IsDraining: true },
-            StoppingTicks = nowTick - _stoppingSince.GetValueOrDefault(peer.Peer, nowTick),
+            StoppingTicks = Track(_stoppingSince, peer.Peer, report is { IsShuttingDown: true }, nowTick) ?? 0,
             IsReleased = _released.Contains(peer.Peer),
             // A vote goes only to one that answers right now.
-            FitTicks = isSteady && peer.SilentTicks <= 2 * options.HeartbeatTicks ? nowTick - _fitSince[peer.Peer] : null,
+            FitTicks = peer.SilentTicks <= 2 * options.HeartbeatTicks ? steadyTicks : null,
+            IsProven = steadyTicks >= (long)ProvenTimeouts * options.ElectionTicks,
             Zone = report?.Zone,
             Ordinal = report?.Ordinal,
         };
+    }
+
+    // Returns for how many ticks a condition has held without interruption, or null if it does not hold.
+    private static long? Track(Dictionary<NodeId, long> since, NodeId member, bool holds, long nowTick)
+    {
+        if (!holds)
+        {
+            since.Remove(member);
+            return null;
+        }
+        since.TryAdd(member, nowTick);
+        return nowTick - since[member];
     }
 
     private static int Phase(MemberReport? report) => report is { IsDraining: true } ? 1 : report is { IsStopping: true } ? 2 : 0;

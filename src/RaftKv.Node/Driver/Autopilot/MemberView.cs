@@ -18,6 +18,9 @@ internal sealed record MemberView(NodeId Id, MemberKind Kind)
     /// <summary>Whether it lacks what was committed an election timeout ago.</summary>
     public bool IsBehind { get; init; }
 
+    /// <summary>For how many ticks it has been behind without interruption. A member whose disk hangs responds, but stays behind.</summary>
+    public long BehindTicks { get; init; }
+
     /// <summary>Whether it has said that it stops.</summary>
     public bool IsStopping { get; init; }
 
@@ -35,6 +38,9 @@ internal sealed record MemberView(NodeId Id, MemberKind Kind)
 
     /// <summary>For how many ticks it has been fit to vote: there, caught up, on record and not stopping. Null when it is not now.</summary>
     public long? FitTicks { get; init; }
+
+    /// <summary>Whether it has been fit for so long that it is unlikely to be in a crash loop.</summary>
+    public bool IsProven { get; init; }
 
     /// <summary>Its zone; null when it has none, or has not said.</summary>
     public string? Zone { get; init; }

@@ -19,13 +19,13 @@ internal static class MembershipPolicy
         if (!IsQuorum(members, member => !member.IsAbsent))
             return null;
         return Relieve(members, rules) ?? Grow(members, rules) ?? Shrink(members, rules) ?? Prune(members, rules) ?? StepDown(members)
-            ?? Spread(members, rules) ?? PreferLowOrdinals(members, rules);
+            ?? Prefer(members);
     }
 
-    /// <summary>Whether a learner will be given a vote that the cluster lacks, once it is steady and an absent voter has been waited for.</summary>
+    /// <summary>Whether a learner will be given a vote that the cluster lacks, once it is steady and a failing voter has been waited for.</summary>
     public static bool HasVacancy(IReadOnlyList<MemberView> members, PolicyRules rules)
     {
-        MemberView[] later = [.. members.Select(member => member.IsAbsent ? member with { SilentTicks = long.MaxValue } : member)];
+        MemberView[] later = [.. members.Select(member => member.IsAbsent || member.IsBehind ? member with { SilentTicks = long.MaxValue } : member)];
         PolicyRules atOnce = rules with { SteadyTicks = 0 };
         return (Relieve(later, atOnce) ?? Grow(later, atOnce)) is not null;
     }
@@ -49,12 +49,13 @@ internal static class MembershipPolicy
     private static bool IsQuorum(IReadOnlyList<MemberView> members, Func<MemberView, bool> isAvailable) =>
         !QuorumLoss.IsLost(members.Count(member => member.Votes), members.Count(member => member.Votes && isAvailable(member)));
 
-    // A voter that is dead or stops counts as failed already. The dead go first, for one that stops may be back soon; the leader goes last.
+    // A voter that is dead, cannot write or stops has failed already. One that stops may be back soon, so the others go first; the leader goes last.
     private static MembershipDecision? Relieve(IReadOnlyList<MemberView> members, PolicyRules rules)
     {
         bool isSurplus = members.Count(member => member.Votes) > rules.Voters;
         IEnumerable<MemberView> failed = members
-            .Where(member => member.Kind == MemberKind.Voter && (member.IsStopping || member.SilentTicks >= rules.ReplaceTicks))
+            .Where(member => member.Kind == MemberKind.Voter
+                && (member.IsStopping || member.SilentTicks >= rules.ReplaceTicks || member.BehindTicks >= rules.ReplaceTicks))
             .OrderBy(member => member.IsLeader).ThenBy(member => member.IsStopping);
         foreach (MemberView voter in failed)
         {
@@ -67,7 +68,9 @@ internal static class MembershipPolicy
                 continue;
             if (voter.IsLeader && NextLeader(members) is { } next)
                 return new($"Leadership moves to member {next.Id}, because leader {voter.Id} is shutting down.") { NextLeader = next.Id };
-            string reason = voter.IsStopping ? "it is shutting down" : "it has been unreachable for longer than ReplaceVoterAfter";
+            string reason = voter.IsStopping ? "it is shutting down"
+                : voter.IsAbsent ? "it has been unreachable for longer than ReplaceVoterAfter"
+                : "it has lagged behind the log for longer than ReplaceVoterAfter (check its disk)";
             return heir is null
                 ? new($"Member {voter.Id} becomes a learner, because {reason} and there are surplus voters.") { Demoted = [voter.Id] }
                 : Swap(voter, heir, reason);
@@ -122,14 +125,18 @@ internal static class MembershipPolicy
             ? new($"Leadership moves to member {next.Id}, because leader {leader.Id} is shutting down.") { NextLeader = next.Id }
             : null;
 
-    // Only while all is well, and only to a zone with two votes fewer, so that no vote moves back.
-    private static MembershipDecision? Spread(IReadOnlyList<MemberView> members, PolicyRules rules)
+    // Nothing has failed, so a move can only add risk. It needs a proven heir and a quorum of proven voters.
+    private static MembershipDecision? Prefer(IReadOnlyList<MemberView> members) =>
+        members.All(member => !member.Votes || member.FitTicks is not null) && IsQuorum(members, member => member.IsProven)
+            ? Spread(members) ?? PreferLowOrdinals(members)
+            : null;
+
+    // Only to a zone with two votes fewer, so that no vote moves back.
+    private static MembershipDecision? Spread(IReadOnlyList<MemberView> members)
     {
-        if (members.Any(member => member is { Votes: true, FitTicks: null }))
-            return null;
         MemberView? voter = members.Where(member => member is { Kind: MemberKind.Voter, IsLeader: false, Zone: not null })
             .MaxBy(member => VotersIn(members, member.Zone));
-        MemberView? heir = Heirs(members, rules.SteadyTicks).FirstOrDefault(member => member.Zone is not null);
+        MemberView? heir = ProvenHeirs(members).FirstOrDefault(member => member.Zone is not null);
         if (voter is null || heir is null)
             return null;
         (int crowded, int sparse) = (VotersIn(members, voter.Zone), VotersIn(members, heir.Zone));
@@ -137,13 +144,11 @@ internal static class MembershipPolicy
     }
 
     // A StatefulSet removes its highest ordinals first and starts its lowest first. The votes never become less evenly spread over the zones.
-    private static MembershipDecision? PreferLowOrdinals(IReadOnlyList<MemberView> members, PolicyRules rules)
+    private static MembershipDecision? PreferLowOrdinals(IReadOnlyList<MemberView> members)
     {
-        if (members.Any(member => member is { Votes: true, FitTicks: null }))
-            return null;
         foreach (MemberView voter in members.Where(member => member.Kind == MemberKind.Voter).OrderByDescending(member => member.Ordinal))
         {
-            MemberView? heir = Heirs(members, rules.SteadyTicks, without: voter).FirstOrDefault(learner => learner.Ordinal < voter.Ordinal
+            MemberView? heir = ProvenHeirs(members, without: voter).FirstOrDefault(learner => learner.Ordinal < voter.Ordinal
                 && (learner.Zone == voter.Zone || VotersIn(members, learner.Zone) < VotersIn(members, voter.Zone)));
             if (heir is null)
                 continue;
@@ -159,11 +164,14 @@ internal static class MembershipPolicy
     private static MemberView? NextLeader(IReadOnlyList<MemberView> members) => members
         .Where(member => member is { Kind: MemberKind.Voter, IsLeader: false, FitTicks: not null }).MinBy(member => member.Ordinal ?? int.MaxValue);
 
-    // The learners that may vote, the best first: in the zone with the fewest voters, then the lowest ordinal, then the longest fit.
+    // The learners that may vote, the best first: in the zone with the fewest voters, then the proven, the lowest ordinal and the longest fit.
     private static IEnumerable<MemberView> Heirs(IReadOnlyList<MemberView> members, long steadyTicks, MemberView? without = null) => members
         .Where(member => member.Kind == MemberKind.Learner && member.FitTicks >= steadyTicks)
         .OrderBy(member => VotersIn(members, member.Zone) - (without is not null && without.Zone == member.Zone ? 1 : 0))
-        .ThenBy(member => member.Ordinal ?? int.MaxValue).ThenByDescending(member => member.FitTicks);
+        .ThenByDescending(member => member.IsProven).ThenBy(member => member.Ordinal ?? int.MaxValue).ThenByDescending(member => member.FitTicks);
+
+    private static IEnumerable<MemberView> ProvenHeirs(IReadOnlyList<MemberView> members, MemberView? without = null) =>
+        Heirs(members, steadyTicks: 0, without).Where(member => member.IsProven);
 
     private static int VotersIn(IReadOnlyList<MemberView> members, string? zone) => members.Count(member => member.Votes && member.Zone == zone);
 
