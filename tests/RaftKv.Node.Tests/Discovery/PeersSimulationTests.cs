@@ -18,18 +18,6 @@ public sealed class PeersSimulationTests
     [Fact]
     public void Replicas_that_come_go_and_move_stay_one_cluster_and_lose_no_acknowledged_write() => Run(1, Seeds.Rounds(15), Steps, threads: 1);
 
-    [Fact]
-    public void A_founding_ends_although_the_only_founder_that_began_is_lost_and_just_a_bystander_saw_it() => Run(9224, 9224, Steps, threads: 1);
-
-    [Theory]
-    [InlineData(132)]
-    [InlineData(201)]
-    public void A_leader_that_moved_is_recorded_although_its_followers_connected_without_a_probe(int seed) => Run(seed, seed, Steps, threads: 1);
-
-    [Long]
-    [Fact]
-    public void A_restored_copy_stays_apart_although_the_original_probes_it() => Run(5812, 5812, Steps, threads: 1);
-
     /// <summary>RAFTKV_SEEDS=FROM..TO names others.</summary>
     [Fact(Explicit = true)]
     public void So_it_is_for_ten_thousand_seeds()

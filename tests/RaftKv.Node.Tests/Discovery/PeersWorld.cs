@@ -29,11 +29,13 @@ internal sealed class PeersWorld : IDisposable
     private long _planned;
     private long _millis;
 
-    public PeersWorld(ulong seed)
+    /// <param name="seed">Decides everything that is random.</param>
+    /// <param name="isPlain">Whether there are three voters and no address translation, whatever the seed.</param>
+    public PeersWorld(ulong seed, bool isPlain = false)
     {
         Random = new SplittableRandom(seed);
-        Voters = Random.Chance(0.2) ? 5 : 3;
-        IsTranslated = Random.Chance(0.15);
+        Voters = !isPlain && Random.Chance(0.2) ? 5 : 3;
+        IsTranslated = !isPlain && Random.Chance(0.15);
         Discovery = new SimulatedDiscovery(this);
         bool hasOrdinals = Random.Chance(0.5);
         Cluster = new SimulatedCluster(new SimulatedClusterOptions
@@ -77,6 +79,9 @@ internal sealed class PeersWorld : IDisposable
     public HashSet<(NodeId From, NodeId To)> Cuts { get; } = [];
 
     public double ProbeLossChance { get; set; }
+
+    /// <summary>Whether a probe from the first replica to the second is lost on its way there.</summary>
+    public Func<SimulatedReplica, SimulatedReplica, bool>? LosesProbe { get; set; }
 
     public int ProbeMillisMax { get; set; } = 20;
 
@@ -176,7 +181,7 @@ internal sealed class PeersWorld : IDisposable
             : Everybody.FirstOrDefault(replica => replica.Address == address && (replica == asker || replica.Node != asker.Node));
         if (asked is not null && question.Joins == asked.Node.Id && !asker.IsOver && !_running.Contains(asked) && !question.HasCluster)
             throw new SimulationException($"Member {asker.Node.Id} asks to join the other deployment, at {address}.");
-        PeerReport? answer = asked is not null && Passes(asker, asked)
+        PeerReport? answer = asked is not null && Passes(asker, asked) && LosesProbe?.Invoke(asker, asked) != true
             ? OverTheWire(asked.Finder.Answer(OverTheWire(question, asker.Local), asked.Local), asked.Local)
             : null;
         if (answer is not null && Passes(asked!, asker))

@@ -57,6 +57,8 @@ internal sealed class SimulatedReplica : IPeerPort
 
     public bool IsStopping { get; set; }
 
+    public bool HasReportedDuplicate { get; private set; }
+
     /// <summary>Whom its transport knows, and where it looks for them.</summary>
     public IReadOnlyDictionary<NodeId, string> Peers { get; private set; } = new Dictionary<NodeId, string>();
 
@@ -82,6 +84,13 @@ internal sealed class SimulatedReplica : IPeerPort
             IsPaused = false;
             Node.Resume();
         });
+    }
+
+    public void BeginStop()
+    {
+        IsStopping = true;
+        Finder.Stop();
+        Node.Stop();
     }
 
     public void Tick()
@@ -132,5 +141,6 @@ internal sealed class SimulatedReplica : IPeerPort
     {
         if (_world.Neighbor?.Running.Any(twin => twin.Node.Id == Node.Id && twin.Address == other.Address) != true)
             throw new SimulationException($"Member {Node.Id} reports a duplicate at {other.Address}.");
+        HasReportedDuplicate = true;
     }
 }

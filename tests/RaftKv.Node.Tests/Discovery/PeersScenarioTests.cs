@@ -1,0 +1,97 @@
+using RaftKv.Node.Start;
+using RaftKv.Testing.World;
+
+namespace RaftKv.Node.Tests.Discovery;
+
+/// <summary>Rare orders of events that <see cref="PeersStory"/> has found. Each is forced, so the seed only varies the timing.</summary>
+public sealed class PeersScenarioTests
+{
+    public static TheoryData<ulong> Timings => [1, 2, 3];
+
+    [Theory]
+    [MemberData(nameof(Timings))]
+    public void A_founding_ends_although_the_only_founder_that_began_is_lost_and_just_a_bystander_saw_it(ulong seed)
+    {
+        using PeersWorld world = new(seed, isPlain: true);
+        SimulatedReplica[] replicas = Start(world, 4);
+        (SimulatedReplica first, SimulatedReplica[] founders, SimulatedReplica bystander) = (replicas[0], replicas[1..3], replicas[3]);
+        world.AnchorNode = bystander.Node.Id;
+
+        // A founder begins only when all have responded after its own binding. The first one does not respond to the other two.
+        world.LosesProbe = (asker, asked) => (asked == first && founders.Contains(asker) && BindingFile.Read(asker.Node.Disk.Root) is not null)
+            || (asker == first && founders.Contains(asked) && world.Founded is not null);
+        world.RunUntil(() => world.Founded is not null, "the first founder has begun");
+        Array.ForEach(founders, founder => Cut(world, first, founder));
+        world.RunUntil(() => bystander.Finder.Waiting.Contains($"cluster at {first.Address}", StringComparison.Ordinal), "the bystander has seen it");
+        world.Crash(first);
+
+        world.UntilWritten(bystander, "the other founders have begun, and the bystander has joined");
+    }
+
+    [Theory]
+    [MemberData(nameof(Timings))]
+    public void A_leader_that_moved_is_recorded_although_its_followers_connected_without_a_probe(ulong seed)
+    {
+        using PeersWorld world = Founded(seed);
+        SimulatedNode leader = world.Cluster.Leader!;
+        SimulatedReplica[] followers = [.. world.Running.Where(replica => replica.Node != leader)];
+        Array.ForEach(followers, world.Crash);
+
+        // With the longest log, and the followers cut off from each other, only the same leader can be elected.
+        _ = world.Running[0].Store.PutAsync("key", "not replicated").AsTask();
+        world.Run(100);
+        world.Crash(world.Running[0]);
+        Cut(world, followers[0], followers[1]);
+        world.LosesProbe = (asker, asked) => asked.Node == leader && asker.Node != leader;
+        SimulatedReplica[] moved = [.. world.Cluster.Nodes.Select(node => world.Start(node, $"10.0.1.{node.Id}:7001"))];
+        world.RunUntil(() => moved.All(replica => replica.Node == leader || IsRecorded(replica)), "the followers are recorded");
+        world.Cuts.Clear();
+        world.Run(10_000);
+        Assert.False(moved.All(IsRecorded));
+
+        world.LosesProbe = null;
+        world.RunUntil(() => moved.All(IsRecorded), "the leader is recorded");
+
+        bool IsRecorded(SimulatedReplica replica) => leader.Driver!.Status.Configuration.AddressOf(replica.Node.Id) == replica.Address;
+    }
+
+    [Theory]
+    [MemberData(nameof(Timings))]
+    public void A_restored_copy_stays_apart_although_the_original_probes_it(ulong seed)
+    {
+        using PeersWorld original = Founded(seed);
+        using PeersWorld copy = Founded(seed);
+        Array.ForEach([.. copy.Running], copy.Crash);
+        copy.Run(6000);
+        original.ShareNetworkWith(copy);
+
+        // The original's discovery still shows the address of an evicted follower. The copy of the leader gets that address.
+        SimulatedReplica evicted = original.Running.First(replica => replica.Node != original.Cluster.Leader);
+        original.AnchorNode = evicted.Node.Id;
+        original.Crash(evicted);
+        SimulatedReplica twin = copy.Start(copy.Cluster.Node(original.Cluster.Leader!.Id), evicted.Address);
+        copy.AnchorNode = twin.Node.Id;
+        foreach (SimulatedNode volume in copy.Cluster.Nodes.Where(node => node != twin.Node))
+            copy.Start(volume, $"10.0.1.{volume.Id}:7001");
+
+        // The worlds fail as soon as a replica connects to the other deployment.
+        original.RunUntil(() => twin.HasReportedDuplicate, "the original has probed the copy");
+        copy.UntilWritten(twin, "the copy writes");
+        original.UntilWritten(original.Running[0], "the original writes");
+    }
+
+    private static PeersWorld Founded(ulong seed)
+    {
+        PeersWorld world = new(seed, isPlain: true);
+        Start(world, 3);
+        world.UntilAllAreReady();
+        world.Run(1000);
+        return world;
+    }
+
+    private static SimulatedReplica[] Start(PeersWorld world, int count) =>
+        [.. Enumerable.Range(1, count).Select(host => world.Start(null, $"10.0.0.{host}:7001"))];
+
+    private static void Cut(PeersWorld world, SimulatedReplica one, SimulatedReplica other) =>
+        world.Cuts.UnionWith([(one.Node.Id, other.Node.Id), (other.Node.Id, one.Node.Id)]);
+}
