@@ -68,6 +68,9 @@ internal static partial class NodeLog
     [LoggerMessage(37, LogLevel.Information, "Node {Node}, group {Group} is healthy again. {Health}")]
     public static partial void Healthy(ILogger logger, NodeId node, GroupId group, ClusterHealth health);
 
+    [LoggerMessage(39, LogLevel.Information, "Node {Node}, group {Group} stays in the quorum while other replicas drain: {Members}.")]
+    public static partial void StaysForOthers(ILogger logger, NodeId node, GroupId group, string members);
+
     [LoggerMessage(12, LogLevel.Information, "Node {Node}, group {Group}: log format {Format} is active as of entry {Index}")]
     public static partial void FormatActivated(ILogger logger, NodeId node, GroupId group, LogFormat format, LogIndex index);
 

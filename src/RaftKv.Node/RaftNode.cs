@@ -182,7 +182,8 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     /// </summary>
     /// <param name="gracePeriod">
     /// How long the process may still run, or <see cref="Timeout.InfiniteTimeSpan"/>. If the node's exit would end the quorum and a learner
-    /// exists, <see cref="DisposeAsync"/> waits this long from now, even beyond <see cref="RaftNodeOptions.StopTimeout"/>. The first call decides.
+    /// exists, <see cref="DisposeAsync"/> waits this long from now, even beyond <see cref="RaftNodeOptions.StopTimeout"/>. It also waits
+    /// while other members that have announced their shutdown need this one for their quorum. The first call decides.
     /// </param>
     /// <returns>Completes when the vote has moved or cannot move, and at the latest when the grace period ends.</returns>
     /// <exception cref="ArgumentOutOfRangeException"><paramref name="gracePeriod"/> is negative.</exception>
@@ -249,6 +250,12 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
         (int flushes, TimeSpan median) = _parts.Host.Metrics.Flushes.Summarize();
         return new DiskStatus { Flushes = flushes, MedianFlushTime = median, IsShortOfSpace = _parts.IsShortOfRoom || _parts.Host.Disk.IsFull };
     }
+
+    /// <inheritdoc cref="Driver.DrainedInput"/>
+    internal Task WaitUntilMayCloseAsync() => _parts.WaitUntilMayCloseAsync();
+
+    /// <inheritdoc cref="Driver.GraceEndedInput"/>
+    internal void EndGrace() => _parts.EndGrace();
 
     void IRaftNode.ContinueRead(Action continuation) => _parts.Host.ReadThreads.Add(continuation);
 

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
-using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Messaging;
@@ -29,9 +28,7 @@ public static class RaftKvOrleansExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         Func<IServiceProvider, ProviderStore> store = AddProvider(builder.Services, Options.DefaultName, configure);
-        builder.Services.AddSingleton(provider => new MembershipTable(store(provider), ClusterIdOf(provider)));
-        builder.Services.AddSingleton<IMembershipTable>(static provider => provider.GetRequiredService<MembershipTable>());
-        builder.Services.TryAddEnumerable(ServiceDescriptor.Singleton<IHostedService, JointShutdown>());
+        builder.Services.AddSingleton<IMembershipTable>(provider => new MembershipTable(store(provider), ClusterIdOf(provider)));
         return builder;
     }
 

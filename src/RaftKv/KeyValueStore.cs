@@ -569,6 +569,9 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// </remarks>
     public ValueTask DisposeAsync() => new(_parts.CloseAsync());
 
+    /// <inheritdoc cref="RaftNode.EndGrace"/>
+    internal void EndGrace() => _node.Member?.EndGrace();
+
     private ValueTask FreshenAsync(ReadOptions read, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();

@@ -217,6 +217,7 @@ internal sealed class StoreParts
     {
         try
         {
+            await (Node.Member?.WaitUntilMayCloseAsync() ?? Task.CompletedTask).InPlace();
             await backups.SaveLastAsync(_options.StopTimeout / 2).InPlace();
         }
         finally

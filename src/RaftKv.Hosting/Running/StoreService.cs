@@ -38,6 +38,8 @@ internal sealed class StoreService(
     public Task StoppingAsync(CancellationToken cancellationToken)
     {
         PrepareStop();
+        // The caller of StopAsync may allow less time than ShutdownTimeout.
+        cancellationToken.Register(store.EndGrace);
         return Task.CompletedTask;
     }
 

@@ -23,6 +23,9 @@ internal sealed class DriverParts(DriverContext context, RaftStatus start)
     /// <summary>How the cluster is, and who votes where that is automatic.</summary>
     public Autopilot Autopilot => field ??= new Autopilot(context, Requests.HandOver, Membership);
 
+    /// <summary>Whether other members that shut down still need this one.</summary>
+    public JointShutdown Shutdown => field ??= new JointShutdown(context, Membership, Requests);
+
     /// <summary>What must be mended before anything else is done; null while nothing must.</summary>
     public RepairTask? Repair { get; set; }
 }

@@ -44,6 +44,13 @@ public interface INodeObserver
         // Only of interest to those who tell or count.
     }
 
+    /// <summary>The member's application has drained, but other members that shut down still need it for their quorum.</summary>
+    /// <param name="members">Those members, in words.</param>
+    internal void StaysForOthers(string members)
+    {
+        // Only logged.
+    }
+
     /// <summary>Told where this member leads: the cluster is degraded, or in another way than before, or not any more.</summary>
     void HealthChanged(ClusterHealth health)
     {

@@ -151,11 +151,15 @@ public sealed class NodeDriver
             Stop(fault.Reason);
         else if (input is DrainInput drain)
             _stopping.Drain(drain.GraceTicks);
+        else if (input is DrainedInput drained)
+            _stopping.Drained(drained);
+        else if (input is GraceEndedInput)
+            _parts.Shutdown.EndGrace();
         else if (_parts.Repair is { } repair)
             _repairs.Handle(input, repair);
         else if (_parts.Attestation.IsDistrusted && input is RequestInput or StateOpenedInput)
             _stopping.Refuse(input, StopReasons.Rebuilding());
-        else if (_stopping.IsAsked && input is RequestInput)
+        else if ((_stopping.IsAsked || _parts.Shutdown.RefusesRequests) && input is RequestInput)
             _stopping.Refuse(input, StopReasons.Stopping());
         else
             HandleAtWork(input);
@@ -164,6 +168,8 @@ public sealed class NodeDriver
     /// <summary>Hands on everything that follows from the inputs so far. The caller then lets the transport flush.</summary>
     public void Pump()
     {
+        if (StopReason is null)
+            _stopping.AdvanceShutdown();
         if (StopReason is not null || _parts.Transfer.IsUnderWay || _parts.Repair is not null)
             return;
         _readys?.HandBack();
@@ -217,6 +223,9 @@ public sealed class NodeDriver
                 break;
             case MembersHeardInput heard:
                 HandleMembers(heard);
+                break;
+            case ReportHeardInput heard when ShutdownNotice.Decode(heard.Report.Span) is { } notice:
+                _parts.Shutdown.Heard(heard.From, notice);
                 break;
             case ReportHeardInput heard:
                 _parts.Autopilot.Heard(heard.From, heard.Report.Span);
@@ -285,6 +294,7 @@ public sealed class NodeDriver
     private void HandleTick()
     {
         _state.Tick++;
+        _parts.Shutdown.Tick();
         if (_parts.Transfer.IsUnderWay)
         {
             _parts.Requests.Expire();

@@ -8,6 +8,7 @@ internal sealed class Stopping(DriverContext context, DriverParts parts)
 {
     private readonly OpenRequests _requests = parts.Requests;
     private readonly DriverState _state = context.State;
+    private readonly Queue<DrainedInput> _closing = new();
     private long? _atTick;
     private long? _drainingSince;
     private long _graceEndsAt;
@@ -32,8 +33,25 @@ internal sealed class Stopping(DriverContext context, DriverParts parts)
         if (IsDraining)
             return;
         (_drainingSince, _graceEndsAt) = (_state.Tick, _state.Tick + graceTicks);
+        parts.Shutdown.Drain(graceTicks);
         if (parts.Repair is null)
             parts.Autopilot.Draining();
+    }
+
+    /// <inheritdoc cref="DrainedInput"/>
+    public void Drained(DrainedInput drained)
+    {
+        _closing.Enqueue(drained);
+        parts.Shutdown.Close();
+    }
+
+    /// <summary>Advances a joint shutdown. A member that is being repaired is not part of the quorum, so it stays for nobody.</summary>
+    public void AdvanceShutdown()
+    {
+        if (parts.Repair is null)
+            parts.Shutdown.Advance();
+        while ((parts.Repair is not null || parts.Shutdown.MayClose) && _closing.TryDequeue(out DrainedInput? drained))
+            drained.Succeed();
     }
 
     /// <summary>The member is to stop once nothing is under way, or after a while.</summary>
@@ -41,6 +59,7 @@ internal sealed class Stopping(DriverContext context, DriverParts parts)
     {
         _atTick ??= _state.Tick + context.Options.StopTicks;
         parts.Autopilot.Stopping();
+        parts.Shutdown.Stop();
     }
 
     /// <summary>Ends every request and refuses all later ones. Calling it again changes nothing.</summary>
@@ -72,8 +91,8 @@ internal sealed class Stopping(DriverContext context, DriverParts parts)
     }
 
     /// <summary>
-    /// Goes on with a stop that was asked for. What no leader has taken is refused, for it may take long. What was sent ends first; then
-    /// its vote goes to a learner, where membership is automatic; then others need a leader.
+    /// Goes on with a stop that was asked for. What no leader has taken is refused, for it may take long. Other members that shut down
+    /// drain first; then what was sent ends; then its vote goes to a learner, where membership is automatic; then others need a leader.
     /// </summary>
     public void GoOn()
     {
@@ -83,10 +102,16 @@ internal sealed class Stopping(DriverContext context, DriverParts parts)
         };
         _requests.Proposals.RefuseUnsent(refusal);
         _requests.Reads.RefuseUnasked(refusal);
+        AdvanceShutdown();
+        if (parts.Shutdown.MustStay)
+        {
+            _atTick = _state.Tick + context.Options.StopTicks;
+            return;
+        }
         bool isReleased = parts.Autopilot.IsReleased || _requests.CatchUp.IsCutOff || !parts.Membership.Configuration.IsMember(context.Options.Self);
-        bool holdsQuorum = parts.Autopilot.HoldsQuorum;
-        bool isReady = _requests.Proposals.Count == 0 && _requests.Reads.Count == 0 && isReleased && !holdsQuorum
-            && _requests.HandOver.IsDone(context.Core);
+        bool holdsQuorum = parts.Autopilot.HoldsQuorum && !parts.Shutdown.IncludesAll;
+        bool isReady = _requests.Proposals.Count == 0 && _requests.Reads.Count == 0 && !holdsQuorum
+            && (parts.Shutdown.IsOver || (isReleased && _requests.HandOver.IsDone(context.Core)));
         if (isReady || (_state.Tick >= _atTick && (!holdsQuorum || _state.Tick >= _graceEndsAt)))
             Stop(StopReasons.Stopped());
         else

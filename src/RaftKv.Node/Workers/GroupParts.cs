@@ -140,6 +140,16 @@ internal sealed class GroupParts : ICarriedGroup, IAsyncDisposable
         return _runner.HandedOver;
     }
 
+    /// <summary>Completes on a worker thread, because what follows reads the store.</summary>
+    public Task WaitUntilMayCloseAsync() => _runner.Stopped.IsCompleted ? Task.CompletedTask : _host.WorkThreads.RunAsync(async () =>
+    {
+        DrainedInput drained = new();
+        Post(drained);
+        await Task.WhenAny(drained.MayClose, _runner.Stopped).ConfigureAwait(true);
+    });
+
+    public void EndGrace() => Post(new GraceEndedInput());
+
     public ValueTask DisposeAsync()
     {
         lock (_lock)

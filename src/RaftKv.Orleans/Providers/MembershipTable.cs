@@ -11,8 +11,6 @@ internal sealed class MembershipTable(ProviderStore store, string clusterId) : I
 {
     private readonly string _root = RootOf(store, clusterId);
 
-    public bool IsEmbedded => store.IsEmbedded;
-
     private string VersionKey => $"{_root}version";
 
     private string RowPrefix => $"{_root}silos/";
@@ -57,21 +55,6 @@ internal sealed class MembershipTable(ProviderStore store, string clusterId) : I
     public Task UpdateIAmAlive(MembershipEntry entry) => store.WriteAsync(
         Transaction.When(Exists(entry)).Then(Operation.Put(HeartbeatKey(entry), entry.IAmAliveTime, RowJson.Default.DateTime)), HeartbeatKey(entry));
 
-    /// <summary>Records that a silo's host is shutting down. Unlike a change of status, this write cannot conflict with another silo's.</summary>
-    public Task AnnounceShutdownAsync(SiloAddress silo)
-    {
-        MembershipEntry entry = new() { SiloAddress = silo };
-        return store.WriteAsync(Transaction.When(Exists(entry)).Then(Operation.Put(ShutdownKey(entry), "")), ShutdownKey(entry));
-    }
-
-    /// <summary>Whether a silo has begun to shut down, and has not finished.</summary>
-    public async Task<bool> HasStoppingSiloAsync()
-    {
-        Dictionary<string, KeyValue> table = await ReadKeysAsync().ConfigureAwait(false);
-        return RowsOf(table).Any(row => row.Entry.Status is SiloStatus.ShuttingDown or SiloStatus.Stopping
-            || (row.Entry.Status != SiloStatus.Dead && table.ContainsKey(ShutdownKey(row.Entry))));
-    }
-
     public async Task CleanupDefunctSiloEntries(DateTimeOffset beforeDate)
     {
         foreach ((MembershipEntry entry, string etag) in (await ReadAll().ConfigureAwait(false)).Members)
@@ -94,6 +77,7 @@ internal sealed class MembershipTable(ProviderStore store, string clusterId) : I
 
     private string HeartbeatKey(MembershipEntry entry) => $"{_root}heartbeats/{entry.SiloAddress.ToParsableString()}";
 
+    // Only silos of release dc9170f0 write this key.
     private string ShutdownKey(MembershipEntry entry) => $"{_root}shutdowns/{entry.SiloAddress.ToParsableString()}";
 
     private Compare Exists(MembershipEntry entry) => Compare.Version(RowKey(entry)).Greater(0);

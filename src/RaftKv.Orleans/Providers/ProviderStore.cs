@@ -21,9 +21,6 @@ internal sealed partial class ProviderStore(IServiceProvider services, RaftKvPro
     /// <summary>The prefix of all keys of this Orleans service.</summary>
     public string Root { get; } = $"{options.KeyPrefix}{KeyParts.Escape(services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId)}/";
 
-    /// <summary>Whether this process is a member of the store's cluster.</summary>
-    public bool IsEmbedded { get; } = services.GetKeyedService<KeyValueStore>(options.StoreKey) is not null;
-
     public static string ETagOf(long revision) => revision.ToString(CultureInfo.InvariantCulture);
 
     /// <summary>The condition that a key has an ETag. No ETag matches only a missing key, and a malformed one matches nothing.</summary>

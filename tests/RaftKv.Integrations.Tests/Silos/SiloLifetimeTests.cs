@@ -49,7 +49,9 @@ public sealed class SiloLifetimeTests
         await host.StartAsync();
         await host.StopAsync();
         SiloAddress silo = host.Services.GetRequiredService<ILocalSiloDetails>().SiloAddress;
-        Assert.Contains($"orleans/default/members/default/shutdowns/{silo.ToParsableString()}", await test.KeysAsync());
+
+        // As a silo of release dc9170f0 leaves it.
+        await test.Store.PutAsync($"orleans/default/members/default/shutdowns/{silo.ToParsableString()}", "");
 
         await host.Services.GetRequiredService<IMembershipTable>().CleanupDefunctSiloEntriesAsync(DateTimeOffset.MaxValue);
 
@@ -83,63 +85,25 @@ public sealed class SiloLifetimeTests
     }
 
     [Fact]
-    public async Task A_stopped_silo_keeps_its_store_open_while_another_silo_is_stopping()
+    public async Task The_slowest_of_three_silos_that_stop_together_still_saves_its_grains()
     {
-        using IHost host = BuildSiloWithStore();
-        await host.StartAsync();
-        IMembershipTable table = host.Services.GetRequiredService<IMembershipTable>();
-        MembershipEntry other = await StopSiloAndInsertStoppingRowAsync(host);
-
-        Task stop = host.StopAsync();
-
-        // Each write takes a round trip through the store, which a member without the wait closes within a few of them.
-        for (int beat = 0; beat < 200; beat++)
-            await table.UpdateIAmAliveAsync(other);
-        Assert.False(stop.IsCompleted);
-        await table.DeleteMembershipTableEntriesAsync("default");
-        await stop;
-    }
-
-    [Fact]
-    public async Task A_shutdown_that_times_out_before_another_silo_has_stopped_closes_the_store_without_an_error()
-    {
-        using IHost host = BuildSiloWithStore();
-        await host.StartAsync();
-        await StopSiloAndInsertStoppingRowAsync(host);
-
-        await host.StopAsync(new CancellationToken(canceled: true));
-
-        Assert.True(host.Services.GetRequiredService<KeyValueStore>().Completion.IsCompletedSuccessfully);
-    }
-
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task A_stopped_silo_keeps_its_store_open_for_a_silo_that_is_still_active_in_a_stopping_host(bool isSignalled)
-    {
-        using IHost fast = BuildSiloWithStore();
-        await fast.StartAsync();
-        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
+        IReadOnlyList<IPEndPoint> peers = FreePorts.Pick(3);
         SlowService drain = new();
-        AddSilo(builder).AddSingleton(fast.Services.GetRequiredService<IKeyValueStore>()).AddSingleton<IHostedService>(drain);
-        using IHost slow = builder.Build();
-        await slow.StartAsync();
-        IMembershipTable table = slow.Services.GetRequiredService<IMembershipTable>();
+        IHost[] hosts = [.. peers.Select((address, index) => BuildMemberSilo(address, peers, index == 0 ? drain : null))];
+        using IHost slow = hosts[0], second = hosts[1], third = hosts[2];
+        await Task.WhenAll(hosts.Select(static host => host.StartAsync()));
+        KeyValueStore store = slow.Services.GetRequiredService<KeyValueStore>();
 
-        Task? slowStop = isSignalled ? null : slow.StopAsync();
-        if (isSignalled)
-            slow.Services.GetRequiredService<IHostApplicationLifetime>().StopApplication();
-        else
-            await drain.Stopping.Task;
-        await fast.Services.GetRequiredService<Silo>().StopAsync(CancellationToken.None);
-        Task fastStop = fast.StopAsync();
+        Array.ForEach(hosts, static host => host.Services.GetRequiredService<IHostApplicationLifetime>().StopApplication());
+        Task stops = Task.WhenAll(hosts.Select(static host => Task.Run(() => host.StopAsync())));
+        await Until.True(
+            () => hosts[1..].All(static host => host.Services.GetRequiredService<Silo>().SiloTerminated.IsCompleted), "two silos have stopped");
+        await slow.Services.GetRequiredService<IGrainFactory>().GetGrain<INoteGrain>("a").EditAsync("saved at shutdown");
+        await slow.Services.GetRequiredService<Silo>().StopAsync(CancellationToken.None);
 
-        MembershipEntry active = (await table.ReadAllAsync()).Members.Single(row => row.Item1.Status == SiloStatus.Active).Item1;
-        for (int beat = 0; beat < 200; beat++)
-            await table.UpdateIAmAliveAsync(active);
-        Assert.False(fastStop.IsCompleted);
+        Assert.Contains("saved at shutdown", (await store.GetAsync("orleans/default/state/note/a/note"))!.ValueText, StringComparison.Ordinal);
         drain.MayStop.SetResult();
-        await Task.WhenAll(slowStop ?? slow.StopAsync(), fastStop);
+        await stops.WaitAsync(Until.Patience);
     }
 
     [Fact]
@@ -184,21 +148,16 @@ public sealed class SiloLifetimeTests
         Assert.Contains("Call AddRaftKv or AddRaftKvClient", refusal.Message, StringComparison.Ordinal);
     }
 
-    private static IHost BuildSiloWithStore()
+    private static IHost BuildMemberSilo(IPEndPoint address, IReadOnlyList<IPEndPoint> peers, SlowService? drain)
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
-        AddStore(builder, new MemoryDirectory());
+        AddStore(builder, new MemoryDirectory()).Services
+            .Configure<RaftKvOptions>(options => (options.Listen, options.Peers) = ($"{address}", string.Join(',', peers)))
+            .Configure<HostOptions>(static host => host.ShutdownTimeout = TimeSpan.FromHours(1));
         AddSilo(builder);
+        if (drain is not null)
+            builder.Services.AddSingleton<IHostedService>(drain);
         return builder.Build();
-    }
-
-    private static async Task<MembershipEntry> StopSiloAndInsertStoppingRowAsync(IHost host)
-    {
-        IMembershipTable table = host.Services.GetRequiredService<IMembershipTable>();
-        await host.Services.GetRequiredService<Silo>().StopAsync(CancellationToken.None);
-        MembershipEntry other = new() { SiloAddress = SiloAddress.New(FreePorts.Pick(1)[0], 1), Status = SiloStatus.ShuttingDown };
-        Assert.True(await table.InsertRowAsync(other, (await table.ReadAllAsync()).Version.Next()));
-        return other;
     }
 
     private static RaftKvBuilder AddStore(HostApplicationBuilder builder, MemoryDirectory disk) =>
@@ -214,16 +173,10 @@ public sealed class SiloLifetimeTests
     // Services stop in reverse order, so this one delays the shutdown of a silo that was added before it.
     private sealed class SlowService : IHostedService
     {
-        public TaskCompletionSource Stopping { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
-
         public TaskCompletionSource MayStop { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
         public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-        public Task StopAsync(CancellationToken cancellationToken)
-        {
-            Stopping.SetResult();
-            return MayStop.Task.WaitAsync(cancellationToken);
-        }
+        public Task StopAsync(CancellationToken cancellationToken) => MayStop.Task.WaitAsync(cancellationToken);
     }
 }

@@ -95,7 +95,7 @@ internal sealed class PeersStory(ulong seed) : IDisposable
     private void Live()
     {
         Worsen();
-        int step = Random.Next(9);
+        int step = Random.Next(10);
         _world.Note($"step {step}");
         if (step == 0)
             ScaleUp();
@@ -112,10 +112,12 @@ internal sealed class PeersStory(ulong seed) : IDisposable
         else if (step == 6)
             WhenHealthy(new LastingFaults(_world).CrashLoop);
         else if (step == 7)
+            WhenHealthy(ScaleToZeroAndBack);
+        else if (step == 8)
             Partition();
         else if (Any() is { } replica)
             Fail(replica);
-        if (step >= 7 && _members is { Learners: [var learner, ..] } && Random.Chance(0.5))
+        if (step >= 8 && _members is { Learners: [var learner, ..] } && Random.Chance(0.5))
             _world.Cluster.Leader?.Change(MembershipChange.Remove(learner));
         _world.Run(Random.Next(Random.Chance(0.1) ? 40_000 : 4000));
         if (Random.Chance(0.5))
@@ -130,6 +132,13 @@ internal sealed class PeersStory(ulong seed) : IDisposable
             return;
         _world.UntilAllAreReady();
         step();
+    }
+
+    private void ScaleToZeroAndBack()
+    {
+        SimulatedNode[] volumes = [.. _world.Running.Select(static replica => replica.Node)];
+        new FullShutdown(_world).Run();
+        Array.ForEach(volumes, Start);
     }
 
     private void ScaleUp()
@@ -193,7 +202,7 @@ internal sealed class PeersStory(ulong seed) : IDisposable
         _world.Note($"{replica.Node.Id} gets SIGTERM");
         replica.Node.Driver!.Handle(new DrainInput(GraceMillis / 100));
         replica.IsDraining = true;
-        _world.After(Random.Chance(0.5) ? 0 : Random.Next(2 * GraceMillis), replica, () => BeginStop(replica));
+        _world.After(Random.Chance(0.5) ? 0 : Random.Next(2 * GraceMillis), replica, replica.BeginStop);
         _world.After(GraceMillis, replica, () => Destroy(replica));
     }
 
@@ -284,16 +293,9 @@ internal sealed class PeersStory(ulong seed) : IDisposable
         });
     }
 
-    private static void BeginStop(SimulatedReplica replica)
-    {
-        replica.IsStopping = true;
-        replica.Finder.Stop();
-        replica.Node.Stop();
-    }
-
     private void Stop(SimulatedReplica replica, bool keepsVolume)
     {
-        BeginStop(replica);
+        replica.BeginStop();
         _world.RunUntil(() => !replica.Node.IsWorking, "a replica has stopped");
         Down(replica, keepsVolume);
     }

@@ -130,6 +130,8 @@ internal sealed class StatusPublisher(ILogger logger, NodeMetrics metrics, NodeI
         NodeLog.MembershipDecided(logger, self, group, decision);
     }
 
+    void INodeObserver.StaysForOthers(string members) => NodeLog.StaysForOthers(logger, self, group, members);
+
     void INodeObserver.HealthChanged(ClusterHealth health)
     {
         if (health.IsDegraded)

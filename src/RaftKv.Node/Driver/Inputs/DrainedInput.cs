@@ -1,0 +1,12 @@
+namespace RaftKv.Node.Driver;
+
+/// <summary>The application has drained. The layer above the node waits until it may save its last backup, and then stops the member.</summary>
+internal sealed class DrainedInput : NodeInput
+{
+    private readonly TaskCompletionSource _mayClose = new();
+
+    /// <summary>Completes on the loop, when no other member needs this one any more. Does not complete if the member stops first.</summary>
+    public Task MayClose => _mayClose.Task;
+
+    public void Succeed() => _mayClose.SetResult();
+}

@@ -1,0 +1,152 @@
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+
+namespace RaftKv.Node.Driver;
+
+/// <summary>
+/// Keeps a quorum while several members shut down together: until each application has drained, and the leader has saved its last backup.
+/// </summary>
+/// <remarks>
+/// Members notify each other directly, because the leadership usually moves at this very moment. A voter exits immediately only if a quorum of
+/// others has responded to its notice that they are running. Of two voters that begin together, at least one therefore sees the other.
+/// </remarks>
+internal sealed class JointShutdown(DriverContext context, Membership membership, OpenRequests requests)
+{
+    private readonly NodeDriverOptions _options = context.Options;
+    private readonly ShutdownNotices _notices = new(context, membership);
+    private long? _drainingSince;
+    private long _graceEndsAt;
+    private bool _isClosing;
+    private bool _isStopping;
+    private bool _hasLogged;
+
+    // The term that this member led at its last tick.
+    private Term _ledTerm;
+
+    // The commit index when another member last finished draining. The last backup must include it.
+    private LogIndex _drainedCommit;
+
+    // Whether the member began to close as the leader, with nobody left to drain, so that its last backup is the cluster's last.
+    private bool _isLastLeader;
+
+    /// <summary>Whether the layer above may save its last backup and stop the member. It does that only once.</summary>
+    public bool MayClose { get; private set; }
+
+    /// <summary>Whether new requests are refused, because they could be acknowledged after the leader's last backup.</summary>
+    public bool RefusesRequests => _isClosing && _drainingSince is not null && !IsLeader;
+
+    /// <summary>Whether the last leader has finished and every voter is shutting down, so that the leadership need not move.</summary>
+    public bool IsOver => HasFinished && _notices.Others.Where(Members.IsVoter).All(_notices.IsShuttingDown);
+
+    /// <summary>Whether all other members are shutting down too, so that no learner will take a vote.</summary>
+    public bool IncludesAll => _notices.Others.All(_notices.IsShuttingDown);
+
+    /// <summary>Whether the member must not exit yet, even if its own application has drained.</summary>
+    public bool MustStay
+    {
+        get
+        {
+            // After the grace period, the leader still has the time that a store allows for its last backup.
+            if (_drainingSince is null || Now >= _graceEndsAt + (_options.StopTicks / 2) || !IsNeeded)
+                return false;
+            return (Now < _graceEndsAt && (MayHearOfMore || Draining.Any())) || (IsLeader ? AwaitsLastBackup : AwaitsLeader);
+        }
+    }
+
+    private long Now => context.State.Tick;
+
+    private bool IsLeader => context.Core.Role == Role.Leader;
+
+    private Configuration Members => membership.Configuration;
+
+    private IEnumerable<NodeId> Draining => _notices.In(ShutdownPhase.Draining);
+
+    private bool HasFinished => _notices.Own == ShutdownPhase.Finished || _notices.In(ShutdownPhase.Finished).Any();
+
+    private bool IsNeeded => Members.IsVoter(_options.Self) && _notices.Others.Any()
+        && !(IsRunning(Members.Voters) && (!Members.IsJoint || IsRunning(Members.VotersOutgoing)));
+
+    // Replicas that are stopped together get their signals moments apart. A member that stops alone waits only for responses, and not for long:
+    // members that are down, or of an earlier release, never respond.
+    private bool MayHearOfMore => _notices.Others.Any(_notices.IsShuttingDown)
+        ? !IncludesAll && Now - _drainingSince < _options.ElectionTicks
+        : _notices.In(null).Any() && Now - _drainingSince < _options.ElectionTicks / 3;
+
+    // A leader that has closed too early leaves the last backup to a successor. Any other needs a leadership that is not moving, and that the layer
+    // above has had a tick to see.
+    private bool AwaitsLastBackup => MayClose
+        ? !_isLastLeader && Successor != NodeId.None
+        : !_isStopping && (requests.HandOver.Target != NodeId.None || _ledTerm != context.Core.Term || context.State.Applied < _drainedCommit);
+
+    private bool AwaitsLeader => !HasFinished && !requests.CatchUp.IsCutOff
+        && (context.Core.Leader == NodeId.None ? _notices.Others.Any(_notices.IsShuttingDown) : _notices.IsShuttingDown(context.Core.Leader));
+
+    // The most up-to-date voter that has not closed.
+    private NodeId Successor => context.Core.Status.Peers
+        .Where(peer => Members.IsVoter(peer.Peer) && !Members.IsWitness(peer.Peer) && _notices.PhaseOf(peer.Peer) < ShutdownPhase.Closed)
+        .OrderByDescending(static peer => peer.Match).Select(static peer => peer.Peer).FirstOrDefault(NodeId.None);
+
+    /// <inheritdoc cref="DrainInput"/>
+    public void Drain(long graceTicks)
+    {
+        (_drainingSince, _graceEndsAt) = (Now, Now + graceTicks);
+        _notices.Announce(ShutdownPhase.Draining);
+    }
+
+    /// <inheritdoc cref="GraceEndedInput"/>
+    public void EndGrace() => _graceEndsAt = Math.Min(_graceEndsAt, Now);
+
+    /// <summary>The application has drained.</summary>
+    public void Close() => _isClosing = true;
+
+    /// <summary>A stop was requested, so the layer above has nothing more to save.</summary>
+    public void Stop() => (_isClosing, _isStopping) = (true, true);
+
+    public void Heard(NodeId from, ShutdownNotice notice)
+    {
+        if (notice.Phase > ShutdownPhase.Draining && _notices.PhaseOf(from) != notice.Phase)
+            _drainedCommit = context.Core.Commit;
+        _notices.Heard(from, notice, response: _isStopping ? ShutdownPhase.Closed : ShutdownPhase.Running);
+    }
+
+    public void Tick()
+    {
+        _ledTerm = context.State.Role == Role.Leader ? context.Core.Term : Term.Zero;
+        _notices.Repeat();
+    }
+
+    /// <summary>Advances the phase, and notifies the others if it has changed.</summary>
+    public void Advance()
+    {
+        if (!_isClosing || _drainingSince is null)
+        {
+            MayClose |= _isClosing;
+            return;
+        }
+
+        if (MustStay)
+            Stay();
+        else if (!MayClose || _isStopping)
+            (MayClose, _isLastLeader) = (true, _isLastLeader || (IsLeader && IsNeeded));
+        if (_notices.Own != ShutdownPhase.Draining || IsLeader || requests.Proposals.Count == 0)
+            _notices.Announce(DrainedPhase());
+    }
+
+    private ShutdownPhase DrainedPhase() => !MayClose ? ShutdownPhase.Drained
+        : !_isLastLeader ? ShutdownPhase.Closed
+        : _isStopping ? ShutdownPhase.Finished
+        : ShutdownPhase.Drained;
+
+    private void Stay()
+    {
+        _isLastLeader &= !Draining.Any() && (IsLeader || _notices.Own == ShutdownPhase.Finished);
+        if (MayClose && _isStopping && !_isLastLeader && IsLeader && requests.HandOver.Target == NodeId.None)
+            requests.HandOver.Attempt(context.Core, Successor);
+        if (_hasLogged || MayHearOfMore || !Draining.Any())
+            return;
+        _hasLogged = true;
+        context.Observer.StaysForOthers(MemberWords.Of(Draining));
+    }
+
+    private bool IsRunning(ReadOnlySpan<NodeId> voters) => 2 * voters.ToArray().Intersect(_notices.In(ShutdownPhase.Running)).Count() > voters.Length;
+}

@@ -1,0 +1,84 @@
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+
+namespace RaftKv.Node.Driver;
+
+/// <summary>Exchanges <see cref="ShutdownNotice"/>s with the other members, and remembers each member's phase.</summary>
+internal sealed class ShutdownNotices(DriverContext context, Membership membership)
+{
+    private readonly NodeDriverOptions _options = context.Options;
+    private readonly Dictionary<NodeId, (ShutdownNotice Notice, long Tick)> _heard = [];
+
+    /// <summary>The phase that this member has announced.</summary>
+    public ShutdownPhase Own { get; private set; }
+
+    public IEnumerable<NodeId> Others => membership.Configuration.Members().Where(member => member != _options.Self);
+
+    /// <summary>Returns null if a member has not responded lately. One that became unreachable during its shutdown counts as closed.</summary>
+    public ShutdownPhase? PhaseOf(NodeId member)
+    {
+        if (!_heard.TryGetValue(member, out (ShutdownNotice Notice, long Tick) last))
+            return null;
+        return last.Notice.Phase == ShutdownPhase.Finished || IsRecent(last.Tick) ? last.Notice.Phase
+            : last.Notice.Phase == ShutdownPhase.Running ? null
+            : ShutdownPhase.Closed;
+    }
+
+    public IEnumerable<NodeId> In(ShutdownPhase? phase) => Others.Where(member => PhaseOf(member) == phase);
+
+    public bool IsShuttingDown(NodeId member) => PhaseOf(member) > ShutdownPhase.Running;
+
+    public void Announce(ShutdownPhase phase)
+    {
+        if (phase == Own)
+            return;
+        Own = phase;
+        Repeat();
+    }
+
+    /// <summary>Called with every tick, because a notice can be lost.</summary>
+    public void Repeat()
+    {
+        if (Own == ShutdownPhase.Running)
+        {
+            ForgetOld();
+            return;
+        }
+
+        // Learners are connected only to voters.
+        Configuration members = membership.Configuration;
+        foreach (NodeId member in Others.Where(member => members.IsVoter(member) || members.IsVoter(_options.Self)))
+            Send(member, Own);
+    }
+
+    /// <param name="from">The sender.</param>
+    /// <param name="notice">The sender's phase.</param>
+    /// <param name="response">What the sender is told, unless this member has announced a shutdown of its own.</param>
+    public void Heard(NodeId from, ShutdownNotice notice, ShutdownPhase response)
+    {
+        if (!membership.Configuration.IsMember(from))
+            return;
+        // A run never returns to these phases, so such a notice is a late one.
+        ShutdownNotice last = _heard.GetValueOrDefault(from).Notice;
+        if (notice.Phase <= ShutdownPhase.Draining && notice.Phase < last.Phase && notice.Session == last.Session)
+            return;
+        _heard[from] = (notice, context.State.Tick);
+        if (Own == ShutdownPhase.Running && notice.Phase is ShutdownPhase.Draining or ShutdownPhase.Drained)
+            Send(from, response);
+    }
+
+    // A member that exited a while before this one's shutdown may have restarted since.
+    private void ForgetOld()
+    {
+        foreach ((NodeId member, (_, long tick)) in _heard)
+        {
+            if (!IsRecent(tick))
+                _heard.Remove(member);
+        }
+    }
+
+    private bool IsRecent(long tick) => context.State.Tick - tick < 2 * _options.ElectionTicks;
+
+    private void Send(NodeId to, ShutdownPhase phase) =>
+        context.Transport.SendDatagram(to, ReportHeardInput.ChannelOf(_options.Group), new ShutdownNotice(_options.Session, phase).Encode());
+}

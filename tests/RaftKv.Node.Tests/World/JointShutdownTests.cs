@@ -1,0 +1,153 @@
+using RaftKv.Node.Driver;
+using RaftKv.Node.Tests.Support;
+using RaftKv.Testing.World;
+using static RaftKv.Node.Tests.Support.SimulatedList;
+
+namespace RaftKv.Node.Tests.World;
+
+/// <summary>Source: docs/internals/members.md, joint shutdown. The members are changed by hand; PeersStory covers automatic membership.</summary>
+public sealed class JointShutdownTests
+{
+    private const long Second = 1_000_000;
+    private const int GraceTicks = 300;
+
+    [Theory]
+    [InlineData(3, 0)]
+    [InlineData(3, 1)]
+    [InlineData(3, 2)]
+    [InlineData(5, 4)]
+    public void Members_stay_until_the_slowest_has_drained_and_then_all_exit_at_once(int members, int slowest)
+    {
+        SimulatedCluster cluster = Settled(1, members);
+        SimulatedNode slow = cluster.Nodes[slowest];
+        Drain([.. cluster.Nodes]);
+        Stop([.. cluster.Nodes.Where(node => node != slow)]);
+        cluster.Run(20 * Second);
+
+        WriteAt(cluster, slow);
+        slow.Stop();
+        cluster.RunUntil(() => cluster.Nodes.All(node => !node.IsWorking), Second / 10);
+    }
+
+    [Fact]
+    public void Followers_stay_until_the_leader_has_done_its_last_work()
+    {
+        SimulatedCluster cluster = Settled(1);
+        Drain([.. cluster.Nodes]);
+        Dictionary<SimulatedNode, DrainedInput> drained = cluster.Nodes.ToDictionary(node => node, _ => new DrainedInput());
+        foreach (SimulatedNode node in cluster.Nodes)
+            node.Take(drained[node]);
+        cluster.Run(2 * Second);
+
+        Assert.Equal([cluster.Leader], cluster.Nodes.Where(node => drained[node].MayClose.IsCompleted));
+        cluster.Leader!.Stop();
+        cluster.RunUntil(() => drained.Values.All(input => input.MayClose.IsCompleted), Second / 10);
+    }
+
+    [Fact]
+    public void A_leader_that_closed_before_the_others_began_to_drain_leaves_the_last_backup_to_a_successor()
+    {
+        SimulatedCluster cluster = Settled(1);
+        (SimulatedNode early, SimulatedNode[] late) = (cluster.Leader!, Followers(cluster));
+        Drain(early);
+        DrainedInput closing = new();
+        early.Take(closing);
+        cluster.RunUntil(() => closing.MayClose.IsCompleted && cluster.Leader is { } next && next != early);
+        cluster.Leader!.TransferLeadership(early.Id);
+        cluster.RunUntil(() => cluster.Leader == early);
+        Drain(late);
+        cluster.Run(Second / 10);
+
+        early.Stop();
+
+        cluster.RunUntil(() => late.Contains(cluster.Leader), Second);
+        Write(cluster);
+    }
+
+    [Fact]
+    public void A_member_that_stops_alone_waits_only_a_moment_for_members_that_do_not_respond()
+    {
+        SimulatedCluster cluster = Settled(1);
+        SimulatedNode[] followers = Followers(cluster);
+        followers[0].Pause();
+        Drain(followers[1]);
+        followers[1].Stop();
+        cluster.RunUntil(() => !followers[1].IsWorking, Second / 2);
+    }
+
+    [Fact]
+    public void A_member_whose_signal_comes_a_moment_later_still_has_a_quorum()
+    {
+        SimulatedCluster cluster = Settled(1);
+        (SimulatedNode late, SimulatedNode[] early) = (cluster.Leader!, Followers(cluster));
+        Drain(early);
+        Stop(early);
+        cluster.Run(Second / 2);
+        Drain(late);
+        cluster.Run(5 * Second);
+
+        WriteAt(cluster, late);
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    [InlineData(2)]
+    public void A_member_that_stops_alone_waits_for_nobody(int member)
+    {
+        SimulatedCluster cluster = Settled(1);
+        SimulatedNode node = cluster.Nodes[member];
+        Drain(node);
+        node.Stop();
+        cluster.RunUntil(() => !node.IsWorking, Second / 20);
+    }
+
+    [Fact]
+    public void A_member_does_not_stay_for_another_if_the_running_voters_are_a_quorum()
+    {
+        SimulatedCluster cluster = Settled(1, members: 5);
+        SimulatedNode[] two = Followers(cluster)[..2];
+        Drain(two);
+        two[0].Stop();
+        cluster.RunUntil(() => !two[0].IsWorking, Second / 20);
+    }
+
+    [Theory]
+    [InlineData(false, 33)]
+    [InlineData(true, 4)]
+    public void The_wait_ends_with_the_grace_period_or_when_the_draining_member_is_killed(bool isKilled, int seconds)
+    {
+        SimulatedCluster cluster = Settled(1);
+        SimulatedNode[] drained = [cluster.Nodes[1], cluster.Nodes[2]];
+        Drain([.. cluster.Nodes]);
+        Stop(drained);
+        cluster.Run(2 * Second);
+        if (isKilled)
+            cluster.Nodes[0].Kill();
+
+        cluster.RunUntil(() => drained.All(node => !node.IsWorking), seconds * Second);
+    }
+
+    [Fact]
+    public void A_notice_has_the_bytes_of_the_wire_and_is_not_read_when_it_is_cut_short_or_of_an_unknown_phase()
+    {
+        ShutdownNotice notice = new(9, ShutdownPhase.Drained);
+        byte[] bytes = notice.Encode();
+
+        Assert.Equal("03020900000000000000", Convert.ToHexString(bytes));
+        Assert.Equal(notice, ShutdownNotice.Decode([.. bytes, 1]));
+        Assert.Null(ShutdownNotice.Decode([3, 5, .. bytes[2..]]));
+        Assert.All(Enumerable.Range(0, bytes.Length), length => Assert.Null(ShutdownNotice.Decode(bytes.AsSpan(0, length))));
+    }
+
+    private static void WriteAt(SimulatedCluster cluster, SimulatedNode node)
+    {
+        SimulatedProposal write = node.Propose([1]);
+        cluster.RunUntil(() => write.IsOver);
+        Assert.NotNull(write.Result);
+    }
+
+    private static void Drain(params SimulatedNode[] nodes) => Array.ForEach(nodes, node => node.Take(new DrainInput(GraceTicks)));
+
+    private static void Stop(SimulatedNode[] nodes) => Array.ForEach(nodes, node => node.Stop());
+}
