@@ -74,12 +74,22 @@ public sealed class ObjectOperations
         ObjectKeys keys = Keys(name);
         CommandPosition at = CommandPosition.Parse(position) ?? throw Refusal($"'{position}' is not the position of a command, such as 1042.0.");
         ObjectEntry[] entries = (await ReadAsync(keys, cancellationToken).InPlace()).Entries;
-        SnapshotHeader? header = new ObjectReader(_hub.Host.Reader, keys).ReadHeader();
+        (ObjectReader reader, long seen) = (new(_hub.Host.Reader, keys), _hub.Host.Signal.Revision);
+        SnapshotHeader? header = reader.ReadHeader();
         string missing = $"The object '{name}' has no command at {at} after its last snapshot. `raftkv objects log {name}` lists the commands.";
         if (header?.Revision > at.Revision || !entries.Any(entry => Has(entry, at)))
             throw Refusal(missing);
         Transaction skip = Transaction.When(Compare.ModRevision(keys.Header).Equal(header?.StoredAt ?? 0))
             .Then(FailureRecord.Put(_hub.Host, keys, at.Revision, [at.Index]));
+        // Later commands may throw without this one, so their outcomes are decided again. Not so for a replica that has a fault: it would discard
+        // every further command that its build cannot apply.
+        if (Find(name)?.Describe() is { Fault: null } && reader.ReadSettled() >= at.Revision && !reader.HasFailed(at))
+        {
+            skip = Transaction.When(skip.Compares).Then([
+                Operation.Nested(Transaction.When(Compare.ModRevision(keys.FailuresOf(0, at.Revision)).Less(seen + 1))
+                    .Then(SettledRevision.Put(keys, at.Revision - 1))),
+                .. skip.Success]);
+        }
         if (!(await _hub.Host.TransactAsync(skip).AsTask().WaitAsync(cancellationToken).InPlace()).Succeeded)
             throw Refusal(missing);
     }

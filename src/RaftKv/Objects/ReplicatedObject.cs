@@ -39,7 +39,7 @@ public sealed class ReplicatedObject<TState> : IDisposable
     /// </remarks>
     public string? Warning => _runner.Replica.Warning;
 
-    /// <summary>Applies a command on all replicas, exactly once. Returns when a quorum has it on disk and this replica has applied it.</summary>
+    /// <summary>Applies a command on all replicas, exactly once. Returns when a quorum has the command and its outcome on disk.</summary>
     /// <param name="command">The command. It is copied during the call. One replica's commands are applied in the order of the calls.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <returns>The result of <c>Apply</c>. If <c>Apply</c> throws, this call throws that exception, and the command never takes effect.</returns>
@@ -86,7 +86,7 @@ public sealed class ReplicatedObject<TState> : IDisposable
         ArgumentNullException.ThrowIfNull(query);
         while (true)
         {
-            long seen = _runner.Changes;
+            Task change = _runner.NextChange;
             (bool IsThere, TResult Value) found = default;
             try
             {
@@ -98,11 +98,11 @@ public sealed class ReplicatedObject<TState> : IDisposable
             }
             if (found.IsThere)
                 yield return found.Value;
-            await _runner.WaitForChangeAsync(seen, cancellationToken).ConfigureAwait(false);
+            await change.WaitAsync(cancellationToken).ConfigureAwait(false);
 
             (bool, TResult) Read(TState state)
             {
-                seen = _runner.Changes;
+                change = _runner.NextChange;
                 return (true, query(state));
             }
         }

@@ -46,8 +46,8 @@ public sealed class ObjectSimulationTests
         long revision = store.Status.Revision;
         world.Cluster.Run(60_000_000);
 
-        // The header, a chunk, the counter, the schema and three declarations.
-        Assert.Equal((7, revision), (world.Run(store.CountAsync(KeyRange.All)), store.Status.Revision));
+        // The header, a chunk, the counter, the settled revision, the schema and three declarations.
+        Assert.Equal((8, revision), (world.Run(store.CountAsync(KeyRange.All)), store.Status.Revision));
         Assert.Equal(9, world.Run(Open(store).QueryAsync(state => state.Accounts["a"])));
     }
 

@@ -88,8 +88,8 @@ public sealed class ObjectSnapshotTests
             await SnapshotAndTruncateAsync(member.Store, bank);
         }
 
-        // The header, a chunk, the counter, the schema and a declaration.
-        Assert.Equal(5, await member.Store.CountAsync(KeyRange.All));
+        // The header, a chunk, the counter, the settled revision, the schema and a declaration.
+        Assert.Equal(6, await member.Store.CountAsync(KeyRange.All));
         // Of 12 MB that were written.
         Assert.InRange(member.Store.Status.StoreBytesUsed, 100_000, 1_500_000);
     }

@@ -4,20 +4,22 @@ using RaftKv.Tests.Objects.Upgrades;
 
 namespace RaftKv.Tests.Objects;
 
-/// <summary>A bank is upgraded and rolled back through three builds, under all faults.</summary>
+/// <summary>Builds that differ share an object: <see cref="UpgradeWorkload"/> and <see cref="OutcomeStory"/>.</summary>
 public sealed class ObjectUpgradeSimulationTests
 {
     [Long]
     [Fact]
-    public void No_acknowledged_command_is_lost_no_failed_one_counts_and_the_migration_runs_once() => Run(1, 20);
+    public void No_acknowledged_command_is_lost_no_failed_one_counts_and_the_migration_runs_once() => RunUpgrades(Enumerable.Range(1, 20));
 
-    /// <summary>RAFTKV_SEEDS names the first seed and their number, as in <c>1,2000</c>.</summary>
     [Fact(Explicit = true)]
-    public void The_same_holds_for_many_seeds()
-    {
-        string[] seeds = (Environment.GetEnvironmentVariable("RAFTKV_SEEDS") ?? "1,2000").Split(',');
-        Run(int.Parse(seeds[0], CultureInfo.InvariantCulture), int.Parse(seeds[1], CultureInfo.InvariantCulture));
-    }
+    public void Upgrades_hold_for_many_seeds() => RunUpgrades(ManySeeds());
+
+    [Long]
+    [Fact]
+    public void Every_result_agrees_with_the_final_state_and_healthy_replicas_keep_serving() => RunOutcomes(Enumerable.Range(1, 20));
+
+    [Fact(Explicit = true)]
+    public void Outcomes_hold_for_many_seeds() => RunOutcomes(ManySeeds());
 
     [Fact]
     public void A_seed_runs_the_same_way_twice()
@@ -26,16 +28,29 @@ public sealed class ObjectUpgradeSimulationTests
         Assert.All<ulong>([1, 2], seed => Assert.Equal(simulation.Run(seed).TraceHash, simulation.Run(seed).TraceHash));
     }
 
-    private static void Run(int first, int count)
+    // RAFTKV_SEEDS names the first seed and their number.
+    private static IEnumerable<int> ManySeeds()
+    {
+        string[] seeds = (Environment.GetEnvironmentVariable("RAFTKV_SEEDS") ?? "1,2000").Split(',');
+        return Enumerable.Range(int.Parse(seeds[0], CultureInfo.InvariantCulture), int.Parse(seeds[1], CultureInfo.InvariantCulture));
+    }
+
+    private static void RunUpgrades(IEnumerable<int> seeds) => Run(
+        seeds, static (seed, counts) => new Simulation(() => new UpgradeWorkload { Counts = counts }).Run(seed).Failure,
+        "upgrades", "rollbacks", "thrown", "new commands", "migrated queries");
+
+    private static void RunOutcomes(IEnumerable<int> seeds) =>
+        Run(seeds, OutcomeStory.Run, "paused senders", "killed senders", "disputed successes", "overruled", "thrown", "restores");
+
+    private static void Run(IEnumerable<int> seeds, Func<ulong, SortedDictionary<string, int>, string?> run, params string[] expected)
     {
         SortedDictionary<string, int> counts = [];
-        Simulation simulation = new(() => new UpgradeWorkload { Counts = counts });
 
-        string[] failures = [.. Enumerable.Range(first, count).Select(seed => (seed, simulation.Run((ulong)seed).Failure))
-            .Where(run => run.Failure is not null).Select(run => $"seed {run.seed}: {run.Failure}")];
+        string[] failures = [.. seeds.Select(seed => (seed, Failure: run((ulong)seed, counts)))
+            .Where(one => one.Failure is not null).Select(one => $"seed {one.seed}: {one.Failure}")];
 
         TestContext.Current.TestOutputHelper?.WriteLine(string.Join(' ', counts));
         Assert.True(failures.Length == 0, string.Join('\n', failures));
-        Assert.All(["upgrades", "rollbacks", "thrown", "new commands", "migrated queries"], what => Assert.Contains(what, counts.Keys));
+        Assert.All(expected, what => Assert.Contains(what, counts.Keys));
     }
 }

@@ -214,7 +214,7 @@ public sealed class ReplicatedObjectTests
 
         Assert.Equal("a b", await member.Store.OpenObject("bank", new NoteSerializer()).QueryAsync(state => string.Join(' ', state.Notes)));
         ObjectKeys keys = new("bank");
-        Assert.Equal("raftkv/objects/bank/e00000000001a000000000000000ff", Encoding.UTF8.GetString(keys.Entry(26, 255)));
+        Assert.Equal("raftkv/objects/bank/e00000000001a000008000000000ff", Encoding.UTF8.GetString(keys.Entry(26, 255)));
         Assert.Equal("raftkv/objects/bank/s00000000001a00000002", Encoding.UTF8.GetString(keys.Chunk(26, 2)));
         Assert.Equal(
             "0101F8B4366501026162", Convert.ToHexString(new ObjectEntry { Commands = ["ab"u8.ToArray()] }.Write("k"u8, isTransient: true).Span));

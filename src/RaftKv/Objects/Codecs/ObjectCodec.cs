@@ -1,15 +1,9 @@
-using System.Text;
-
 namespace RaftKv.Objects;
 
 /// <summary>Serializes the state and the commands of one replica. It is called from several threads.</summary>
 /// <param name="serializer">The application's context or serializer.</param>
 internal abstract class ObjectCodec<TState>(Type serializer)
 {
-    /// <summary>Tells this build of the application from others, with a chance of 1 in 65,536 to confuse two.</summary>
-    public ushort Build { get; } = (ushort)Crc32C.Compute(Encoding.UTF8.GetBytes(
-        $"{typeof(TState)} {serializer} {typeof(TState).Module.ModuleVersionId} {serializer.Module.ModuleVersionId}"));
-
     /// <summary>What this build knows; null if the serializer does not tell.</summary>
     public virtual ObjectSchema? Schema => null;
 

@@ -45,7 +45,8 @@ internal sealed class MemberProbe(IRaftNode node, Func<string, MemberProbe.Answe
         (long number, bool isAnswer) = (reader.Fixed(), reader.Flag());
         if (isAnswer)
         {
-            Answer heard = new(reader.Fixed(), reader.Flag() ? (int)reader.Varint(int.MaxValue) : null);
+            _ = reader.Fixed();
+            Answer heard = new(reader.Flag() ? (int)reader.Varint(int.MaxValue) : null);
             if (!reader.Failed && _rounds.TryGetValue(number, out Round? round))
                 round.Take(from.Value, heard);
         }
@@ -63,13 +64,12 @@ internal sealed class MemberProbe(IRaftNode node, Func<string, MemberProbe.Answe
         body(writer);
     });
 
-    /// <param name="Run">The member's <see cref="Declaration.Run"/>.</param>
     /// <param name="LatestVersion">The lowest <see cref="IObjectRunner.LatestVersion"/> of its replicas; null if it runs none.</param>
-    internal sealed record Answer(long Run, int? LatestVersion)
+    internal sealed record Answer(int? LatestVersion)
     {
         public void Write(WireWriter writer)
         {
-            writer.Fixed(Run);
+            writer.Fixed(0);
             writer.Flag(LatestVersion is not null);
             if (LatestVersion is { } version)
                 writer.Varint(version);

@@ -14,7 +14,6 @@ internal sealed class ObjectHub
 
     private readonly Lock _lock = new();
     private readonly Dictionary<string, List<Parking>> _parked = [];
-    private readonly Lazy<long> _run;
     private volatile IObjectRunner[] _all = [];
     private volatile IObjectRunner[] _active = [];
     private ITimer? _timer;
@@ -27,16 +26,13 @@ internal sealed class ObjectHub
 
     public ObjectHub(ObjectHost host)
     {
-        (Host, _run) = (host, new Lazy<long>(host.Node.DrawNumber));
+        Host = host;
         Probe = new MemberProbe(host.Node, Answer);
     }
 
     public ObjectHost Host { get; }
 
     public MemberProbe Probe { get; }
-
-    /// <inheritdoc cref="Declaration.Run"/>
-    public long Run => _run.Value;
 
     public IReadOnlyList<IObjectRunner> Runners => _all;
 
@@ -102,7 +98,7 @@ internal sealed class ObjectHub
         }
     }
 
-    private MemberProbe.Answer Answer(string name) => new(Run, _all.Where(one => one.Name == name).Min(static one => one.LatestVersion));
+    private MemberProbe.Answer Answer(string name) => new(_all.Where(one => one.Name == name).Min(static one => one.LatestVersion));
 
     private void Tick()
     {

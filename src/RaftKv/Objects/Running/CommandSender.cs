@@ -26,6 +26,7 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
     private long _lastId = roster.Replica;
     private int _calls;
     private long _bytes;
+    private Sent? _applying;
     private bool _isSending;
     private bool _isStarted;
     private RaftKvException? _refusal;
@@ -90,6 +91,14 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
         Send();
     }
 
+    /// <summary>The calls of the entry that the replica applies now, which do not expire meanwhile; null if it has none here.</summary>
+    /// <param name="id">The entry's id; null when the replica has finished applying.</param>
+    public List<ObjectCall<TState>>? NoteApplying(long? id)
+    {
+        lock (_lock)
+            return (_applying = id is null ? null : _sent.GetValueOrDefault(id.Value))?.Calls;
+    }
+
     /// <summary>The calls of an entry, for the replica to complete; null if it is another's, or they were given up.</summary>
     public List<ObjectCall<TState>>? Take(long id)
     {
@@ -101,20 +110,6 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
                 Count(call, -1);
             return sent.Calls;
         }
-    }
-
-    /// <summary>Takes back calls whose results are not final yet. They expire as before, and a replica that is rebuilt runs them again.</summary>
-    public void PutBack(long id, ReadOnlyMemory<byte> key, List<ObjectCall<TState>> calls)
-    {
-        RaftKvException? refusal;
-        lock (_lock)
-        {
-            _sent[id] = new Sent(id, calls) { Key = key, WrittenAt = host.Node.Time.GetTimestamp() };
-            calls.ForEach(call => Count(call, 1));
-            refusal = _refusal;
-        }
-        if (refusal is not null)
-            Fail(id, Copy(refusal, WriteOutcome.Unknown));
     }
 
     /// <summary>The entries whose calls wait, each with the key under which it was sent last.</summary>
@@ -134,6 +129,7 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
         {
             while (_queued.TryPeek(out ObjectCall<TState>? call) && IsLate(call.Since))
                 unsent.Add(Count(_queued.Dequeue(), -1));
+            _applying?.WrittenAt = host.Node.Time.GetTimestamp();
             unapplied = [.. _sent.Where(sent => sent.Value.WrittenAt is { } at && IsLate(at)).Select(static sent => sent.Key)];
         }
         unsent.ForEach(call => call.End(reason()));
@@ -215,7 +211,7 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
                 await new ReadThread(host.Node, default);
             if (Admit(sent, view) is not { } entry)
                 return;
-            byte[] key = keys.Entry(host.Signal.Revision, roster.IsMixed(view) ? sent.Id | ObjectKeys.Contested : sent.Id);
+            byte[] key = keys.Entry(host.Signal.Revision, sent.Id);
             lock (_lock)
                 sent.Key = key;
             ReadOnlyMemory<byte> value = entry.Write(key, !host.KeepsOldValues);

@@ -13,11 +13,10 @@ internal static class CoveredCalls
     /// <param name="keys">The object's keys.</param>
     /// <param name="sender">Has the calls.</param>
     /// <param name="loaded">What the replica has loaded.</param>
-    /// <returns>What ends each call, for when the state is unlocked.</returns>
-    public static IEnumerable<Action> Take<TState>(ObjectHost host, ObjectKeys keys, CommandSender<TState> sender, ObjectChanges loaded)
+    public static void End<TState>(ObjectHost host, ObjectKeys keys, CommandSender<TState> sender, ObjectChanges loaded)
     {
         // Only the settled revision proves that a command without a record has succeeded. The other calls expire as unknown.
-        long last = Math.Min(loaded.Header?.Revision ?? 0, loaded.Settled);
+        long last = Math.Min(loaded.Header?.Revision ?? 0, loaded.Settled ?? 0);
         foreach ((long id, ReadOnlyMemory<byte> key) in last > 0 ? sender.ListSent() : [])
         {
             // Records are deleted after their entries, so an entry that still exists had all its records when they were loaded.
@@ -27,7 +26,7 @@ internal static class CoveredCalls
             {
                 CommandPosition position = new(entry.ModRevision, index);
                 bool hasFailed = loaded.Failures.Contains(position);
-                yield return () => call.End(hasFailed ? call.Failure ?? Overruled(position) : call.HasResult ? ResultLost(keys.Name) : null);
+                call.End(hasFailed ? call.Failure ?? Overruled(position) : call.HasResult ? ResultLost(keys.Name) : null);
             }
         }
     }

@@ -17,7 +17,7 @@ internal abstract class ObjectCall<TState>
     /// <summary>The copy of the command that was read from <see cref="Command"/>; null once a state may share parts of it.</summary>
     public ICommand<TState>? Copy { get; set; }
 
-    /// <summary>For a query that has run, the state that it saw: how often the replica had been loaded, and its revision.</summary>
+    /// <summary>For a query that has run, the state that it saw: how often the replica had been loaded, and its last command.</summary>
     public (long Loads, long Revision)? RanOn { get; set; }
 
     /// <summary>Whether its caller expects a value from <c>Apply</c>.</summary>

@@ -21,10 +21,6 @@ internal static partial class ObjectLog
     [LoggerMessage(203, LogLevel.Warning, "The object '{Name}' could not {Action}, and tries again later: {Reason}")]
     public static partial void UpkeepFailed(ILogger logger, string name, string action, string reason);
 
-    [LoggerMessage(205, LogLevel.Warning, "The command at {Position} of the object '{Name}' throws, and no running replica has applied it. "
-        + "It is recorded as failed.")]
-    public static partial void Orphaned(ILogger logger, string name, string position, Exception? cause);
-
     [LoggerMessage(206, LogLevel.Information, "The object '{Name}' was migrated to version {Version}.")]
     public static partial void Migrated(ILogger logger, string name, int version);
 

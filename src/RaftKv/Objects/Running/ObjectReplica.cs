@@ -19,11 +19,8 @@ internal sealed class ObjectReplica<TState>
     // Held while the state is changed or read.
     private readonly Lock _lock = new();
 
-    // What has to wait until the lock is free: responses, and writes to the store.
-    private readonly List<Action> _deferred = [];
-
-    // The same, for this replica's entries that have to wait until the outcomes up to them are final.
-    private readonly Queue<(long Revision, long Id, Action Finish)> _held = new();
+    // The responses and snapshots of this replica's entries. Each waits until the outcomes up to a revision are in the store.
+    private readonly Queue<(long Revision, long Id, Action<long> Finish)> _held = new();
 
     // The store's count of restarts when the state was loaded from it; -1 while there is no state to be shown.
     private long _loadedAt = -1;
@@ -31,6 +28,9 @@ internal sealed class ObjectReplica<TState>
     private long _count;
     private int _version;
     private ObjectSchema? _storedSchema;
+
+    // A store that refuses puts records no outcomes, and must stay readable. The state then ends before the commands that have none.
+    private bool _isFrozen;
 
     // The command that is being applied, so that operators can find one that never returns.
     private (ObjectEntry? Entry, int Index) _running;
@@ -43,12 +43,12 @@ internal sealed class ObjectReplica<TState>
         _reader = new ObjectReader(_host.Reader, keys);
         _warnings = new ObjectWarnings(_host.Logger, keys.Name);
         _state = new ObjectState<TState>(codec, () => _warnings.Diverge("the same commands gave another state when they were applied again"));
-        Roster = new ReplicaRoster(hub, keys, codec.Build, codec.Schema, codec.SchemaBytes) { LatestVersion = latest };
+        Roster = new ReplicaRoster(hub, keys, codec.Schema, codec.SchemaBytes) { LatestVersion = latest };
         Sender = new CommandSender<TState>(_host, keys, Roster);
-        Snapshots = new ObjectSnapshots<TState>(_host, keys, codec, _state, Roster, Sender, _warnings);
+        Snapshots = new ObjectSnapshots<TState>(_host, keys, codec, _state, Roster, Sender, _warnings, wake);
         Upgrades = new ObjectUpgrades<TState>(_host, keys.Name, Roster, Sender, target, wake);
         _outcomes = new CommandOutcomes(_host, keys, Roster, wake);
-        _stall = new ObjectStall(_host, keys, Roster, _outcomes);
+        _stall = new ObjectStall(_host, keys, Roster);
         if (codec.Risks is { } risks)
             _warnings.Set(WarningKind.Serialization, $"The object '{keys.Name}' gets no snapshot that would change its state: {risks}");
     }
@@ -99,11 +99,11 @@ internal sealed class ObjectReplica<TState>
             _codec.Use(stored);
             _storedSchema = stored;
         }
-        bool isOverruled = !changes.IsWhole && _outcomes.Learn(changes, Snapshots.Header?.Revision ?? 0, Applied);
-        bool hasChanged = !isOverruled && Apply(changes, restarts);
-        if (IsLoaded && !isOverruled && _outcomes.FindOverdue() is var (entry, index, thrown))
-            Stall(entry, index, thrown, isProbablyFailed: true);
-        if (isOverruled || _stall.IsActive || (IsLoaded && changes is { IsWhole: false, Header: { } header } && Snapshots.NoteStored(header)))
+        bool isOutdated = !changes.IsWhole && (MustReload(changes) || _outcomes.Learn(changes, Snapshots.Header?.Revision ?? 0, Applied));
+        bool hasChanged = !isOutdated && Apply(changes, restarts);
+        if (changes.IsWhole)
+            CoveredCalls.End(_host, _keys, Sender, changes);
+        if (isOutdated || _stall.IsActive || (IsLoaded && changes is { IsWhole: false, Header: { } header } && Snapshots.NoteStored(header)))
         {
             Unload();
             return Advance();
@@ -126,16 +126,16 @@ internal sealed class ObjectReplica<TState>
     /// <summary>Starts the background work that is due.</summary>
     public void Maintain()
     {
-        _outcomes.Maintain(Applied);
+        if (!_isFrozen)
+            _outcomes.Maintain(Applied, Snapshots.LastCheckpoint);
         Upgrades.Maintain(_version, Rehearse);
         if (Upgrades.HasJoined)
             Snapshots.Maintain();
     }
 
-    /// <summary>Whether a linearizable query has run, and its result is not final yet.</summary>
-    /// <remarks>A store that refuses puts cannot make outcomes final, and must stay readable.</remarks>
+    /// <summary>Whether a linearizable query has seen a command whose outcome is not in the store yet.</summary>
     public bool IsHolding(ObjectCall<TState> query) =>
-        query is { Revision: > 0, RanOn: var (loads, revision) } && loads == _loads && !_outcomes.Require(revision) && !_host.Proposer.RefusesPuts;
+        query is { Revision: > 0, RanOn: var (loads, revision) } && loads == _loads && !_isFrozen && !_outcomes.Require(revision);
 
     /// <summary>Warns of a command that has not returned within the request timeout. On the timer's thread.</summary>
     public void WatchCommand()
@@ -167,7 +167,7 @@ internal sealed class ObjectReplica<TState>
                 return false;
             if (query.RanOn?.Loads != _loads)
             {
-                (query.RanOn, query.Failure) = ((_loads, Applied), null);
+                (query.RanOn, query.Failure) = ((_loads, _outcomes.Last), null);
                 query.Run(_state.Value, command: null);
             }
         }
@@ -232,7 +232,7 @@ internal sealed class ObjectReplica<TState>
     {
         lock (_lock)
         {
-            Exception? thrown = _state.Migrate(version, isRehearsal: true);
+            Exception? thrown = _state.Apply((default, version), null, null, isRehearsal: true);
             _ = _state.Value;
             if (thrown is not null)
                 WarnOfMigration(version, thrown);
@@ -246,6 +246,10 @@ internal sealed class ObjectReplica<TState>
         + $"{typeof(TState).Name}.MigrateTo and deploy again.",
         thrown);
 
+    private bool MustReload(ObjectChanges changes) => _isFrozen
+        ? !_host.Proposer.RefusesPuts || changes is not { Entries: [], Failures: [], Settled: null, Header: null }
+        : _outcomes.HasWork && _host.Proposer.RefusesPuts;
+
     private bool Apply(ObjectChanges changes, long restarts)
     {
         bool hasChanged = changes.IsWhole;
@@ -254,12 +258,12 @@ internal sealed class ObjectReplica<TState>
             lock (_lock)
             {
                 Volatile.Write(ref _loadedAt, -1);
-                if (changes.IsWhole)
-                    Load(changes);
-                for (int i = 0; i < changes.Entries.Count && !_stall.IsActive; i++)
-                    hasChanged |= Apply(changes.Entries[i]);
+                int count = changes.IsWhole ? Load(changes) : changes.Entries.Count;
+                for (int i = 0; i < count && !_stall.IsActive; i++)
+                    hasChanged |= Apply(changes.Entries[i], changes.IsWhole);
                 if (_stall.IsActive)
                     return false;
+                _count += changes.Entries.Count - count;
                 (Applied, _version) = (changes.Revision, _state.Version);
                 Volatile.Write(ref _loadedAt, restarts);
             }
@@ -267,8 +271,7 @@ internal sealed class ObjectReplica<TState>
         finally
         {
             _running = default;
-            _deferred.ForEach(static next => next());
-            _deferred.Clear();
+            Sender.NoteApplying(null);
             FinishHeld();
         }
         return hasChanged;
@@ -276,24 +279,33 @@ internal sealed class ObjectReplica<TState>
 
     private void FinishHeld()
     {
-        while (_held.TryPeek(out (long Revision, long Id, Action Finish) next) && _outcomes.IsFinal(next.Revision))
+        while (_held.TryPeek(out (long Revision, long Id, Action<long> Finish) next) && _outcomes.Require(next.Revision))
         {
             _held.Dequeue();
             if (Sender.Take(next.Id) is not null)
-                next.Finish();
+                next.Finish(Applied);
         }
     }
 
-    private void Load(ObjectChanges changes)
+    // Returns how many of the entries to apply.
+    private int Load(ObjectChanges changes)
     {
+        _held.Clear();
         RequireVersion(changes.Header?.Version ?? 0);
         _state.Load(changes.State);
+        _outcomes.Reset(changes);
+        _isFrozen = _host.Proposer.RefusesPuts;
+        int count = changes.Entries.Count;
+        // Earlier releases may have acknowledged their entries without a record.
+        while (_isFrozen && count > 0 && changes.Entries[count - 1].Source is { } last && last.ModRevision > _outcomes.Settled
+            && _keys.IsContested(last.Key.Span))
+        {
+            count--;
+        }
         _count = changes.Header?.Count ?? 0;
         _loads++;
-        _held.Clear();
-        _outcomes.Reset(changes);
         Snapshots.NoteLoaded(changes.Header);
-        _deferred.AddRange(CoveredCalls.Take(_host, _keys, Sender, changes));
+        return count;
     }
 
     private void RequireVersion(int version)
@@ -305,65 +317,44 @@ internal sealed class ObjectReplica<TState>
         }
     }
 
-    private bool Apply(ObjectEntry entry)
+    private bool Apply(ObjectEntry entry, bool isLoading)
     {
-        KeyValue pair = entry.Source!;
         _count++;
-        long id = _keys.IdOf(pair.Key.Span);
-        List<ObjectCall<TState>>? calls = Sender.Take(id);
-        Action? finish;
-        try
-        {
-            finish = entry.IsCheckpoint ? Snapshots.Apply(entry, _count, calls?[0], _outcomes) : ApplyCommands(entry, calls);
-        }
-        catch (Exception fatal) when (calls is not null)
-        {
-            string message = $"The command is stored, but this replica of '{_keys.Name}' has stopped before it knew the result: {fatal.Message}";
-            _deferred.Add(() => calls.ForEach(call =>
-                call.End(new RaftKvException(message, WriteOutcome.Unknown, null, fatal) { Error = RaftKvError.Faulted })));
-            throw;
-        }
-        if (finish is not null && !_stall.IsActive && _outcomes.Require(pair.ModRevision))
-        {
-            _deferred.Add(finish);
-        }
-        else if (finish is not null)
-        {
-            _deferred.Add(() => Sender.PutBack(id, pair.Key, calls!));
-            if (!_stall.IsActive)
-                _held.Enqueue((pair.ModRevision, id, finish));
-        }
+        long id = _keys.IdOf(entry.Source!.Key.Span);
+        List<ObjectCall<TState>>? calls = Sender.NoteApplying(id);
+        Action<long>? finish = entry.IsCheckpoint ? Snapshots.Apply(entry, _count, calls?[0], isLoading) : ApplyCommands(entry, calls);
+        if (finish is not null && !_stall.IsActive)
+            _held.Enqueue((_outcomes.Last, id, finish));
         return !entry.IsCheckpoint;
     }
 
     // Returns what responds to the calls.
-    private Action? ApplyCommands(ObjectEntry entry, List<ObjectCall<TState>>? calls)
+    private Action<long>? ApplyCommands(ObjectEntry entry, List<ObjectCall<TState>>? calls)
     {
         _outcomes.Begin(entry.Source!);
         for (int i = 0; i < Math.Max(1, entry.Commands.Count) && !_stall.IsActive; i++)
             Apply(entry, i, calls?[i]);
         Snapshots.NoteCommands(entry.Source!, isOwn: calls is not null);
-        return calls is null ? null : () => calls.ForEach(static call => call.Complete());
+        return calls is null ? null : _ => calls.ForEach(static call => call.Complete());
     }
 
     private void Apply(ObjectEntry entry, int index, ObjectCall<TState>? call)
     {
         CommandPosition position = new(entry.Source!.ModRevision, index);
-        if (_outcomes.Skips(position))
-        {
-            call?.Failure ??= CoveredCalls.Overruled(position);
+        // A failed command still runs for its caller, who gets the exception that it throws.
+        bool hasFailed = _outcomes.HasFailed(position);
+        if (hasFailed && call is not { IsOver: false })
             return;
-        }
         _running = (entry, index);
         RequireVersion(entry.Version);
         bool migrates = entry.Version > 0 && entry.Version > _state.Version;
-        Exception? thrown = migrates ? _state.Migrate(entry.Version, isRehearsal: false) : null;
+        Exception? thrown = migrates ? _state.Apply((default, entry.Version), null, null, isRehearsal: hasFailed) : null;
         if (entry.Version == 0 && Read(entry, index, call) is { } command)
-            thrown = _state.Apply(entry.Commands[index], command, call);
-        call?.Failure = thrown;
+            thrown = _state.Apply((entry.Commands[index], 0), command, call, isRehearsal: hasFailed);
+        call?.Failure = thrown ?? (hasFailed ? CoveredCalls.Overruled(position) : null);
         if (thrown is null)
         {
-            if (migrates)
+            if (migrates && !hasFailed)
                 ObjectLog.Migrated(_host.Logger, _keys.Name, entry.Version);
             return;
         }
@@ -373,8 +364,8 @@ internal sealed class ObjectReplica<TState>
             Upgrades.NoteFailedMigration();
             WarnOfMigration(entry.Version, thrown);
         }
-        if (!_outcomes.TryLeaveOut(entry, index, thrown))
-            Stall(entry, index, thrown, isProbablyFailed: false);
+        if (!hasFailed && !_outcomes.TryLeaveOut(position))
+            Stall(entry, index, thrown);
     }
 
     // Null if the replica has stalled.
@@ -388,20 +379,21 @@ internal sealed class ObjectReplica<TState>
         }
         catch (InvalidDataException unreadable)
         {
-            _stall.Begin(entry.Source!, index, unreadable, isProbablyFailed: false);
+            _stall.Begin(entry.Source!, index, unreadable);
             return null;
         }
     }
 
-    private void Stall(ObjectEntry entry, int index, Exception thrown, bool isProbablyFailed)
+    private void Stall(ObjectEntry entry, int index, Exception thrown)
     {
         CommandPosition position = new(entry.Source!.ModRevision, index);
         InvalidOperationException fault = new(
             $"The {(entry.Version > 0 ? "migration" : _codec.NameOf(entry.Commands[index].Span))} at {position} throws {thrown.GetType().Name} here, "
             + "but its caller may have seen it succeed. "
             + (thrown is OutOfMemoryException ? "Give this replica more memory" : "Start a replica of a build in which it succeeds")
-            + $". To discard the command instead, run `raftkv objects skip {_keys.Name} {position}`.",
+            + $". If there is none, or to discard the command, run `raftkv objects skip {_keys.Name} {position}`.",
             thrown);
-        _stall.Begin(entry.Source, index, fault, isProbablyFailed);
+        Roster.RecordsFirst |= position.Revision <= _outcomes.Settled;
+        _stall.Begin(entry.Source, index, fault);
     }
 }

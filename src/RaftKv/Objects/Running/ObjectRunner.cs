@@ -29,8 +29,7 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
 
     // Each ends by its deadline at the latest.
     private readonly List<ObjectCall<TState>> _queries = [];
-    private readonly LinkedList<TaskCompletionSource> _followers = new();
-    private long _changes;
+    private volatile TaskCompletionSource _change;
     private bool _isOpen;
     private bool _isRunning;
     private bool _isDue;
@@ -56,6 +55,7 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
     {
         (_hub, _host, _codec, _name, _step) = (hub, hub.Host, codec, keys.Name, Step);
         _reader = new ObjectReader(_host.Reader, keys);
+        _change = new TaskCompletionSource(_host.Waiting);
         _withdrawing = new Chore(_host, _name, "delete this replica's declaration", TimeSpan.Zero);
         Replica = new ObjectReplica<TState>(hub, keys, codec, Wake);
         hub.Add(this);
@@ -75,8 +75,8 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
     /// <inheritdoc cref="ReplicatedObject{TState}.Fault"/>
     public RaftKvException? Fault => Volatile.Read(ref _faultedAt) == _host.Signal.Restarts ? _fault : null;
 
-    /// <summary>Rises after the state may have changed.</summary>
-    public long Changes => Volatile.Read(ref _changes);
+    /// <summary>Completes when the state may have changed, or the replica has ended.</summary>
+    public Task NextChange => _change.Task;
 
     /// <summary>Runs a query: at once if it asks for no revision and there is a state, else when the replica has come so far.</summary>
     public void Query(ObjectCall<TState> query)
@@ -86,30 +86,6 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
             return;
         query.Since = _host.Node.Time.GetTimestamp();
         Enqueue(query);
-    }
-
-    /// <summary>Waits until the state may have changed, or the replica has ended.</summary>
-    /// <param name="seen">What <see cref="Changes"/> was.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
-    public async Task WaitForChangeAsync(long seen, CancellationToken cancellationToken)
-    {
-        TaskCompletionSource change = new(_host.Waiting);
-        LinkedListNode<TaskCompletionSource> place;
-        lock (_lock)
-        {
-            if (_changes != seen)
-                return;
-            place = _followers.AddLast(change);
-        }
-        try
-        {
-            await change.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
-        }
-        finally
-        {
-            lock (_lock)
-                place.List?.Remove(place);
-        }
     }
 
     public void Dispose()
@@ -385,16 +361,5 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
         return taken;
     }
 
-    private void TellChange()
-    {
-        TaskCompletionSource[] followers;
-        lock (_lock)
-        {
-            _changes++;
-            followers = [.. _followers];
-            _followers.Clear();
-        }
-        foreach (TaskCompletionSource follower in followers)
-            follower.SetResult();
-    }
+    private void TellChange() => Interlocked.Exchange(ref _change, new TaskCompletionSource(_host.Waiting)).SetResult();
 }

@@ -7,7 +7,7 @@ namespace RaftKv.Objects;
 /// <summary>Takes a replica's snapshots, checks those of other replicas, and deletes what they replace. For one thread at a time.</summary>
 internal sealed class ObjectSnapshots<TState>(
     ObjectHost host, ObjectKeys keys, ObjectCodec<TState> codec, ObjectState<TState> state, ReplicaRoster roster, CommandSender<TState> sender,
-    ObjectWarnings warnings)
+    ObjectWarnings warnings, Action wake)
     where TState : class, new()
 {
     private const int CheckpointsMax = 4;
@@ -15,7 +15,9 @@ internal sealed class ObjectSnapshots<TState>(
     private readonly ObjectReader _reader = new(host.Reader, keys);
     private readonly SnapshotWriter _writer = new(host, keys);
     private readonly SnapshotSchedule _schedule = new(host.Node.Time, host.RequestTimeout);
-    private readonly Chore _storing = new(host, keys.Name, "store a snapshot", TimeSpan.Zero);
+    private readonly Chore _storing = new(host, keys.Name, "store a snapshot", TimeSpan.FromSeconds(1), wake);
+    private readonly Chore _comparing = new(host, keys.Name, "compare the states of its replicas", TimeSpan.FromSeconds(5));
+    private readonly StateComparison _comparison = new(host.Node.Time);
     private readonly Chore _deleting = new(host, keys.Name, "delete old commands or chunks", TimeSpan.Zero);
 
     // The state at the checkpoints whose snapshots have not been seen yet.
@@ -24,7 +26,6 @@ internal sealed class ObjectSnapshots<TState>(
     // Callers whose snapshot a better informed replica stores.
     private readonly ConcurrentDictionary<ObjectCall<TState>, (long Revision, string Reason)> _delegated = new();
     private Checkpoint? _replaced;
-    private long _lastCheckpoint;
     private bool _hasSent;
 
     // When to look for chunks of failed snapshots, and the newest such chunk at the last look.
@@ -33,13 +34,19 @@ internal sealed class ObjectSnapshots<TState>(
     /// <summary>The newest snapshot that this replica has seen.</summary>
     public SnapshotHeader? Header { get; private set; }
 
+    /// <summary>The revision of the last checkpoint that counted.</summary>
+    public long LastCheckpoint { get; private set; }
+
     /// <summary>When it saw that snapshot being stored; null if it only loaded it.</summary>
     public long? StoredAt { get; private set; }
 
     /// <summary>How long <see cref="Maintain"/> has nothing to do, unless the object's keys change.</summary>
     public TimeSpan IdleFor => _storing.IsRunning || _deleting.IsRunning || _schedule.HasTruncations || !_delegated.IsEmpty || _strays is not null
         ? TimeSpan.Zero
-        : _schedule.UntilSnapshot(leads: true);
+        : TimeSpan.FromTicks(Math.Min(_schedule.UntilSnapshot(leads: true).Ticks, UntilComparison.Ticks));
+
+    // A comparison can only lead to a snapshot.
+    private TimeSpan UntilComparison => roster.Current.Others.Length == 0 || warnings.BlocksSnapshots ? TimeSpan.MaxValue : _comparison.UntilDue;
 
     /// <summary>Writes a checkpoint; completes when its snapshot is stored. From any thread.</summary>
     /// <param name="follows">See <see cref="ObjectEntry.Follows"/>.</param>
@@ -59,10 +66,11 @@ internal sealed class ObjectSnapshots<TState>(
     public void NoteLoaded(SnapshotHeader? header)
     {
         if (_replaced is { } own && own.Revision == header?.Revision && own.Compare(state.Value) is { } difference)
-            Blame(own, header, difference);
+            Blame(header, difference);
         _checkpoints.Clear();
+        _comparison.Reset();
         _schedule.Reset(header?.Revision ?? 0);
-        (_replaced, Header, _lastCheckpoint) = (null, header, header?.Revision ?? 0);
+        (_replaced, Header, LastCheckpoint) = (null, header, header?.Revision ?? 0);
         _strays = _reader.ReadStrayChunks() is > 0 and var newest ? (host.Node.Time.GetTimestamp(), newest) : null;
         if (header is not null)
             _schedule.NoteSnapshot(header);
@@ -74,6 +82,7 @@ internal sealed class ObjectSnapshots<TState>(
         if (_hasSent)
             _writer.NoteOwnEntry();
         _schedule.NoteCommands(entry);
+        _comparison.NoteCommands(entry.ModRevision);
     }
 
     public void NoteRollback(long replayedBytes) => _schedule.NoteRollback(replayedBytes);
@@ -96,6 +105,7 @@ internal sealed class ObjectSnapshots<TState>(
         }
         // Its bytes are this build's, so it holds nothing that this build does not know.
         state.Dropped.Clear();
+        _comparison.NoteEqual(header.Revision);
         Header = header;
         return false;
     }
@@ -104,43 +114,44 @@ internal sealed class ObjectSnapshots<TState>(
     /// <param name="entry">The checkpoint.</param>
     /// <param name="count">The number of entries so far, with this one.</param>
     /// <param name="call">Its call, if this replica wrote it.</param>
-    /// <param name="outcomes">Tells which commands the state leaves out.</param>
-    /// <returns>What to do once the state is unlocked; null for nothing.</returns>
-    public Action? Apply(ObjectEntry entry, long count, ObjectCall<TState>? call, CommandOutcomes outcomes)
+    /// <param name="isLoading">Whether the replica is replaying the log, in which comparisons are over.</param>
+    /// <returns>What to do for the call once the earlier outcomes are in the store, given the revision that the replica has reached.</returns>
+    public Action<long>? Apply(ObjectEntry entry, long count, ObjectCall<TState>? call, bool isLoading)
     {
         KeyValue pair = entry.Source!;
-        if (entry.Follows != ObjectEntry.AnyCheckpoint && entry.Follows != _lastCheckpoint)
-            return call is null ? null : call.Complete;
-        (_lastCheckpoint, _hasSent) = (pair.ModRevision, false);
+        if (entry.Follows <= ObjectEntry.HashRequest && !isLoading)
+            _comparison.Apply(entry, () => codec.WriteState(state.Value));
+        if (entry.Follows != ObjectEntry.AnyCheckpoint && entry.Follows != LastCheckpoint)
+            return call is null ? null : _ => call.Complete();
+        (LastCheckpoint, _hasSent, _comparison.Differs) = (pair.ModRevision, false, false);
         _schedule.NoteCheckpoint();
         _strays ??= (host.Node.Time.GetTimestamp(), 0);
         if (state.TryRebase(replays: call is not null, out Exception? failure) is not var (bytes, compare))
         {
             string warning = $"The state of the object '{keys.Name}' cannot be serialized, so all its commands are kept: {failure!.Message}";
             warnings.Set(WarningKind.Serialization, warning, failure);
-            return call is null ? null : () => call.End(new InvalidOperationException(warning, failure));
+            return call is null ? null : _ => call.End(new InvalidOperationException(warning, failure));
         }
         warnings.Set(WarningKind.Serialization, null);
-        bool isOwnBuild = keys.BuildOf(pair.Key.Span) == codec.Build;
-        _checkpoints.Add(new Checkpoint(pair.ModRevision, bytes.Hash, compare, isOwnBuild));
+        _checkpoints.Add(new Checkpoint(pair.ModRevision, bytes.Hash, compare));
         _checkpoints.RemoveRange(0, Math.Max(0, _checkpoints.Count - CheckpointsMax));
         if (call is null)
         {
-            if (!isOwnBuild && entry.Follows == ObjectEntry.AnyCheckpoint && roster.Current.Others.Any(static other => other.LacksMember))
+            long id = keys.IdOf(pair.Key.Span);
+            if (entry.Follows == ObjectEntry.AnyCheckpoint && roster.Current.Others.Any(other => other.LacksMember && other.Declared.HasSent(id)))
                 _schedule.Request();
             return null;
         }
         if (FindLoss() is { } loss)
         {
-            if (roster.FindBetterInformed() is null)
-                return () => call.End(new InvalidOperationException(loss));
-            _delegated[call] = (pair.ModRevision, loss);
-            return null;
+            return roster.FindBetterInformed() is null
+                ? _ => call.End(new InvalidOperationException(loss))
+                : _ => _delegated[call] = (pair.ModRevision, loss);
         }
         SnapshotHeader header =
             new() { Revision = pair.ModRevision, Count = count, Length = bytes.Length, Hash = bytes.Hash, Version = state.Version };
-        (long known, HashSet<CommandPosition> leftOut) = (Header?.Revision ?? 0, outcomes.CopyLeftOut());
-        return () => _ = StoreAsync(pair, header, bytes, present => Approve(present, header.Revision, known, leftOut), call);
+        long known = Header?.Revision ?? 0;
+        return applied => _ = StoreAsync(pair, header, bytes, applied, present => Approve(present, known), call);
     }
 
     /// <summary>Writes a checkpoint, or deletes old entries and chunks, if that is due.</summary>
@@ -148,14 +159,16 @@ internal sealed class ObjectSnapshots<TState>(
     {
         bool leads = host.Node.Status.Raft.Role == Role.Leader;
         bool isDue = (_hasSent && _schedule.IsLogLong(host.RoomBytes)) || _schedule.UntilSnapshot(leads) <= TimeSpan.Zero
-            || (roster.Current.StalledAt > _lastCheckpoint && roster.Current.StalledAt <= _schedule.LastCommand);
+            || (!warnings.BlocksSnapshots && (_comparison.Differs || IsAwaited(roster.Current.StalledAt)));
         string? loss = isDue || state.Dropped.Count > 0 || warnings.Has(WarningKind.Dropped) ? FindLoss() : null;
         // While the better informed replica runs, it takes the snapshots.
         bool isCovered = loss is null
             || (roster.FindBetterInformed() is { LacksMember: false } other && !roster.IsUnreachable(other.Declared.Member));
         warnings.Set(WarningKind.Dropped, isCovered ? null : loss);
-        if (isDue && loss is null && _storing.IsReady)
-            _storing.Start(() => SnapshotAsync(_lastCheckpoint, default));
+        if (isDue && (loss is null || (isCovered && _comparison.Differs)) && _storing.IsReady)
+            _storing.Start(() => SnapshotAsync(loss is null ? LastCheckpoint : ObjectEntry.AnyCheckpoint, default));
+        if (UntilComparison <= (leads ? TimeSpan.Zero : -SnapshotSchedule.FollowerDelay) && _comparing.IsReady)
+            _comparing.Start(CompareAsync);
         if (_deleting.IsReady && _schedule.TakeTruncation(leads) is > 0 and var revision)
             _deleting.Start(() => _writer.TruncateAsync(revision));
         if (_deleting.IsReady && _strays is var (since, newest) && host.Node.Time.GetElapsedTime(since) >= host.RequestTimeout)
@@ -175,6 +188,17 @@ internal sealed class ObjectSnapshots<TState>(
             if (isOver && _delegated.TryRemove(call, out _))
                 call.End(isStored ? null : reason ?? (Exception)new InvalidOperationException(loss));
         }
+    }
+
+    // A checkpoint is not enough for a stalled replica, because its writer may be slow or gone.
+    private bool IsAwaited(long stalledAt) =>
+        stalledAt > (Header?.Revision ?? 0) && stalledAt <= _schedule.LastCommand && stalledAt > (_reader.ReadHeader()?.Revision ?? 0);
+
+    private async Task CompareAsync()
+    {
+        await SnapshotAsync(ObjectEntry.HashRequest, default).InPlace();
+        if (_comparison.Hash is { } hash)
+            await SnapshotAsync(hash, default).InPlace();
     }
 
     // Chunks that have not grown for a whole request timeout have no writer any more.
@@ -197,14 +221,11 @@ internal sealed class ObjectSnapshots<TState>(
             : null;
 
     // On any thread, right before the commit.
-    private void Approve(SnapshotHeader? present, long revision, long known, HashSet<CommandPosition> leftOut)
+    private void Approve(SnapshotHeader? present, long known)
     {
         ObjectSchema? stored = roster.Refresh().Stored;
-        long since = present?.Revision ?? 0;
-        bool mayDrop = roster.FindBetterInformed() is not null
-            || (since != known && codec.Schema is { } own && stored?.FindMemberUnknownTo(own) is not null);
-        bool hasFailedCommand = since < revision && !leftOut.IsSupersetOf(_reader.ReadFailures(since + 1, revision));
-        if (mayDrop || hasFailedCommand)
+        if (roster.FindBetterInformed() is not null
+            || ((present?.Revision ?? 0) != known && codec.Schema is { } own && stored?.FindMemberUnknownTo(own) is not null))
         {
             string message = $"The snapshot of the object '{keys.Name}' was given up, because another build changed the object meanwhile; try again.";
             throw new RaftKvException(message, WriteOutcome.NotApplied) { Error = RaftKvError.Busy };
@@ -212,13 +233,13 @@ internal sealed class ObjectSnapshots<TState>(
     }
 
     private async Task StoreAsync(
-        KeyValue checkpoint, SnapshotHeader header, StateBytes bytes, Action<SnapshotHeader?> approve, ObjectCall<TState> call)
+        KeyValue checkpoint, SnapshotHeader header, StateBytes bytes, long applied, Action<SnapshotHeader?> approve, ObjectCall<TState> call)
     {
         try
         {
             if (!_writer.HasRoomFor(bytes))
                 (header, bytes) = (header with { IsCompressed = true }, await CompressAsync(bytes).InPlace());
-            await _writer.WriteAsync(checkpoint, header, bytes, approve).InPlace();
+            await _writer.WriteAsync(checkpoint, header, bytes, applied, approve).InPlace();
         }
         catch (Exception failure)
         {
@@ -240,22 +261,12 @@ internal sealed class ObjectSnapshots<TState>(
         throw new RaftKvException(warning, WriteOutcome.NotApplied) { Error = RaftKvError.NoSpace };
     }
 
-    private void Blame(Checkpoint own, SnapshotHeader header, StateDifference difference)
+    private void Blame(SnapshotHeader header, StateDifference difference)
     {
         // Until it is declared as running, this replica answers nothing, and an older build may reset the properties that it counts in.
-        if (roster.Current.Own is not { StalledAt: 0 } declared || declared.StoredAt > header.StoredAt)
-            return;
-        if (own.IsOfOwnBuild)
-        {
+        if (roster.Current.Own is { StalledAt: 0 } declared && declared.StoredAt <= header.StoredAt)
             warnings.Diverge($"another replica had another state at revision {header.Revision}, in {difference.Path}, which this one has taken over");
-        }
-        else
-        {
-            warnings.Set(WarningKind.Divergence, $"Another build of the application stored a snapshot of the object '{keys.Name}' in which "
-                + $"{difference.Path} differs, and this replica has taken it over. That build lacks the member and runs RaftKv 0.1, or applies "
-                + "a command differently. Change what a command does only with a new state version (IVersionedState).");
-        }
     }
 
-    private sealed record Checkpoint(long Revision, ReadOnlyMemory<byte> Hash, Func<TState, StateDifference?> Compare, bool IsOfOwnBuild);
+    private sealed record Checkpoint(long Revision, ReadOnlyMemory<byte> Hash, Func<TState, StateDifference?> Compare);
 }

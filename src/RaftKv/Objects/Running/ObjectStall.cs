@@ -4,7 +4,7 @@ namespace RaftKv.Objects;
 /// Holds a replica at a command that it cannot read, or that throws here although its caller may have seen it succeed. The replica declares the
 /// position, and a replica that has applied the command responds with a snapshot. For one thread at a time.
 /// </summary>
-internal sealed class ObjectStall(ObjectHost host, ObjectKeys keys, ReplicaRoster roster, CommandOutcomes outcomes)
+internal sealed class ObjectStall(ObjectHost host, ObjectKeys keys, ReplicaRoster roster)
 {
     // Calls wait for so long. After that the replica reports a fault, and still waits for the snapshot.
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(3);
@@ -18,10 +18,9 @@ internal sealed class ObjectStall(ObjectHost host, ObjectKeys keys, ReplicaRoste
     /// <param name="entry">The command's entry.</param>
     /// <param name="index">Its index there.</param>
     /// <param name="fault">What <see cref="IsWaiting"/> throws if no help comes.</param>
-    /// <param name="isProbablyFailed">Whether the command counts as failed if no running replica has applied it.</param>
-    public void Begin(KeyValue entry, int index, Exception fault, bool isProbablyFailed)
+    public void Begin(KeyValue entry, int index, Exception fault)
     {
-        _stall = new Stall(entry.Key, new CommandPosition(entry.ModRevision, index), fault, isProbablyFailed, host.Node.Time.GetTimestamp());
+        _stall = new Stall(entry.Key, new CommandPosition(entry.ModRevision, index), fault, host.Node.Time.GetTimestamp());
         roster.StalledAt = entry.ModRevision;
     }
 
@@ -40,15 +39,8 @@ internal sealed class ObjectStall(ObjectHost host, ObjectKeys keys, ReplicaRoste
             return false;
         }
         roster.Refresh();
-        bool mayGetHelp = roster.HasHelper();
-        if (!mayGetHelp && stall.IsProbablyFailed)
-        {
-            ObjectLog.Orphaned(host.Logger, keys.Name, position.ToString(), stall.Fault.InnerException);
-            (outcomes.UnwitnessedUpTo, _stall) = (host.Signal.Revision, null);
-            return false;
-        }
-        return mayGetHelp && host.Node.Time.GetElapsedTime(stall.Since) < Patience ? true : throw stall.Fault;
+        return roster.HasHelper() && host.Node.Time.GetElapsedTime(stall.Since) < Patience ? true : throw stall.Fault;
     }
 
-    private sealed record Stall(ReadOnlyMemory<byte> Key, CommandPosition Position, Exception Fault, bool IsProbablyFailed, long Since);
+    private sealed record Stall(ReadOnlyMemory<byte> Key, CommandPosition Position, Exception Fault, long Since);
 }

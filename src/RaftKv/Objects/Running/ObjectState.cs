@@ -50,19 +50,22 @@ internal sealed class ObjectState<TState>(ObjectCodec<TState> codec, Action dive
         _value = ReadBase();
     }
 
-    /// <summary>Applies a command. One that throws changes nothing.</summary>
-    /// <param name="bytes">The command.</param>
-    /// <param name="command">A copy of it that has never been applied.</param>
-    /// <param name="call">Its call, which takes the result; null if nobody waits here.</param>
+    /// <summary>Applies a command, or the migrations up to a version that the state lacks. If that throws, nothing changes.</summary>
+    /// <param name="step">The command's bytes, or the version.</param>
+    /// <param name="command">A copy of the command that has never been applied; null for a migration.</param>
+    /// <param name="call">The command's call, which takes the result; null if nobody waits here.</param>
+    /// <param name="isRehearsal">Whether the effect is discarded.</param>
     /// <returns>What it threw; null if it succeeded.</returns>
-    public Exception? Apply(ReadOnlyMemory<byte> bytes, ICommand<TState> command, ObjectCall<TState>? call)
+    public Exception? Apply((ReadOnlyMemory<byte> Command, int Version) step, ICommand<TState>? command, ObjectCall<TState>? call, bool isRehearsal)
     {
         TState state = Value;
         try
         {
             (command as IValidatedCommand<TState>)?.Validate(state);
             _value = null;
-            if (call is null)
+            if (command is null)
+                RunMigrations(state, step.Version);
+            else if (call is null)
                 command.Apply(state);
             else
                 call.Run(state, command);
@@ -71,30 +74,9 @@ internal sealed class ObjectState<TState>(ObjectCodec<TState> codec, Action dive
         {
             return thrown;
         }
-        _since.Add((bytes, 0));
-        _value = state;
-        return null;
-    }
-
-    /// <summary>Applies the migrations up to a version that the state lacks. If one throws, nothing changes.</summary>
-    /// <param name="version">The version, which this build knows.</param>
-    /// <param name="isRehearsal">Whether the result is discarded.</param>
-    /// <returns>What a migration threw; null if all succeeded.</returns>
-    public Exception? Migrate(int version, bool isRehearsal)
-    {
-        TState state = Value;
-        _value = null;
-        try
-        {
-            RunMigrations(state, version);
-        }
-        catch (Exception thrown)
-        {
-            return thrown;
-        }
         if (!isRehearsal)
         {
-            _since.Add((default, version));
+            _since.Add(step);
             _value = state;
         }
         return null;

@@ -21,6 +21,9 @@ internal sealed class ObjectWarnings(ILogger logger, string name)
     /// <summary>The most urgent warning; null if there is none.</summary>
     public string? First => Array.Find(_texts, static text => text is not null);
 
+    /// <summary>Whether a warning reports that this replica can store no snapshot.</summary>
+    public bool BlocksSnapshots => Has(WarningKind.Serialization) || Has(WarningKind.Dropped) || Has(WarningKind.Space);
+
     public bool Has(WarningKind kind) => _texts[(int)kind] is not null;
 
     /// <summary>Sets a warning, or clears it with null.</summary>
@@ -39,5 +42,5 @@ internal sealed class ObjectWarnings(ILogger logger, string name)
     public void Diverge(string finding) => Set(
         WarningKind.Divergence,
         $"The object '{name}' is not deterministic: {finding}. An Apply must not use the clock, random numbers or anything else beside its command "
-        + "and the state, and a query must not change the state.");
+        + "and the state, and a query must not change the state. Change what a command does only with a new state version (IVersionedState).");
 }

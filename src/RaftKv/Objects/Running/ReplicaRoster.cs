@@ -8,7 +8,7 @@ namespace RaftKv.Objects;
 /// <remarks>
 /// Declarations keep a rolling upgrade available. Safety does not depend on them: a replica that meets data that it cannot read stops.
 /// </remarks>
-internal sealed class ReplicaRoster(ObjectHub hub, ObjectKeys keys, ushort build, ObjectSchema? schema, ReadOnlyMemory<byte> schemaBytes)
+internal sealed class ReplicaRoster(ObjectHub hub, ObjectKeys keys, ObjectSchema? schema, ReadOnlyMemory<byte> schemaBytes)
 {
     private const int AttemptsMax = 16;
 
@@ -19,8 +19,11 @@ internal sealed class ReplicaRoster(ObjectHub hub, ObjectKeys keys, ushort build
     private volatile bool _isInDoubt;
 
     /// <inheritdoc cref="Declaration.Replica"/>
-    /// <remarks>Bits 46 and 47 are clear, so that counting up never reaches <see cref="ObjectKeys.Contested"/>.</remarks>
-    public long Replica { get; } = ((long)build << 48) | (hub.Host.Node.DrawNumber() >>> 18);
+    /// <remarks>
+    /// Bits 46 and 47 are clear, so that counting up never reaches the flag in an entry's key. Release dc9170f0 reads the top 16 bits as a build, and
+    /// so records every outcome while this replica runs.
+    /// </remarks>
+    public long Replica { get; } = hub.Host.Node.DrawNumber() & ~(3L << 46);
 
     /// <inheritdoc cref="IVersionedState.LatestVersion"/>
     public required int LatestVersion { get; init; }
@@ -29,6 +32,9 @@ internal sealed class ReplicaRoster(ObjectHub hub, ObjectKeys keys, ushort build
 
     /// <inheritdoc cref="Declaration.StalledAt"/>
     public long StalledAt { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
+    /// <inheritdoc cref="Declaration.RecordsFirst"/>
+    public bool RecordsFirst { get; set; }
 
     /// <summary>Whether the store has this replica's current declaration.</summary>
     public bool IsDeclared => _current.Own?.StalledAt == StalledAt;
@@ -64,7 +70,7 @@ internal sealed class ReplicaRoster(ObjectHub hub, ObjectKeys keys, ushort build
         long member = _host.Node.Status.NodeId.Value;
         Declaration own = new()
         {
-            Member = member, Run = hub.Run, Replica = Replica, LatestVersion = LatestVersion, StalledAt = StalledAt,
+            Member = member, Replica = Replica, LatestVersion = LatestVersion, StalledAt = StalledAt, RecordsFirst = RecordsFirst,
             SchemaBytes = schemaBytes.Length <= _host.PayloadBytesMax ? schemaBytes : default,
         };
         byte[] key = keys.Declaration(member, Replica);
@@ -113,11 +119,13 @@ internal sealed class ReplicaRoster(ObjectHub hub, ObjectKeys keys, ushort build
     public OtherReplica? FindBetterInformed() =>
         Array.Find(_current.Others, other => other is { ExtraMember: not null, Declared.StalledAt: 0 } && Holds(other, mustRespond: false));
 
-    /// <summary>Whether a replica of another build is running.</summary>
-    public bool IsMixed(RosterView view) => view.HasOtherBuilds && view.Others.Any(other => other.IsOtherBuild && Holds(other, mustRespond: true));
+    /// <summary>A running replica that gets a head start over this one (<see cref="Declaration.RecordsFirst"/>); null if there is none.</summary>
+    public OtherReplica? FindFirstRecorder() =>
+        RecordsFirst ? null : Array.Find(_current.Others, other => other.Declared.RecordsFirst && Holds(other, mustRespond: true));
 
-    /// <summary>Whether this is the only running replica of its build.</summary>
-    public bool IsLastOfBuild() => !_current.Others.Any(other => !other.IsOtherBuild && Holds(other, mustRespond: true));
+    /// <summary>Whether every other running replica has another schema or version, or has failed to apply a command.</summary>
+    public bool IsLastOfBuild() => !_current.Others.Any(other =>
+        other is { IsOtherBuild: false, Declared: { StalledAt: 0, RecordsFirst: false } } && Holds(other, mustRespond: true));
 
     /// <summary>Whether another replica is running and not stalled, and so can store a failure or a snapshot.</summary>
     public bool HasHelper() => _current.Others.Any(other => other.Declared.StalledAt == 0 && Holds(other, mustRespond: true));
@@ -128,7 +136,7 @@ internal sealed class ReplicaRoster(ObjectHub hub, ObjectKeys keys, ushort build
     private OtherReplica Meet(Declaration other)
     {
         bool differs = schema is not null && !other.SchemaBytes.IsEmpty && !other.SchemaBytes.Span.SequenceEqual(schemaBytes.Span);
-        return new OtherReplica(other, Declaration.BuildOf(other.Replica) != build || other.LatestVersion != LatestVersion || differs, differs)
+        return new OtherReplica(other, other.LatestVersion != LatestVersion || differs, differs)
         {
             ExtraMember = differs ? other.Schema!.FindMemberUnknownTo(schema!) : null,
             LacksMember = differs && schema!.FindMemberUnknownTo(other.Schema!) is not null,

@@ -20,7 +20,7 @@ internal sealed class SnapshotSchedule(TimeProvider time, TimeSpan requestTimeou
     private static readonly TimeSpan IntervalMax = TimeSpan.FromHours(1);
 
     // The others leave the work to the leader, unless it has no such object.
-    private static readonly TimeSpan FollowerDelay = TimeSpan.FromSeconds(3);
+    public static readonly TimeSpan FollowerDelay = TimeSpan.FromSeconds(3);
 
     private readonly Queue<(long Revision, long SeenAt)> _snapshots = new();
     private TimeSpan _interval = IntervalMin;

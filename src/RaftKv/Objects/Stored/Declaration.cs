@@ -9,10 +9,7 @@ internal sealed class Declaration
 
     public required long Member { get; init; }
 
-    /// <summary>A number that the member's store draws at each start.</summary>
-    public required long Run { get; init; }
-
-    /// <summary>The replica's id. The ids of its entries count up from it, and its top 16 bits are its build.</summary>
+    /// <summary>The replica's id. The ids of its entries count up from it.</summary>
     public required long Replica { get; init; }
 
     /// <inheritdoc cref="IVersionedState.LatestVersion"/>
@@ -24,6 +21,13 @@ internal sealed class Declaration
     /// <summary>The revision of the entry at which the replica waits for a snapshot; 0 while it runs.</summary>
     public required long StalledAt { get; init; }
 
+    /// <summary>Whether a command that succeeded elsewhere has thrown on the replica, which therefore records all outcomes at once.</summary>
+    /// <remarks>
+    /// The other replicas give it a head start. Any replica can adopt a failure, but adopting a success takes a snapshot, so a stream of such
+    /// commands would otherwise keep this replica stalled. No outcome depends on the head start for its correctness.
+    /// </remarks>
+    public required bool RecordsFirst { get; init; }
+
     /// <summary>The revision at which it was stored.</summary>
     public long StoredAt { get; private init; }
 
@@ -33,28 +37,27 @@ internal sealed class Declaration
     public static Declaration Read(KeyValue pair)
     {
         WireReader reader = ObjectValue.Open(pair);
+        (long member, _) = (reader.Fixed(), reader.Fixed());
         Declaration declaration = new()
         {
-            Member = reader.Fixed(), Run = reader.Fixed(), Replica = reader.Fixed(), LatestVersion = (int)reader.Varint(int.MaxValue),
-            SchemaBytes = reader.Bytes(), StalledAt = reader.Complete ? 0 : reader.Fixed(), StoredAt = pair.ModRevision,
+            Member = member, Replica = reader.Fixed(), LatestVersion = (int)reader.Varint(int.MaxValue), SchemaBytes = reader.Bytes(),
+            StalledAt = reader.Complete ? 0 : reader.Fixed(), RecordsFirst = !reader.Complete && reader.Flag(), StoredAt = pair.ModRevision,
         };
         // A later release may append fields.
         return reader.Failed ? throw ObjectValue.Foreign(pair.Key) : declaration;
     }
 
-    /// <summary>The build in the id of a replica or an entry.</summary>
-    public static ushort BuildOf(long id) => (ushort)(id >>> 48);
-
-    /// <summary>Whether a replica wrote the entry with an id.</summary>
-    public static bool HasSent(long replica, long id) => (ulong)(id - replica) < 1UL << 34;
+    /// <summary>Whether the replica wrote the entry with an id.</summary>
+    public bool HasSent(long id) => (ulong)(id - Replica) < 1UL << 34;
 
     public ReadOnlyMemory<byte> Write(ReadOnlySpan<byte> key) => ObjectValue.Write(key, isTransient: false, writer =>
     {
         writer.Fixed(Member);
-        writer.Fixed(Run);
+        writer.Fixed(0);
         writer.Fixed(Replica);
         writer.Varint(LatestVersion);
         writer.Bytes(SchemaBytes.Span);
         writer.Fixed(StalledAt);
+        writer.Flag(RecordsFirst);
     });
 }

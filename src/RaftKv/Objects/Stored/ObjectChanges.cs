@@ -12,8 +12,8 @@ internal sealed class ObjectChanges
     /// <summary>The commands that were recorded as failed.</summary>
     public IReadOnlyList<CommandPosition> Failures { get; init; } = [];
 
-    /// <summary>The newest <see cref="SettledRevision"/> that was met; 0 for none.</summary>
-    public long Settled { get; init; }
+    /// <summary>The newest <see cref="SettledRevision"/> that was met; null for none.</summary>
+    public long? Settled { get; init; }
 
     /// <summary>Whether the schema or the replicas' declarations may have changed.</summary>
     public bool HasDeclarations { get; init; }

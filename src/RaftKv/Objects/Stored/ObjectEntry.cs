@@ -8,6 +8,10 @@ internal sealed class ObjectEntry
     /// <summary>As <see cref="Follows"/>: whichever checkpoint is the last.</summary>
     public const long AnyCheckpoint = -1;
 
+    /// <summary>As <see cref="Follows"/>: a request of a <see cref="StateComparison"/>. Lower values are hashes.</summary>
+    /// <remarks>Earlier releases ignore both, as they ignore every checkpoint that does not follow the last one.</remarks>
+    public const long HashRequest = -2;
+
     /// <summary>The commands; none for a checkpoint or a migration.</summary>
     public required IReadOnlyList<ReadOnlyMemory<byte>> Commands { get; init; }
 

@@ -8,11 +8,8 @@ internal sealed class ObjectKeys
     /// <summary>What the keys of all objects begin with.</summary>
     public const string Root = "raftkv/objects/";
 
-    /// <summary>Set in the id of an entry that was sent while another build ran. Its sender reports no result before the entry is settled.</summary>
-    public const long Contested = 1L << 47;
-
-    /// <summary>The largest revision that fits a key.</summary>
-    public const long RevisionMax = (1L << (RevisionDigits * 4)) - 1;
+    /// <summary>Set in the id in an entry's key if its sender reports no result before the entry is settled.</summary>
+    private const long Contested = 1L << 47;
 
     private const int NameLengthMax = 64;
     private const int RevisionDigits = 12;
@@ -77,16 +74,15 @@ internal sealed class ObjectKeys
 
     /// <summary>The key of a new entry.</summary>
     /// <param name="seen">A revision that its writer has seen, so one before its own.</param>
-    /// <param name="id">A number that no other entry has. Its top 16 bits are the writer's build.</param>
+    /// <param name="id">A number that no other entry has.</param>
     /// <remarks>The leading zero of the id tells the entry from one of release 4ad1ca47, which reads it all the same.</remarks>
-    public byte[] Entry(long seen, long id) => KeyRange.Bytes($"{_entries}{seen:x12}0{id:x16}");
-
-    /// <summary>The build that wrote an entry; null for release 4ad1ca47, which records no failures.</summary>
-    public ushort? BuildOf(ReadOnlySpan<byte> key) =>
-        key.Length > _entries.Length + RevisionDigits + IdDigits ? Objects.Declaration.BuildOf(IdOf(key)) : null;
+    public byte[] Entry(long seen, long id) => KeyRange.Bytes($"{_entries}{seen:x12}0{id | Contested:x16}");
 
     /// <inheritdoc cref="Contested"/>
-    public bool IsContested(ReadOnlySpan<byte> key) => BuildOf(key) is not null && (Number(key) & Contested) != 0;
+    public bool IsContested(ReadOnlySpan<byte> key) => HasFlags(key) && (Number(key) & Contested) != 0;
+
+    /// <summary>Whether release dc9170f0 wrote an entry while it ran alone. It then reported a success without recording it.</summary>
+    public bool IsUncontested(ReadOnlySpan<byte> key) => HasFlags(key) && !IsContested(key);
 
     public byte[] Failure(long revision, long id) => KeyRange.Bytes($"{_failures}{revision:x12}{id:x16}");
 
@@ -111,6 +107,8 @@ internal sealed class ObjectKeys
 
     /// <summary>All keys that decide outcomes: the records of failures from a revision on, the settled revision and the header.</summary>
     public KeyRange DecisionsFrom(long revision) => KeyRange.Between(KeyRange.Bytes($"{_failures}{revision:x12}"), Schema.Start);
+
+    private bool HasFlags(ReadOnlySpan<byte> key) => key.Length > _entries.Length + RevisionDigits + IdDigits;
 
     private long Number(ReadOnlySpan<byte> key) =>
         long.Parse(key[(_entries.Length + RevisionDigits)..], NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture);

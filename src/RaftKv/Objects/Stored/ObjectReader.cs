@@ -28,10 +28,10 @@ internal sealed class ObjectReader(StoreReader reader, ObjectKeys keys)
 
     public SnapshotHeader? ReadHeader() => reader.Read(Header);
 
-    /// <summary>The failures that are recorded for the entries from one revision to another, both included.</summary>
-    public CommandPosition[] ReadFailures(long first, long last) => reader.Read(view => Failures(view, keys.FailuresOf(first, last), 0));
+    public long ReadSettled() => reader.Read(Settled);
 
-    public bool HasFailed(CommandPosition position) => ReadFailures(position.Revision, position.Revision).Contains(position);
+    public bool HasFailed(CommandPosition position) =>
+        reader.Read(view => Failures(view, keys.FailuresOf(position.Revision, position.Revision), 0)).Contains(position);
 
     /// <summary>The entries that the snapshot does not include, with the failures among them.</summary>
     public (ObjectEntry[] Entries, CommandPosition[] Failures) ReadLog() =>
@@ -80,7 +80,7 @@ internal sealed class ObjectReader(StoreReader reader, ObjectKeys keys)
         List<CommandPosition> failures = [];
         SnapshotHeader? header = null;
         bool hasDeclarations = false;
-        (long counted, long settled) = (count, 0);
+        (long counted, long? settled) = (count, null);
         foreach (StoreChange change in read.Changes)
         {
             ReadOnlySpan<byte> key = change.Current.Key.Span;

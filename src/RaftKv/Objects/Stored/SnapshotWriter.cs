@@ -32,8 +32,9 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
     /// <param name="checkpoint">The checkpoint's entry.</param>
     /// <param name="header">The header to store.</param>
     /// <param name="state">The contents of the chunks.</param>
+    /// <param name="applied">The revision up to which the state agrees with the failure records. A later skip makes it obsolete.</param>
     /// <param name="approve">Gets the present header, and throws if the snapshot must not replace it any more.</param>
-    public async Task WriteAsync(KeyValue checkpoint, SnapshotHeader header, StateBytes state, Action<SnapshotHeader?> approve)
+    public async Task WriteAsync(KeyValue checkpoint, SnapshotHeader header, StateBytes state, long applied, Action<SnapshotHeader?> approve)
     {
         if (!_hasLimitedHistory && host.Node.Status.ActiveFormat.Machine >= MachineFormat.Second)
         {
@@ -44,7 +45,7 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
         try
         {
             await WriteChunksAsync(checkpoint, state).InPlace();
-            isStored = await TryCommitAsync(checkpoint, header, approve).InPlace();
+            isStored = await TryCommitAsync(checkpoint, header, applied, approve).InPlace();
         }
         finally
         {
@@ -111,7 +112,7 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
     }
 
     // The commit takes effect only if nothing that was approved has changed.
-    private async Task<bool> TryCommitAsync(KeyValue checkpoint, SnapshotHeader header, Action<SnapshotHeader?> approve)
+    private async Task<bool> TryCommitAsync(KeyValue checkpoint, SnapshotHeader header, long applied, Action<SnapshotHeader?> approve)
     {
         byte[] firstChunk = keys.Chunk(header.Revision, 0);
         for (int attempt = 0; attempt < CommitAttemptsMax; attempt++)
@@ -128,7 +129,7 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
             Transaction commit = Transaction.When(
                     IsSeenRight(checkpoint), Compare.Version(KeyRange.Single(firstChunk)).Greater(0),
                     Compare.ModRevision(keys.HeaderAndDeclarations).Less(seen + 1),
-                    Compare.ModRevision(keys.FailuresOf(0, header.Revision)).Less(seen + 1))
+                    Compare.ModRevision(keys.FailuresOf(0, header.Revision)).Less(applied + 1))
                 .Then(UnlessMiscounted(
                     Operation.Put(keys.Header.Start, header.Write(keys.Header.Start.Span)), Operation.Delete(keys.ChunksBefore(header.Revision))));
             if ((await host.TransactAsync(commit).InPlace()).Succeeded)

@@ -1,4 +1,3 @@
-using System.Text.RegularExpressions;
 using RaftKv.Node;
 using RaftKv.Raft;
 using RaftKv.Storage;
@@ -14,7 +13,7 @@ namespace RaftKv.Tests.Objects.Upgrades;
 /// Upgrades and rolls back the members' banks at random, and ends with the third build everywhere. No acknowledged command may be lost, no failed
 /// one may count, every result must hold, the sum must stay, and the migration must run exactly once.
 /// </summary>
-internal sealed partial class UpgradeWorkload : Workload
+internal sealed class UpgradeWorkload : Workload
 {
     private static readonly MvccOptions Files = new() { PageSizeBytes = 1024, CacheBytes = 1 << 20, CheckpointBytes = 2048, ReserveBytes = 0 };
     private static readonly KeyValueStoreOptions Limits = new() { RequestTimeout = TimeSpan.FromSeconds(2) };
@@ -70,7 +69,7 @@ internal sealed partial class UpgradeWorkload : Workload
         _isEnding = true;
         foreach (SimulatedNode other in Nodes.Where(static other => other.IsWorking))
             await Deploy(other, 3);
-        return await TryAsync(node, SkipOrphanAsync) && await TryAsync(node, static member => member.Store.PutAsync("probe", "").AsTask())
+        return await TryAsync(node, static member => member.Store.PutAsync("probe", "").AsTask())
             && await TryAsync(node, member => QueryAsync(member.Bank, Trust(node))) && await WakeIdleAsync(node);
     }
 
@@ -113,9 +112,6 @@ internal sealed partial class UpgradeWorkload : Workload
 
     private static string Describe(Bank1 bank) =>
         $"{string.Join(' ', bank.Accounts)} {string.Join(' ', bank.Notes)} {(bank as Bank2)?.Payments} {(bank as Bank2)?.Flags.Count}";
-
-    [GeneratedRegex("objects skip bank ([0-9.]+)")]
-    private static partial Regex SkipAdvice();
 
     private int NextBuild(int build, SplittableRandom random)
     {
@@ -167,15 +163,6 @@ internal sealed partial class UpgradeWorkload : Workload
         {
             Count("snapshots refused");
         }
-    }
-
-    // The operator's part: a command threw, and its whole build was replaced before any replica of it had recorded that.
-    private async Task SkipOrphanAsync(Member member)
-    {
-        if (SkipAdvice().Match(member.Bank.Fault?.Message ?? "") is not { Success: true } advice)
-            return;
-        Count("skips");
-        await member.Store.ReplicatedObjects.SkipCommandAsync("bank", advice.Groups[1].Value);
     }
 
     private Task ActAsync(Member member, StateTrust trust, SplittableRandom random)
