@@ -10,15 +10,12 @@ public sealed class MixedObjectTests
     [Fact]
     public async Task Version_2_with_todays_libraries_replaces_version_1_with_the_released_ones_and_is_rolled_back()
     {
-        string? released = Environment.GetEnvironmentVariable("RAFTKV_LAST_RELEASE");
-        Assert.SkipWhen(string.IsNullOrEmpty(released), "RAFTKV_LAST_RELEASE does not name the RaftKv.Cli.dll of the last release.");
+        LibraryContext libraries = LastRelease();
         using TemporaryFolder folder = new();
-        LibraryContext libraries = new(Path.GetDirectoryName(released)!);
         IPEndPoint[] addresses = [.. FreePorts.Pick(3)];
         Task<Func<string, Task<string>>> StartAsync(int member, int version) => version == 2
             ? ShopReplica.StartAsync(folder.Path, member, addresses, version)
-            : libraries.Call<Task<Func<string, Task<string>>>>(
-                typeof(ShopReplica), nameof(ShopReplica.StartAsync), folder.Path, member, addresses, version);
+            : StartIn(libraries, folder.Path, member, addresses);
         Func<string, Task<string>>[] replicas = await Task.WhenAll(Enumerable.Range(0, 3).Select(member => StartAsync(member, 1)));
         int sold = 0;
         try
@@ -31,11 +28,7 @@ public sealed class MixedObjectTests
                 {
                     await replica("sell");
                     await replica("snapshot");
-                    Exception failed = await Assert.ThrowsAnyAsync<Exception>(() => replica("fail"));
-                    // While two builds run, another replica may record the failure before the sender has applied the command.
-                    Assert.True(
-                        failed is ArgumentOutOfRangeException || failed.Message.Contains("threw on another replica", StringComparison.Ordinal),
-                        failed.ToString());
+                    Assert.False(await TryAsync(replica, "fail"));
                     await replica("sell");
                     sold += 2;
                     Assert.All(await Task.WhenAll(replicas.Select(other => other("read"))), read => Assert.Equal($"{sold}", read));
@@ -45,6 +38,59 @@ public sealed class MixedObjectTests
         finally
         {
             await Task.WhenAll(replicas.Select(replica => replica("stop")));
+        }
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Replicas_of_both_releases_adopt_one_outcome_of_a_command_that_only_one_of_them_can_apply(bool isReleaseFixed)
+    {
+        (LibraryContext released, LibraryContext today) = (LastRelease(), new LibraryContext(AppContext.BaseDirectory));
+        (LibraryContext canary, LibraryContext others) = isReleaseFixed ? (released, today) : (today, released);
+        canary.Call<bool>(typeof(ShopReplica), nameof(ShopReplica.Fix));
+        using TemporaryFolder folder = new();
+        IPEndPoint[] addresses = [.. FreePorts.Pick(3)];
+        Func<string, Task<string>>[] replicas =
+            await Task.WhenAll(new[] { canary, others, others }.Select((libraries, member) => StartIn(libraries, folder.Path, member, addresses)));
+        try
+        {
+            await Task.WhenAll(replicas.Select(replica => replica("read")));
+            int sold = 0;
+            for (int i = 0; i < 12; i++)
+            {
+                sold -= await TryAsync(replicas[i % 3], "return") ? 1 : 0;
+                Assert.All(await Task.WhenAll(replicas.Select(replica => replica("read"))), read => Assert.Equal($"{sold}", read));
+            }
+        }
+        finally
+        {
+            await Task.WhenAll(replicas.Select(replica => replica("stop")));
+        }
+    }
+
+    private static LibraryContext LastRelease()
+    {
+        string? released = Environment.GetEnvironmentVariable("RAFTKV_LAST_RELEASE");
+        Assert.SkipWhen(string.IsNullOrEmpty(released), "RAFTKV_LAST_RELEASE does not name the RaftKv.Cli.dll of the last release.");
+        return new LibraryContext(Path.GetDirectoryName(released)!);
+    }
+
+    private static Task<Func<string, Task<string>>> StartIn(LibraryContext libraries, string directory, int member, IPEndPoint[] addresses) =>
+        libraries.Call<Task<Func<string, Task<string>>>>(typeof(ShopReplica), nameof(ShopReplica.StartAsync), directory, member, addresses, 1);
+
+    // Each copy of the libraries has its own exception type, so the message tells that another replica has recorded the failure.
+    private static async Task<bool> TryAsync(Func<string, Task<string>> replica, string command)
+    {
+        try
+        {
+            await replica(command);
+            return true;
+        }
+        catch (Exception failed)
+            when (failed is ArgumentOutOfRangeException || failed.Message.Contains("threw on another replica", StringComparison.Ordinal))
+        {
+            return false;
         }
     }
 }

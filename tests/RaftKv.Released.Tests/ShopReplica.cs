@@ -8,8 +8,13 @@ namespace RaftKv.Released.Tests;
 /// <summary>A member with a replica of a shop, driven by words, so that it runs with the libraries of a release too.</summary>
 internal static partial class ShopReplica
 {
+    private static bool _isFixed;
+
+    /// <summary>Lets the command <c>return</c> succeed in this copy of the class. Without the fix it throws.</summary>
+    public static bool Fix() => _isFixed = true;
+
     /// <summary>Starts version 1 or 2 of the application.</summary>
-    /// <returns>A function that takes <c>sell</c>, <c>fail</c>, <c>snapshot</c>, <c>read</c> or <c>stop</c>, and returns the result.</returns>
+    /// <returns>A function that takes a word such as <c>sell</c>, <c>read</c> or <c>stop</c>, and returns the result.</returns>
     public static async Task<Func<string, Task<string>>> StartAsync(string directory, int member, IPEndPoint[] addresses, int version)
     {
         KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions
@@ -34,7 +39,8 @@ internal static partial class ShopReplica
         await (word switch
         {
             "sell" => shop.ExecuteAsync(sell(1)).AsTask(),
-            "fail" => shop.ExecuteAsync(sell(-1)).AsTask(),
+            "fail" => shop.ExecuteAsync(sell(-2)).AsTask(),
+            "return" => shop.ExecuteAsync(sell(-1)).AsTask(),
             "snapshot" => shop.SnapshotAsync(),
             _ => store.DisposeAsync().AsTask(),
         });
@@ -48,7 +54,7 @@ internal static partial class ShopReplica
         public void Add(int count)
         {
             Sold += count;
-            ArgumentOutOfRangeException.ThrowIfNegative(count);
+            ArgumentOutOfRangeException.ThrowIfLessThan(count, _isFixed ? -1 : 0);
         }
     }
 
