@@ -34,13 +34,15 @@ internal sealed class ObjectsAgainstRelease : IMeasurement
         ];
         foreach (int callers in options.ClientsOr(1000, 100, 1))
         {
+            // Release dc9170f0 records no outcome for a success. Few callers wait for that second write, and many share it.
+            Target target = Target.RatioAtLeast(callers >= 1000 ? 0.85 : 0.45);
             for (int run = 0; run < options.Runs; run++)
             {
                 foreach ((Readings readings, LibraryContext libraries) in sides)
                 {
                     string folder = Path.Combine(directory, Path.GetRandomFileName());
                     double rate = await libraries.Call<Task<double>>(GetType(), nameof(MeasureAsync), folder, callers, options.Seconds);
-                    readings.Add($"commands of an object, callers: {callers:N0}", rate, "/s", Target.RatioAtLeast(0.9));
+                    readings.Add($"commands of an object, callers: {callers:N0}", rate, "/s", target);
                 }
             }
         }
