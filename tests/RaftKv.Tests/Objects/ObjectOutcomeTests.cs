@@ -88,6 +88,20 @@ public sealed class ObjectOutcomeTests
     }
 
     [Fact]
+    public void A_call_at_a_command_that_its_replica_cannot_apply_waits_for_a_fixed_replica_that_is_starting()
+    {
+        StoreWorld world = new(seed: 1);
+        using (ReplicatedObject<Journal> first = Fixed.Open(world.Store(world.Cluster.Nodes[0])))
+            world.Run(PostAsync(first, 1, PostingKind.Disputed));
+        ValueTask<int[]> query = ReadAsync(Old.Open(world.Store(world.Cluster.Nodes[1])));
+        world.Cluster.Run(Second);
+
+        Fixed.Open(world.Store(world.Cluster.Nodes[0]));
+
+        Assert.Equal([1], world.Run(query));
+    }
+
+    [Fact]
     public void A_replica_that_stops_beside_one_that_cannot_apply_its_commands_leaves_a_snapshot()
     {
         StoreWorld world = new(seed: 1);

@@ -102,6 +102,7 @@ public sealed class ReplicatedObjectTests
         Assert.Equal(5, await store.OpenObject<Bank, BankJson>(name).QueryAsync(state => state.Notes.Count));
     }
 
+    [Long]
     [Fact]
     public async Task An_older_build_that_starts_after_a_new_command_stops_the_object_until_a_newer_build_runs_and_the_store_still_works()
     {

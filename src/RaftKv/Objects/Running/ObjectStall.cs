@@ -6,7 +6,8 @@ namespace RaftKv.Objects;
 /// </summary>
 internal sealed class ObjectStall(ObjectHost host, ObjectKeys keys, ReplicaRoster roster)
 {
-    // Calls wait for so long. After that the replica reports a fault, and still waits for the snapshot.
+    // Calls wait this long even if no other replica runs, because one may be starting, or its snapshot may be in flight. After that the replica
+    // reports a fault, and still waits for the snapshot.
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(3);
 
     private readonly ObjectReader _reader = new(host.Reader, keys);
@@ -39,7 +40,7 @@ internal sealed class ObjectStall(ObjectHost host, ObjectKeys keys, ReplicaRoste
             return false;
         }
         roster.Refresh();
-        return roster.HasHelper() && host.Node.Time.GetElapsedTime(stall.Since) < Patience ? true : throw stall.Fault;
+        return host.Node.Time.GetElapsedTime(stall.Since) < Patience ? true : throw stall.Fault;
     }
 
     private sealed record Stall(ReadOnlyMemory<byte> Key, CommandPosition Position, Exception Fault, long Since);

@@ -127,9 +127,6 @@ internal sealed class ReplicaRoster(ObjectHub hub, ObjectKeys keys, ObjectSchema
     public bool IsLastOfBuild() => !_current.Others.Any(other =>
         other is { IsOtherBuild: false, Declared: { StalledAt: 0, RecordsFirst: false } } && Holds(other, mustRespond: true));
 
-    /// <summary>Whether another replica is running and not stalled, and so can store a failure or a snapshot.</summary>
-    public bool HasHelper() => _current.Others.Any(other => other.Declared.StalledAt == 0 && Holds(other, mustRespond: true));
-
     public bool IsUnreachable(long member) =>
         member != _host.Node.Status.NodeId.Value && _host.Node.Status.Health?.Absent.Contains(new NodeId(member)) == true;
 
