@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using RaftKv.Node;
 using RaftKv.Node.Driver;
 using RaftKv.Node.Persistence;
@@ -16,6 +17,7 @@ namespace RaftKv.Testing.World;
 /// One run of a member: the production runtime with a simulated scheduler, disk and network. Once the run is over, none of its jobs and timers
 /// runs, and nothing that it does is visible outside.
 /// </summary>
+[SuppressMessage("Design", "CA1001", Justification = "A process can be killed, which disposes of nothing. Its parts hold only simulated resources.")]
 internal sealed class SimulatedProcess
 {
     private readonly SimulatedCluster _cluster;
