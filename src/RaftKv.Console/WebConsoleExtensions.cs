@@ -64,6 +64,7 @@ public static class WebConsoleExtensions
         new WatchEndpoint(store, gate, lifetime.ApplicationStopping).Map(console);
         new LeaseEndpoint(store, gate).Map(console);
         new ObjectEndpoints(store, gate).Map(console);
+        new JobEndpoint(store, gate).Map(console);
         new OperatorEndpoints(store, gate, time).Map(console);
         return console;
     }

@@ -11,7 +11,8 @@ namespace RaftKv.Hosting;
 /// shutdown, and after <see cref="TimeToLive"/> if the leader crashes, is paused or loses contact with the cluster. While the cluster is unavailable,
 /// the service waits. If <see cref="LeadAsync"/> throws because the cluster is unavailable, only the leadership ends. If it throws because a
 /// replicated object has a fault on this replica, the replica leaves the election until the object runs again. Any other exception releases the
-/// leadership, and is then handled as in any <see cref="BackgroundService"/>.
+/// leadership, and is then handled as in any <see cref="BackgroundService"/>. A timer starts again with each leader, so for periodic work use
+/// an <see cref="IScheduledJob"/>.
 /// </remarks>
 /// <param name="store">The store that runs the election.</param>
 public abstract class LeaderBackgroundService(IKeyValueStore store) : BackgroundService
@@ -21,6 +22,10 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
 
     /// <summary>The name of the election. Of all services with the same name, one runs at a time.</summary>
     /// <value>Default <c>services/</c> and the type's full name. The assembly versions in the name of a generic type are ignored.</value>
+    /// <remarks>
+    /// Renaming the class or its namespace changes the default, so the old and the new version both run during the rollout. To prevent that,
+    /// override this property with the old name.
+    /// </remarks>
     protected virtual string ElectionName => $"services/{GetType().FullName}";
 
     /// <summary>How long the leadership lasts after the leader crashes or loses contact with the cluster.</summary>
@@ -30,8 +35,6 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
     // Work that is over at once would make the turns follow each other as fast as the cluster writes.
     private static readonly TimeSpan TurnMin = TimeSpan.FromSeconds(1);
 
-    private static readonly TimeSpan ResignTimeMax = TimeSpan.FromSeconds(2);
-
     private static HoldOptions Usual { get; } = new();
 
     /// <inheritdoc/>
@@ -39,8 +42,7 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
     public override async Task StopAsync(CancellationToken cancellationToken)
     {
         await base.StopAsync(cancellationToken).ConfigureAwait(false);
-        if (ExecuteTask is { IsCompleted: false } running)
-            await running.WaitAsync(ResignTimeMax, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Resignation.WaitAsync(this).ConfigureAwait(false);
     }
 
     /// <summary>Does the work while this replica is the leader.</summary>

@@ -49,7 +49,7 @@ internal static partial class BankProgram
         """;
 
     private static readonly string[] Packages =
-        ["RaftKv", "RaftKv.Raft", "RaftKv.Storage", "RaftKv.Node", "RaftKv.Hosting", "K4os.Compression.LZ4", "DistributedLock.Core"];
+        ["RaftKv", "RaftKv.Raft", "RaftKv.Storage", "RaftKv.Node", "RaftKv.Hosting", "K4os.Compression.LZ4", "DistributedLock.Core", "Cronos"];
 
     private static readonly PortableExecutableReference[] References =
     [

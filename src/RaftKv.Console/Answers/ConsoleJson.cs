@@ -12,6 +12,7 @@ namespace RaftKv.WebConsole.Answers;
 [JsonSerializable(typeof(ChangesAnswer))]
 [JsonSerializable(typeof(LeasesAnswer))]
 [JsonSerializable(typeof(ObjectsAnswer))]
+[JsonSerializable(typeof(JobsAnswer))]
 [JsonSerializable(typeof(ErrorAnswer))]
 [JsonSerializable(typeof(DoneAnswer))]
 [JsonSerializable(typeof(KeyChange))]

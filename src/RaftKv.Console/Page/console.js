@@ -1,3 +1,4 @@
+import { jobsView } from "./jobs.js";
 import { keyView, keysView } from "./keys.js";
 import { leasesView } from "./leases.js";
 import { membersView } from "./members.js";
@@ -6,7 +7,7 @@ import { read } from "./calls.js";
 import { leaderOf, stateOf } from "./summary.js";
 
 // Each view builds itself into the main element and may return what takes the newest status and what ends it.
-const views = { members: membersView, keys: keysView, key: keyView, leases: leasesView, objects: objectsView };
+const views = { members: membersView, keys: keysView, key: keyView, leases: leasesView, objects: objectsView, jobs: jobsView };
 
 const period = 1000;
 let view = null;

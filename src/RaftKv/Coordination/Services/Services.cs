@@ -42,6 +42,13 @@ public sealed class Services
     public IAsyncEnumerable<IReadOnlyList<ServiceInstance>> ObserveAsync(string name, CancellationToken cancellationToken = default) =>
         ObserveAsync(Line(name), cancellationToken);
 
+    /// <summary>Registers an instance once, for a caller that must know when the registration is lost.</summary>
+    internal async ValueTask<Place> EnterAsync(string name, ReadOnlyMemory<byte> value, CancellationToken cancellationToken)
+    {
+        Patience endless = new(_time, Timeout.InfiniteTimeSpan);
+        return (await Line(name).WaitAsync(LineRule.All, value, HoldOptions.Default.TimeToLive, endless, cancellationToken).InPlace()).Place!;
+    }
+
     // Goes on in the pool, for what follows is the caller's code.
     private async IAsyncEnumerable<IReadOnlyList<ServiceInstance>> ObserveAsync(
         WaitingLine line, [EnumeratorCancellation] CancellationToken cancellationToken)

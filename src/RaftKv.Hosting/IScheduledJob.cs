@@ -1,0 +1,17 @@
+namespace RaftKv.Hosting;
+
+/// <summary>Work that is completed once in the cluster for each due time. Register it with <see cref="JobExtensions"/>.</summary>
+/// <remarks>Each run resolves the job from a new dependency injection scope.</remarks>
+public interface IScheduledJob
+{
+    /// <summary>Does the work for one due time.</summary>
+    /// <param name="run">The due time, a fencing token, and the writes to commit together with the completion.</param>
+    /// <param name="cancellationToken">
+    /// Canceled when the application stops or loses contact with the cluster, before another replica starts the run again.
+    /// </param>
+    /// <remarks>
+    /// Returning completes the due time, even after cancellation. To leave the work unfinished, throw <see cref="OperationCanceledException"/>.
+    /// Any other exception is logged, and the same due time is retried with backoff.
+    /// </remarks>
+    Task RunAsync(JobRun run, CancellationToken cancellationToken);
+}

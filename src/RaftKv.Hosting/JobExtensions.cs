@@ -1,0 +1,93 @@
+using System.Diagnostics.CodeAnalysis;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using RaftKv.Hosting.Health;
+using RaftKv.Hosting.Jobs;
+
+namespace RaftKv.Hosting;
+
+/// <summary>Adds scheduled jobs to a store or a client. Of all replicas that add a job, one completes each due time.</summary>
+/// <remarks>
+/// A job's progress is stored under its name, so it survives deployments and renamed classes. Time comes from the registered
+/// <see cref="TimeProvider"/>. If the application has health checks, each job adds the check <c>raftkv-job-NAME</c> with the tag <c>jobs</c>.
+/// </remarks>
+public static class JobExtensions
+{
+    private const int NameLengthMax = 64;
+
+    /// <summary>Adds a job that is due at the times of a cron expression.</summary>
+    /// <typeparam name="TJob">The job.</typeparam>
+    /// <param name="builder">The store.</param>
+    /// <param name="name">The job's name, the same on all replicas: up to 64 ASCII letters, digits, hyphens, underscores and dots.</param>
+    /// <param name="cron">Five fields, such as <c>0 2 * * *</c> for 02:00 every day, or six that begin with the second.</param>
+    /// <param name="timeZone">The expression's time zone, such as <c>Europe/Berlin</c> or <c>UTC</c>.</param>
+    /// <param name="missed">What to do if several due times have passed.</param>
+    /// <exception cref="ArgumentException">The name is invalid or in use, the expression is invalid, or the time zone is unknown.</exception>
+    public static RaftKvBuilder AddJob<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TJob>(
+        this RaftKvBuilder builder, string name, string cron, string timeZone, MissedRuns missed = MissedRuns.RunOnce)
+        where TJob : class, IScheduledJob
+    {
+        ArgumentNullException.ThrowIfNull(cron);
+        ArgumentNullException.ThrowIfNull(timeZone);
+        return Add<TJob>(builder, name, new ScheduleDefinition { Cron = cron, TimeZone = timeZone }, missed);
+    }
+
+    /// <summary>Adds a job that is due at a fixed interval.</summary>
+    /// <typeparam name="TJob">The job.</typeparam>
+    /// <param name="builder">The store.</param>
+    /// <param name="name">The job's name, the same on all replicas: up to 64 ASCII letters, digits, hyphens, underscores and dots.</param>
+    /// <param name="interval">100 ms to ten years. Due times are its multiples since 1970 in UTC, so an hourly job is due on the hour.</param>
+    /// <param name="missed">What to do if several due times have passed.</param>
+    /// <exception cref="ArgumentException">The name is invalid or in use, or the interval is out of range.</exception>
+    public static RaftKvBuilder AddJob<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TJob>(
+        this RaftKvBuilder builder, string name, TimeSpan interval, MissedRuns missed = MissedRuns.RunOnce)
+        where TJob : class, IScheduledJob => Add<TJob>(builder, name, new ScheduleDefinition { Interval = interval }, missed);
+
+    private static RaftKvBuilder Add<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TJob>(
+        RaftKvBuilder builder, string name, ScheduleDefinition definition, MissedRuns missed)
+        where TJob : class, IScheduledJob
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        JobDefinition job = Define(name, definition, missed);
+        string check = builder.Key is null ? $"raftkv-job-{name}" : $"raftkv-{builder.Key}-job-{name}";
+        IServiceCollection services = builder.Services;
+        if (services.Any(service => service.ServiceType == typeof(JobScheduler) && service.ServiceKey as string == check))
+            throw new ArgumentException($"The application already has a job named '{name}'. Give each job a unique name.", nameof(name));
+        services.AddLogging().TryAddScoped<TJob>();
+        services.AddKeyedSingleton(check, (provider, _) => new JobScheduler(
+            builder.GetAny(provider), job, (run, cancel) => RunInScopeAsync<TJob>(provider, run, cancel),
+            provider.GetService<TimeProvider>() ?? TimeProvider.System, provider.GetRequiredService<ILogger<IScheduledJob>>()));
+        services.AddSingleton<IHostedService>(provider => new JobService(Get(provider)));
+        services.Configure<HealthCheckServiceOptions>(checks => checks.Registrations.Add(
+            new HealthCheckRegistration(check, provider => new JobCheck(Get(provider)), HealthStatus.Degraded, ["jobs"])));
+        return builder;
+
+        JobScheduler Get(IServiceProvider provider) => provider.GetRequiredKeyedService<JobScheduler>(check);
+    }
+
+    private static JobDefinition Define(string name, ScheduleDefinition definition, MissedRuns missed)
+    {
+        ArgumentNullException.ThrowIfNull(name);
+        if (name.Length is 0 or > NameLengthMax || !name.All(static c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_' or '.'))
+        {
+            throw new ArgumentException(
+                $"The job name '{name}' is invalid. Use 1 to {NameLengthMax} ASCII letters, digits, hyphens, underscores and dots.", nameof(name));
+        }
+        if (!Enum.IsDefined(missed))
+            throw new ArgumentOutOfRangeException(nameof(missed), missed, $"The job '{name}' needs MissedRuns.RunOnce or MissedRuns.RunAll.");
+        return JobSchedule.TryCreate(definition, out JobSchedule? schedule, out string? error)
+            ? new JobDefinition(name, schedule, missed)
+            : throw new ArgumentException($"The job '{name}' has an invalid schedule. {error}");
+    }
+
+    private static async Task RunInScopeAsync<TJob>(IServiceProvider provider, JobRun run, CancellationToken cancellationToken)
+        where TJob : IScheduledJob
+    {
+        AsyncServiceScope scope = provider.CreateAsyncScope();
+        await using (scope.ConfigureAwait(false))
+            await scope.ServiceProvider.GetRequiredService<TJob>().RunAsync(run, cancellationToken).ConfigureAwait(false);
+    }
+}

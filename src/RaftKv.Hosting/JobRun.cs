@@ -1,0 +1,55 @@
+using RaftKv.Transactions;
+
+namespace RaftKv.Hosting;
+
+/// <summary>One attempt to complete a due time of an <see cref="IScheduledJob"/>. This class is thread-safe.</summary>
+public sealed class JobRun
+{
+    private readonly List<Transaction> _transactions = [];
+    private bool _hasEnded;
+
+    internal JobRun(DateTimeOffset dueTime, long fencingToken) => (DueTime, FencingToken) = (dueTime, fencingToken);
+
+    /// <summary>The scheduled time, with the offset of the job's time zone. Retries have the same value, so it can be an idempotency key.</summary>
+    public DateTimeOffset DueTime { get; }
+
+    /// <summary>
+    /// A number that increases with each attempt. Another system can keep out former attempts by rejecting tokens lower than the highest it has seen.
+    /// </summary>
+    public long FencingToken { get; }
+
+    /// <summary>
+    /// Adds a transaction that is committed atomically with the completion, after the job has returned. Its writes happen exactly once for the due
+    /// time. If the job throws, or another replica has taken over, nothing is written.
+    /// </summary>
+    /// <param name="transaction">The writes to the job's store. If one of its conditions is false, the run fails and is retried.</param>
+    /// <remarks>The transactions of several calls are combined into one, so they must not write the same key.</remarks>
+    /// <exception cref="ArgumentException">The transaction has an <see cref="Transaction.Else"/> branch.</exception>
+    /// <exception cref="InvalidOperationException">The job has already returned.</exception>
+    public void CommitOnCompletion(Transaction transaction)
+    {
+        ArgumentNullException.ThrowIfNull(transaction);
+        if (transaction.Failure.Count > 0)
+        {
+            throw new ArgumentException(
+                "The transaction has an Else branch, but a false condition fails the run. Wrap it in Operation.Nested.", nameof(transaction));
+        }
+        lock (_transactions)
+        {
+            if (_hasEnded)
+                throw new InvalidOperationException("The run has ended, so nothing more can be committed. Call this before RunAsync returns.");
+            _transactions.Add(transaction);
+        }
+    }
+
+    /// <summary>Ends the run, and returns everything that it wants to commit as one transaction.</summary>
+    internal Transaction End()
+    {
+        lock (_transactions)
+        {
+            _hasEnded = true;
+            return Transaction.When([.. _transactions.SelectMany(static one => one.Compares)])
+                .Then([.. _transactions.SelectMany(static one => one.Success)]);
+        }
+    }
+}

@@ -1,0 +1,59 @@
+namespace RaftKv.Hosting.Jobs;
+
+/// <summary>Decides the next change of a job's state, on the replica that runs the job. An instance serves one registration.</summary>
+/// <remarks>
+/// A time has passed when a majority of the replicas' clocks show it. The other replicas publish a reading whenever it would change the decision,
+/// so an old reading is as good as a new one.
+/// </remarks>
+/// <param name="job">The job.</param>
+/// <param name="timers">The store's clock, which runs even if the application's clock is a fake.</param>
+internal sealed class JobPlanner(JobDefinition job, TimeProvider timers)
+{
+    // After an outage the replicas register one by one, and the first one may have the wrong clock.
+    private static readonly TimeSpan PeerTimeout = TimeSpan.FromSeconds(5);
+
+    private long? _aloneSince;
+    private DateTimeOffset? _scheduleChangedAt;
+
+    /// <summary>Whether the last decision was to wait for other replicas, so that the next may differ although nothing has changed.</summary>
+    public bool WaitsForPeers => _aloneSince is not null;
+
+    /// <param name="state">The stored state, or null for a new job.</param>
+    /// <param name="now">This replica's clock.</param>
+    /// <param name="others">The readings of the other replicas.</param>
+    /// <returns>The state to store, or null to wait. If it has a pending due time, storing it starts an attempt.</returns>
+    public JobState? Decide(JobState? state, DateTimeOffset now, IEnumerable<DateTimeOffset> others)
+    {
+        DateTimeOffset[] clocks = [.. others.Append(now).Order()];
+        // The progress so far breaks a tie, so that one of two clocks cannot stop the job by being far behind.
+        if (state is not null && 2 * clocks.Count(state.IsAheadOf) == clocks.Length)
+            clocks = clocks[(clocks.Length / 2)..];
+        DateTimeOffset passed = clocks[(clocks.Length - 1) / 2];
+        _aloneSince = state is { HasPeers: true } && clocks.Length == 1 ? _aloneSince ?? timers.GetTimestamp() : null;
+
+        if (state is null)
+            return new JobState { Version = JobState.CurrentVersion, Schedule = job.Schedule.Definition, Cursor = passed, Completed = [] };
+        if (state.Pending is not null)
+            return state with { RetryAt = null };
+        if (_aloneSince is { } since)
+            return timers.GetElapsedTime(since) >= PeerTimeout ? state with { HasPeers = false } : null;
+        if (clocks.Length >= 3 && !state.HasPeers)
+        {
+            // The first replica of a new job chose the cursor alone. If its clock is behind, the job has not missed the time in between.
+            bool wasCreatedBehind = state.LastRun is null && passed - now > JobState.ClockTolerance;
+            return state with { HasPeers = true, Cursor = wasCreatedBehind ? passed : state.Cursor };
+        }
+        return state.IsAheadOf(passed) ? state.Rewind(passed) : Advance(state, passed);
+    }
+
+    // A changed schedule takes effect when this replica first sees it. What the old schedule had due until then still runs.
+    private JobState? Advance(JobState state, DateTimeOffset passed)
+    {
+        bool isChanged = state.Schedule != job.Schedule.Definition;
+        DateTimeOffset until = isChanged && _scheduleChangedAt < passed ? _scheduleChangedAt.Value : passed;
+        _scheduleChangedAt = isChanged ? until : null;
+        if (state.FindDue(job.ScheduleOf(state), until, job.Missed) is { } due)
+            return state with { Pending = due };
+        return isChanged ? state with { Schedule = job.Schedule.Definition, Cursor = until > state.Cursor ? until : state.Cursor } : null;
+    }
+}

@@ -1,0 +1,16 @@
+using Microsoft.Extensions.Hosting;
+using RaftKv.Hosting.Running;
+
+namespace RaftKv.Hosting.Jobs;
+
+/// <summary>Runs a job's scheduler while the application runs.</summary>
+internal sealed class JobService(JobScheduler scheduler) : BackgroundService
+{
+    public override async Task StopAsync(CancellationToken cancellationToken)
+    {
+        await base.StopAsync(cancellationToken).ConfigureAwait(false);
+        await Resignation.WaitAsync(this).ConfigureAwait(false);
+    }
+
+    protected override Task ExecuteAsync(CancellationToken stoppingToken) => scheduler.RunAsync(stoppingToken);
+}

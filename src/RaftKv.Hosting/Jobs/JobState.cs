@@ -1,0 +1,120 @@
+using System.Text.Json;
+using System.Text.Json.Serialization;
+
+namespace RaftKv.Hosting.Jobs;
+
+/// <summary>A job's progress, as it is stored (docs/format.md).</summary>
+internal sealed record JobState
+{
+    public const int CurrentVersion = 1;
+
+    /// <summary>Clocks that differ by less are not considered wrong.</summary>
+    public static readonly TimeSpan ClockTolerance = TimeSpan.FromMinutes(1);
+
+    private const int RangesMax = 8;
+
+    public required int Version { get; init; }
+
+    public required ScheduleDefinition Schedule { get; init; }
+
+    /// <summary>The next due time is after this time.</summary>
+    public required DateTimeOffset Cursor { get; init; }
+
+    /// <summary>Ascending ranges that contain every completed due time. They prevent repeats after the cursor has moved back.</summary>
+    public required IReadOnlyList<TimeRange> Completed { get; init; }
+
+    /// <summary>Whether three or more replicas have had the job since a replica last ran it alone.</summary>
+    public bool HasPeers { get; init; }
+
+    /// <summary>The due time that was started and is not completed.</summary>
+    public DateTimeOffset? Pending { get; init; }
+
+    /// <summary>How many attempts for <see cref="Pending"/> have failed.</summary>
+    public int Failures { get; init; }
+
+    /// <summary>When the next attempt starts, for display. Null during an attempt.</summary>
+    public DateTimeOffset? RetryAt { get; init; }
+
+    public RunResult? LastRun { get; init; }
+
+    public RunResult? LastFailure { get; init; }
+
+    /// <exception cref="InvalidDataException">The value is not a state of this version.</exception>
+    public static JobState Read(KeyValue stored)
+    {
+        try
+        {
+            if (JsonSerializer.Deserialize(stored.Value.Span, JobJson.Default.Header) is { Version: > CurrentVersion and var version })
+                throw new InvalidDataException($"The key '{stored.KeyText}' has format version {version}. Upgrade RaftKv on this replica.");
+            JobState? state = JsonSerializer.Deserialize(stored.Value.Span, JobJson.Default.JobState);
+            return state is null || state.Completed.Any(static range => range is null) ? throw new JsonException("A value is null.") : state;
+        }
+        catch (JsonException invalid)
+        {
+            throw new InvalidDataException(
+                $"The key '{stored.KeyText}' is not the state of a job. Restore its value, or delete it to start the job from now. {invalid.Message}",
+                invalid);
+        }
+    }
+
+    public byte[] Write() => JsonSerializer.SerializeToUtf8Bytes(this, JobJson.Default.JobState);
+
+    /// <summary>Whether a clock contradicts the job's progress. Either it is wrong, or the clocks that made the progress were.</summary>
+    public bool IsAheadOf(DateTimeOffset time) => Cursor - time > ClockTolerance;
+
+    /// <summary>The due time to run at a time, or null if nothing is due.</summary>
+    public DateTimeOffset? FindDue(JobSchedule schedule, DateTimeOffset time, MissedRuns missed) => missed == MissedRuns.RunOnce
+        ? schedule.Last(Position(time), time)
+        : schedule.Next(Position(time)) is { } first && first <= time ? first : null;
+
+    /// <summary>The first due time that was neither started nor completed.</summary>
+    public DateTimeOffset? FindNext(JobSchedule schedule) => Completed.Aggregate(
+        schedule.Next(Pending ?? Cursor), (next, range) => next >= range.From && next <= range.To ? schedule.Next(range.To) : next);
+
+    public JobState Complete(JobSchedule schedule, DateTimeOffset due, DateTimeOffset now) => this with
+    {
+        Cursor = due,
+        Completed = Including(new TimeRange(schedule.Next(Position(due)) == due ? Position(due) : due, due)),
+        Pending = null,
+        Failures = 0,
+        LastRun = new RunResult(due, now),
+    };
+
+    /// <summary>Moves the cursor back. The old position is kept, so that returning to it does not look like downtime.</summary>
+    public JobState Rewind(DateTimeOffset time) => this with { Cursor = time, Completed = Including(new TimeRange(Cursor, Cursor)) };
+
+    // The cursor, or the end of a later range that the time has reached.
+    private DateTimeOffset Position(DateTimeOffset time) =>
+        Completed.Where(range => range.From <= time).Select(static range => range.To).Append(Cursor).Max();
+
+    private List<TimeRange> Including(TimeRange added)
+    {
+        List<TimeRange> ranges = [.. Completed.Append(added).OrderBy(static range => range.From)];
+        // Merging across a gap can skip due times but never repeats one. The shortest gap loses the least.
+        while (ranges.Count > 1)
+        {
+            int at = Enumerable.Range(1, ranges.Count - 1).MinBy(index => ranges[index].From - ranges[index - 1].To);
+            if (ranges[at].From > ranges[at - 1].To && ranges.Count <= RangesMax)
+                break;
+            ranges[at - 1] = ranges[at - 1] with { To = ranges[at].To > ranges[at - 1].To ? ranges[at].To : ranges[at - 1].To };
+            ranges.RemoveAt(at);
+        }
+        return ranges;
+    }
+
+    /// <summary>A range that includes both ends.</summary>
+    internal sealed record TimeRange(DateTimeOffset From, DateTimeOffset To);
+
+    /// <summary>The end of an attempt, by the clock of the replica that ran it.</summary>
+    internal sealed record RunResult(DateTimeOffset DueTime, DateTimeOffset EndedAt, string? Error = null);
+
+    /// <summary>The part that every version has.</summary>
+    internal sealed record Header(int Version);
+}
+
+[JsonSourceGenerationOptions(
+    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
+    RespectNullableAnnotations = true, RespectRequiredConstructorParameters = true)]
+[JsonSerializable(typeof(JobState))]
+[JsonSerializable(typeof(JobState.Header))]
+internal sealed partial class JobJson : JsonSerializerContext;
