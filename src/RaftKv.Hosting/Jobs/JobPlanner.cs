@@ -15,7 +15,7 @@ internal sealed class JobPlanner(JobDefinition job, TimeProvider timers)
     private long? _aloneSince;
     private DateTimeOffset? _scheduleChangedAt;
 
-    /// <summary>Whether the last decision was to wait for other replicas, so that the next may differ although nothing has changed.</summary>
+    /// <summary>Whether this replica waits for others, so that the next decision may differ although nothing has changed.</summary>
     public bool WaitsForPeers => _aloneSince is not null;
 
     /// <param name="state">The stored state, or null for a new job.</param>
@@ -29,14 +29,17 @@ internal sealed class JobPlanner(JobDefinition job, TimeProvider timers)
         if (state is not null && 2 * clocks.Count(state.IsAheadOf) == clocks.Length)
             clocks = clocks[(clocks.Length / 2)..];
         DateTimeOffset passed = clocks[(clocks.Length - 1) / 2];
-        _aloneSince = state is { HasPeers: true } && clocks.Length == 1 ? _aloneSince ?? timers.GetTimestamp() : null;
+        bool needsPeers = clocks.Length == 1 && state is not null && (state.HasPeers || state.IsAheadOf(passed));
+        _aloneSince = needsPeers ? _aloneSince ?? timers.GetTimestamp() : null;
 
         if (state is null)
             return new JobState { Version = JobState.CurrentVersion, Schedule = job.Schedule.Definition, Cursor = passed, Completed = [] };
         if (state.Pending is not null)
             return state with { RetryAt = null };
-        if (_aloneSince is { } since)
-            return timers.GetElapsedTime(since) >= PeerTimeout ? state with { HasPeers = false } : null;
+        if (_aloneSince is { } since && timers.GetElapsedTime(since) < PeerTimeout)
+            return null;
+        if (clocks.Length == 1 && state.HasPeers)
+            return state with { HasPeers = false };
         if (clocks.Length >= 3 && !state.HasPeers)
         {
             // The first replica of a new job chose the cursor alone. If its clock is behind, the job has not missed the time in between.

@@ -1,0 +1,233 @@
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using RaftKv.Hosting.Jobs;
+using RaftKv.Node.Tests.Support;
+using static RaftKv.Hosting.Tests.Jobs.JobFleet;
+
+namespace RaftKv.Hosting.Tests.Jobs;
+
+/// <summary>Which due times a job completes, over days and months of a fake clock.</summary>
+public sealed class JobCalendarTests
+{
+    private static readonly DateTimeOffset First = Time("2031-01-02 02:00");
+
+    [Long]
+    [Theory]
+    [InlineData(1)]
+    [InlineData(3)]
+    public async Task A_daily_job_runs_every_day_for_four_months_although_the_application_is_deployed_twice_a_day(int members)
+    {
+        await using JobFleet fleet = await CreateAsync(members);
+        await fleet.StartAsync();
+
+        foreach ((int day, DateTimeOffset due) in Days(First, 120).Index())
+        {
+            await fleet.RunAtAsync(due);
+            await fleet.DeployAsync();
+            fleet.Clock.Advance(TimeSpan.FromHours(12));
+            await fleet.DeployAsync(withMembers: day % 30 == 0);
+        }
+
+        Assert.Equal(Days(First, 120), await fleet.ListCompletedAsync());
+        Assert.Equal(Days(First, 120), fleet.Attempts.Select(static run => run.DueTime));
+    }
+
+    [Fact]
+    public async Task An_interval_keeps_counting_when_restarts_come_sooner_than_it_ends()
+    {
+        await using JobFleet fleet = await CreateAsync(members: 1);
+        fleet.Register = static store => store.AddJob<Report>("report", TimeSpan.FromHours(1));
+        await fleet.StartAsync();
+
+        for (int restart = 1; restart <= 9; restart++)
+        {
+            fleet.Clock.Advance(TimeSpan.FromMinutes(20));
+            if (restart % 3 == 0)
+                await fleet.UntilCompletedAsync(fleet.Clock.GetUtcNow());
+            await fleet.DeployAsync();
+        }
+
+        Assert.Equal([Time("2031-01-01 13:00"), Time("2031-01-01 14:00"), Time("2031-01-01 15:00")], await fleet.ListCompletedAsync());
+    }
+
+    [Theory]
+    [InlineData(1, MissedRuns.RunOnce)]
+    [InlineData(3, MissedRuns.RunOnce)]
+    [InlineData(1, MissedRuns.RunAll)]
+    [InlineData(3, MissedRuns.RunAll)]
+    public async Task After_two_months_of_downtime_a_job_runs_once_or_for_every_missed_time(int members, MissedRuns missed)
+    {
+        await using JobFleet fleet = await CreateAsync(members);
+        fleet.Register = store => store.AddJob<Report>("report", "0 2 * * *", "UTC", missed);
+        await fleet.StartAsync();
+        await fleet.RunAtAsync(First);
+        await fleet.StopAsync();
+
+        fleet.Clock.Advance(TimeSpan.FromDays(60.5));
+        await fleet.StartAsync();
+        await fleet.UntilCompletedAsync(First.AddDays(60));
+        await fleet.RunAtAsync(First.AddDays(61));
+
+        Assert.Equal(missed == MissedRuns.RunAll ? Days(First, 62) : [First, .. Days(First.AddDays(60), 2)], await fleet.ListCompletedAsync());
+    }
+
+    [Theory]
+    [InlineData("2031-03-28 12:00", "2031-03-29 02:30 +01:00", "2031-03-30 03:00 +02:00", "2031-03-31 02:30 +02:00")]
+    [InlineData("2031-10-24 12:00", "2031-10-25 02:30 +02:00", "2031-10-26 02:30 +02:00", "2031-10-27 02:30 +01:00")]
+    public async Task A_time_that_daylight_saving_skips_or_repeats_runs_once(string start, string before, string change, string after)
+    {
+        await using JobFleet fleet = await CreateAsync(members: 1, start);
+        fleet.Register = static store => store.AddJob<Report>("report", "30 2 * * *", "Europe/Berlin", MissedRuns.RunAll);
+        await fleet.StartAsync();
+
+        DateTimeOffset[] expected = [Time(before), Time(change), Time(after)];
+        foreach (DateTimeOffset due in expected)
+            await fleet.RunAtAsync(due);
+
+        Assert.Equal(expected, await fleet.ListCompletedAsync());
+        Assert.Equal(expected.Select(static due => due.Offset), fleet.Attempts.Select(static run => run.DueTime.Offset));
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(3)]
+    public async Task A_changed_schedule_applies_from_its_deployment_and_does_not_run_for_earlier_times(int members)
+    {
+        await using JobFleet fleet = await CreateAsync(members);
+        await fleet.StartAsync();
+        await fleet.RunAtAsync(First);
+
+        fleet.Clock.Advance(TimeSpan.FromHours(12));
+        fleet.Register = static store => store.AddJob<Report>("report", "0 3 * * *", "UTC");
+        await fleet.DeployAsync();
+        await fleet.UntilAsync(static state => state.Schedule.Cron == "0 3 * * *", "the new schedule is stored");
+        await fleet.RunAtAsync(First.AddHours(25));
+
+        Assert.Equal([First, First.AddHours(25)], await fleet.ListCompletedAsync());
+    }
+
+    [Fact]
+    public async Task A_time_that_the_old_schedule_missed_during_the_deployment_still_runs()
+    {
+        await using JobFleet fleet = await CreateAsync(members: 1);
+        await fleet.StartAsync();
+        await fleet.StopAsync();
+
+        fleet.Clock.SetUtcNow(First.AddMinutes(5));
+        fleet.Register = static store => store.AddJob<Report>("report", TimeSpan.FromHours(6), MissedRuns.RunAll);
+        await fleet.StartAsync();
+        await fleet.UntilAsync(static state => state.Schedule.Interval is not null, "the new schedule is stored");
+        await fleet.RunAtAsync(First.AddHours(4));
+
+        Assert.Equal([First, First.AddHours(4)], await fleet.ListCompletedAsync());
+    }
+
+    [Long]
+    [Theory]
+    [InlineData(0, 400)]
+    [InlineData(0, -400)]
+    [InlineData(0, 1.5)]
+    [InlineData(2, 400)]
+    [InlineData(2, -400)]
+    public async Task One_wrong_clock_among_three_makes_no_run_early_or_late(int replica, double errorDays)
+    {
+        await using JobFleet fleet = await CreateAsync(members: 3);
+        fleet.Register = static store => store.AddJob<Report>("report", "0 2 * * *", "UTC", MissedRuns.RunAll);
+        fleet.ClockErrors[replica] = TimeSpan.FromDays(errorDays);
+        await fleet.StartAsync();
+        await fleet.UntilAsync(state => state.FindNext(Daily()) == First, "the job follows the correct clocks");
+
+        foreach (DateTimeOffset due in Days(First, 5))
+        {
+            await fleet.RunAtAsync(due);
+            await fleet.DeployAsync();
+        }
+
+        Assert.Equal(Days(First, 5), await fleet.ListCompletedAsync());
+        Assert.Equal(HealthStatus.Degraded, (await fleet.CheckAsync(replica)).Status);
+        await Until.True(async () => (await fleet.CheckAsync(1)).Status == HealthStatus.Healthy, "a correct replica is healthy");
+    }
+
+    [Fact]
+    public async Task A_replica_with_a_fast_clock_that_is_the_first_to_restart_waits_for_the_others()
+    {
+        await using JobFleet fleet = await CreateAsync(members: 3);
+        await fleet.StartAsync();
+        await fleet.StopAsync();
+
+        fleet.ClockErrors[0] = TimeSpan.FromDays(400);
+        await fleet.StartAsync();
+        await fleet.RunAtAsync(First);
+
+        Assert.Equal([First], await fleet.ListCompletedAsync());
+    }
+
+    [Long]
+    [Fact]
+    public async Task The_last_of_three_replicas_runs_the_job_alone()
+    {
+        await using JobFleet fleet = await CreateAsync(members: 3);
+        await fleet.StartAsync();
+
+        await fleet.StopAsync(0);
+        await fleet.StopAsync(1);
+        await fleet.RunAtAsync(First);
+
+        Assert.Equal([First], await fleet.ListCompletedAsync());
+    }
+
+    [Fact]
+    public async Task One_of_two_clocks_that_is_far_behind_does_not_stop_the_job()
+    {
+        await using JobFleet fleet = await CreateAsync(members: 2);
+        fleet.ClockErrors[1] = TimeSpan.FromDays(-400);
+        await fleet.StartAsync();
+
+        await fleet.RunAtAsync(First);
+
+        Assert.Equal([First], await fleet.ListCompletedAsync());
+    }
+
+    [Long]
+    [Fact]
+    public async Task A_single_replica_whose_fast_clock_is_corrected_resumes_and_does_not_repeat_the_early_run()
+    {
+        await using JobFleet fleet = await CreateAsync(members: 1);
+        await fleet.StartAsync();
+        await fleet.RunAtAsync(First);
+        fleet.ClockErrors[0] = TimeSpan.FromDays(3);
+        await fleet.DeployAsync();
+        await fleet.UntilCompletedAsync(First.AddDays(3));
+
+        fleet.ClockErrors[0] = TimeSpan.Zero;
+        await fleet.DeployAsync();
+        await fleet.UntilAsync(static state => state.Cursor == First, "the job has moved back");
+        await fleet.RunAtAsync(First.AddDays(1));
+        await fleet.RunAtAsync(First.AddDays(2));
+        Assert.Equal(First.AddDays(4), JobState.Read((await fleet.Store.GetAsync(StateKey))!).FindNext(Daily()));
+        await fleet.RunAtAsync(First.AddDays(4));
+
+        Assert.Equal(((int[])[0, 3, 1, 2, 4]).Select(static day => First.AddDays(day)), await fleet.ListCompletedAsync());
+    }
+
+    [Long]
+    [Fact]
+    public async Task A_single_replica_whose_clock_was_set_back_for_a_while_repeats_nothing_and_invents_no_missed_times()
+    {
+        await using JobFleet fleet = await CreateAsync(members: 1);
+        fleet.Register = static store => store.AddJob<Report>("report", "0 2 * * *", "UTC", MissedRuns.RunAll);
+        await fleet.StartAsync();
+        await fleet.RunAtAsync(First.AddDays(1));
+        fleet.ClockErrors[0] = TimeSpan.FromDays(-400);
+        await fleet.DeployAsync();
+        await fleet.UntilAsync(static state => state.Cursor < First, "the job has moved back");
+
+        fleet.ClockErrors[0] = TimeSpan.Zero;
+        await fleet.RunAtAsync(First.AddDays(2));
+
+        Assert.Equal(Days(First, 3), await fleet.ListCompletedAsync());
+    }
+
+    private static DateTimeOffset[] Days(DateTimeOffset first, int count) => [.. Enumerable.Range(0, count).Select(day => first.AddDays(day))];
+
+    private static JobSchedule Daily() => JobScheduleTests.Create(new() { Cron = "0 2 * * *", TimeZone = "UTC" });
+}
