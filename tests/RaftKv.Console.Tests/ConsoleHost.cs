@@ -36,7 +36,8 @@ internal sealed class ConsoleHost : IAsyncDisposable
 
     public KeyValueStore Store => _app.Services.GetRequiredService<KeyValueStore>();
 
-    public static async Task<ConsoleHost> StartAsync(Action<WebConsoleOptions>? configure = null, Dictionary<string, string?>? settings = null)
+    public static async Task<ConsoleHost> StartAsync(
+        Action<WebConsoleOptions>? configure = null, Dictionary<string, string?>? settings = null, Action<RaftKvBuilder>? add = null)
     {
         TemporaryFolder folder = new();
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions { ContentRootPath = folder.Path });
@@ -47,7 +48,8 @@ internal sealed class ConsoleHost : IAsyncDisposable
         builder.Logging.ClearProviders();
         builder.Services.AddRouting();
         builder.Services.AddAuthorization(static policies => policies.AddPolicy("Operators", static policy => policy.RequireClaim("operator")));
-        builder.AddRaftKv();
+        RaftKvBuilder store = builder.AddRaftKv();
+        add?.Invoke(store);
         WebApplication app = builder.Build();
         app.Use((context, next) =>
         {

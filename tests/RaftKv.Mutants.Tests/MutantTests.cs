@@ -1,3 +1,4 @@
+using RaftKv.Hosting.Tests.Jobs.Simulation;
 using RaftKv.Node.Tests.Discovery;
 using RaftKv.Raft.Tests.Schedules;
 using RaftKv.Testing.Scenarios;
@@ -45,6 +46,7 @@ public sealed class MutantTests
         : mutant.Name.StartsWith("Peers", StringComparison.Ordinal) ? RunPeers(seed)
         : mutant.Name.StartsWith("Upgrade", StringComparison.Ordinal) ? Upgrades.Run(seed).Failure
         : mutant.Name.StartsWith("Outcome", StringComparison.Ordinal) ? OutcomeStory.Run(seed)
+        : mutant.Project == "RaftKv.Hosting" ? JobStory.Run(seed)
         : Store.Run(Catalog.ScenarioOf(mutant, seed) is { } text ? Scenario.Parse(text) : Store.Scenario(seed)).Failure;
 
     private static string? RunPeers(ulong seed)

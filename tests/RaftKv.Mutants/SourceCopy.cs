@@ -6,9 +6,9 @@ internal static class SourceCopy
     private static readonly string[] Projects =
     [
         "src/Shared", "src/RaftKv.Raft", "src/RaftKv.Storage", "src/RaftKv.Node", "src/RaftKv", "src/RaftKv.Testing",
-        "src/RaftKv.Client", "src/RaftKv.Etcd/Protos",
+        "src/RaftKv.Client", "src/RaftKv.Etcd/Protos", "src/RaftKv.Hosting",
         "tests/RaftKv.Raft.Tests", "tests/RaftKv.Node.Tests/Discovery", "tests/RaftKv.Mutants", "tests/RaftKv.Mutants.Tests",
-        "tests/RaftKv.Tests/Objects/Upgrades",
+        "tests/RaftKv.Tests/Objects/Upgrades", "tests/RaftKv.Hosting.Tests/Jobs/Simulation",
     ];
 
     private static readonly string[] Settings =
