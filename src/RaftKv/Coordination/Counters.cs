@@ -4,7 +4,7 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Coordination;
 
-/// <summary>Atomic counters. A counter is stored as decimal text under its name, and does not expire.</summary>
+/// <summary>Atomic counters. A counter is stored as decimal text under its name. If that key expires, an addition keeps its expiry.</summary>
 /// <remarks>Concurrent additions from one process are combined into one write.</remarks>
 public sealed class Counters
 {
@@ -95,7 +95,7 @@ public sealed class Counters
             byte[] after = Encoding.UTF8.GetBytes(checked(before + amount).ToString(CultureInfo.InvariantCulture));
             TransactionResult? added = await _store.TryCommitAsync(
                 Transaction.When(Compare.ModRevision(key).Equal(known?.ModRevision ?? 0))
-                    .Then(Operation.Put(key.Start, after))
+                    .Then(Operation.Put(key.Start, after, PutOptions.KeepingLease(known?.Lease)))
                     .Else(Operation.Range(key))).InPlace();
             if (added is null or { Succeeded: true })
                 return before;

@@ -64,7 +64,7 @@ public static class OptimisticExtensions
                 if (value is null)
                     transaction.Delete(key);
                 else
-                    transaction.Put(key, value, type, new PutOptions { Lease = pair?.Lease ?? 0 });
+                    transaction.Put(key, value, type);
                 return value;
             },
             cancellationToken);

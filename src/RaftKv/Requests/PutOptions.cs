@@ -7,6 +7,10 @@ public sealed class PutOptions
 {
     internal static PutOptions Default { get; } = new();
 
+    /// <summary>The options that keep the expiry of a key, for a put whose condition is that the key has not changed since it was read.</summary>
+    /// <remarks>Naming the lease instead would require the permissions of all other keys that share it.</remarks>
+    internal static PutOptions? KeepingLease(long? lease) => lease is null or 0 ? null : new() { KeepsLease = true };
+
     /// <summary>Whether to return the key-value pair that the put replaces.</summary>
     /// <value>Default false, which avoids reading and sending the old value.</value>
     public bool ReturnPrevious { get; init; }

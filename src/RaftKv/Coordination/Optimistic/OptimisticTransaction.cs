@@ -17,6 +17,9 @@ public sealed class OptimisticTransaction
     private readonly SortedDictionary<string, KeyValue?> _reads = new(StringComparer.Ordinal);
     private readonly SortedDictionary<string, (byte[]? Value, PutOptions? Options)> _writes = new(StringComparer.Ordinal);
 
+    // Keys that were read after this attempt had written them.
+    private readonly HashSet<string> _readBack = [];
+
     // What the conflict of the attempt before has told, at the revision of this one.
     private readonly Dictionary<string, KeyValue?> _known = [];
     private Task<long>? _revision;
@@ -51,14 +54,14 @@ public sealed class OptimisticTransaction
     /// <summary>Stores a value as text, when the transaction commits.</summary>
     /// <param name="key">The key.</param>
     /// <param name="value">The value.</param>
-    /// <param name="options">Options for the put, such as a lease. Default null, for no lease.</param>
+    /// <param name="options">Options for the put. Default null: a key that this transaction has read keeps its lease or time to live.</param>
     public void Put(string key, string value, PutOptions? options = null) => Write(key, KeyRange.Bytes(value), options);
 
     /// <summary>Serializes a value to JSON now, and stores it when the transaction commits.</summary>
     /// <param name="key">The key.</param>
     /// <param name="value">The value.</param>
     /// <param name="type">The JSON type information of the value.</param>
-    /// <param name="options">Options for the put, such as a lease. Default null, for no lease.</param>
+    /// <param name="options">Options for the put. Default null: a key that this transaction has read keeps its lease or time to live.</param>
     [OverloadResolutionPriority(-1)]
     public void Put<T>(string key, T value, JsonTypeInfo<T> type, PutOptions? options = null) =>
         Write(key, JsonSerializer.SerializeToUtf8Bytes(value, type), options);
@@ -77,6 +80,7 @@ public sealed class OptimisticTransaction
             RequireOpen();
             if (_writes.TryGetValue(key, out (byte[]? Value, PutOptions? Options) written))
             {
+                _readBack.Add(key);
                 return written.Value is null
                     ? null
                     : new KeyValue { Key = KeyRange.Bytes(key), Value = written.Value, CreateRevision = 0, ModRevision = 0, Version = 0 };
@@ -160,8 +164,15 @@ public sealed class OptimisticTransaction
         lock (_lock)
         {
             RequireOpen();
-            _writes[key] = (value, options);
+            _writes[key] = (value, options ?? (value is null ? null : KeptOptions(key)));
         }
+    }
+
+    private PutOptions? KeptOptions(string key)
+    {
+        if (!_reads.TryGetValue(key, out KeyValue? read) && !_readBack.Contains(key))
+            return null;
+        return _writes.TryGetValue(key, out (byte[]? Value, PutOptions? Options) written) ? written.Options : PutOptions.KeepingLease(read?.Lease);
     }
 
     private void RequireOpen()
