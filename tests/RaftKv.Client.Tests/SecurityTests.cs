@@ -1,7 +1,11 @@
 using System.Net;
+using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
+using Google.Protobuf;
 using Grpc.Core;
 using Grpc.Net.Client;
 using RaftKv.Client.Tests.Support;
+using RaftKv.Coordination;
 using RaftKv.Etcd.Clients;
 using RaftKv.Etcd.Tests.Support;
 using RaftKv.Etcd.Wire;
@@ -162,6 +166,41 @@ public sealed class SecurityTests
             Assert.Equal("2", Assert.Single(watches[i].Current.Events).Current!.ValueText);
             await watches[i].DisposeAsync();
         }
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_user_who_lost_one_prefix_still_writes_expiring_keys_under_another(bool isEtcd)
+    {
+        await using TestServer server = isEtcd ? await RealEtcd.StartAsync() : await TestServer.StartAsync();
+        using GrpcChannel channel = GrpcChannel.ForAddress(server.Url);
+        Auth.AuthClient users = await EnableUsersAsync(channel);
+        async Task<Metadata> RootAsync() =>
+            [new("token", (await users.AuthenticateAsync(new AuthenticateRequest { Name = "root", Password = "secret" })).Token)];
+        Permission[] prefixes = [.. "ab".Select(static name => new Permission
+        {
+            PermType = Permission.Types.Type.Readwrite, Key = ByteString.CopyFromUtf8($"{name}/"), RangeEnd = ByteString.CopyFromUtf8($"{name}0"),
+        })];
+        foreach (Permission prefix in prefixes)
+            await users.RoleGrantPermissionAsync(new AuthRoleGrantPermissionRequest { Name = "guest", Perm = prefix }, await RootAsync());
+        await using RaftKvClient guest = new(new RaftKvClientOptions { EndPoints = server.Url, User = "guest", Password = "secret" });
+        await using RaftKvClient root = new(new RaftKvClientOptions { EndPoints = server.Url, User = "root", Password = "secret" });
+        PutOptions month = new() { TimeToLive = TimeSpan.FromDays(30) };
+        await guest.PutAsync("a/1", "", month);
+        await guest.PutAsync("b/shared", "0", month);
+
+        await users.RoleRevokePermissionAsync(
+            new AuthRoleRevokePermissionRequest { Role = "guest", Key = prefixes[0].Key, RangeEnd = prefixes[0].RangeEnd }, await RootAsync());
+
+        // Denied puts do not use up a lease each.
+        for (int i = 0; i < 5; i++)
+            await RefuseAsync("permission denied", async () => await guest.PutAsync($"c/{i}", "", month));
+        Assert.InRange((await root.Leases.ListAsync()).Count, 1, 2);
+        await guest.PutAsync("b/1", "", month);
+        await guest.UpdateAsync("b/shared", (JsonTypeInfo<int>)JsonSerializerOptions.Default.GetTypeInfo(typeof(int)), static value => value + 1);
+        Assert.Equal(2, await guest.Counters.AddAsync("b/shared"));
+        Assert.All((await guest.RangeAsync(KeyRange.Prefix("b/"))).Items, static pair => Assert.NotEqual(0, pair.Lease));
     }
 
     private static async Task<Auth.AuthClient> EnableUsersAsync(GrpcChannel channel)

@@ -13,23 +13,23 @@ internal sealed class RemoteExpiringWrites(Writer writer, SharedLeases leases)
             return writer.WriteAsync(new SessionWrite { Put = request }, cancellationToken);
         RequestRules.CheckTimeToLive(timeToLive, options.Lease, options.KeepsLease);
         return leases.WriteAsync(
-            [timeToLive],
+            [ExpiringPut.Of(request.Key.Span, timeToLive)],
             ids => writer.WriteAsync(new SessionWrite { Put = new PutRequest(request) { Lease = ids[0] } }, cancellationToken),
             cancellationToken);
     }
 
     public ValueTask<SessionResult> TransactAsync(TxnRequest request, Transaction transaction, CancellationToken cancellationToken)
     {
-        List<TimeSpan> lifetimes = [];
+        List<ExpiringPut> puts = [];
         foreach ((PutOperation put, _) in Expiring(transaction, request))
         {
             RequestRules.CheckTimeToLive(put.TimeToLive, put.Lease, put.KeepsLease);
-            lifetimes.Add(put.TimeToLive!.Value);
+            puts.Add(ExpiringPut.Of(put.Key.Span, put.TimeToLive!.Value));
         }
-        if (lifetimes.Count == 0)
+        if (puts.Count == 0)
             return writer.WriteAsync(new SessionWrite { Txn = request }, cancellationToken);
         return leases.WriteAsync(
-            lifetimes,
+            puts,
             ids =>
             {
                 TxnRequest copy = request.Clone();

@@ -93,7 +93,9 @@ internal sealed class StoreCache(IKeyValueStore store, string prefix, TimeProvid
             // Reads check the entry's own time, so its lease may be coarse, and serve many lifetimes.
             TimeSpan life = DateTimeOffset.FromUnixTimeMilliseconds(entry.EndsAt) - time.GetUtcNow();
             TimeSpan coarse = TimeSpan.FromSeconds((long)BitOperations.RoundUpToPowerOf2((ulong)Math.Max(1, Math.Ceiling(life.TotalSeconds))));
-            return entry.EndsAt == 0 || coarse > ILeases.TimeToLiveMax ? 0 : await _leases.TakeAsync(coarse, isNew, token).InPlace();
+            return entry.EndsAt == 0 || coarse > ILeases.TimeToLiveMax
+                ? 0
+                : await _leases.TakeAsync(ExpiringPut.Of(Encoding.UTF8.GetBytes(place), coarse), isNew, token).InPlace();
         }
         // A session is stored again and again: its lease is used on.
         if (!isNew && await store.GetAsync(place, cancellationToken: token).InPlace() is { } before

@@ -17,7 +17,7 @@ internal sealed class ExpiringWrites(RequestRules rules, StoreProposer proposer,
         Operation copy = ((OperationCommand)StoreProposer.Decode(encoded)).Operation;
         (PutOperation Given, PutOperation Sent)[] puts = [.. Puts(operation).Zip(Puts(copy)).Where(static put => put.First.HasTimeToLive)];
         return await leases.WriteAsync(
-            Array.ConvertAll(puts, static put => put.Given.TimeToLive!.Value),
+            Array.ConvertAll(puts, static put => ExpiringPut.Of(put.Sent.Key.Span, put.Given.TimeToLive!.Value)),
             ids =>
             {
                 for (int i = 0; i < ids.Length; i++)

@@ -23,22 +23,24 @@ internal sealed class SharedLeases(ILeases leases, TimeProvider time)
     private readonly Dictionary<long, Shared> _current = [];
 
     /// <summary>Returns a lease that lasts at least the given time from now, as long as this process's clock runs at the cluster's rate.</summary>
-    /// <param name="timeToLive">The time.</param>
+    /// <param name="put">The key and its time.</param>
     /// <param name="isNew">Whether the last lease for that time was found to be gone.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
-    public async ValueTask<long> TakeAsync(TimeSpan timeToLive, bool isNew, CancellationToken cancellationToken) =>
-        (await Take(timeToLive, isNew).WaitAsync(cancellationToken).InPlace()).Id;
+    public async ValueTask<long> TakeAsync(ExpiringPut put, bool isNew, CancellationToken cancellationToken) =>
+        (await Take(put, isNew).Grant.WaitAsync(cancellationToken).InPlace()).Id;
 
     /// <summary>Runs a write whose puts have times to live.</summary>
-    /// <param name="lifetimes">The time to live of each put that has one.</param>
+    /// <param name="puts">Each put that has a time to live.</param>
     /// <param name="write">Sends the write, given a lease for each of those puts. It is called again only if it has changed nothing.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     public async ValueTask<T> WriteAsync<T>(
-        IReadOnlyList<TimeSpan> lifetimes, Func<long[], ValueTask<T>> write, CancellationToken cancellationToken)
+        IReadOnlyList<ExpiringPut> puts, Func<long[], ValueTask<T>> write, CancellationToken cancellationToken)
     {
         for (int attempt = 1; ; attempt++)
         {
-            long[] ids = await TakeAllAsync(lifetimes, cancellationToken).InPlace();
+            cancellationToken.ThrowIfCancellationRequested();
+            Shared[] taken = [.. puts.Select(put => Take(put, isNew: false))];
+            long[] ids = await UntilGrantedAsync(taken, cancellationToken).InPlace();
             try
             {
                 T result = await write(ids).InPlace();
@@ -58,6 +60,12 @@ internal sealed class SharedLeases(ILeases leases, TimeProvider time)
                 if (attempt == AttemptsMax)
                     throw TooSlow(gone);
             }
+            catch (RaftKvException denied) when (denied is { Error: RaftKvError.AccessDenied, Outcome: WriteOutcome.NotApplied })
+            {
+                // A put needs the permissions of all keys of its lease, and the user may have lost one of them.
+                if (!ForgetIfUsedByOthers(taken) || attempt == AttemptsMax)
+                    throw;
+            }
         }
     }
 
@@ -68,30 +76,49 @@ internal sealed class SharedLeases(ILeases leases, TimeProvider time)
         Error = RaftKvError.Timeout,
     };
 
-    private Task<LeaseGrant> Take(TimeSpan timeToLive, bool isNew)
+    private Shared Take(ExpiringPut put, bool isNew)
     {
-        long millis = (long)Math.Ceiling(timeToLive.TotalMilliseconds);
+        long millis = (long)Math.Ceiling(put.TimeToLive.TotalMilliseconds);
         long step = Math.Max(StepMillisMin, (1L << BitOperations.Log2((ulong)millis)) >> StepShift);
         long rounded = (millis + step - 1) / step * step;
         lock (_lock)
         {
-            if (isNew || !_current.TryGetValue(rounded, out Shared? shared) || shared.Grant.IsFaulted || shared.Keys == KeysPerLeaseMax
+            if (isNew || !_current.TryGetValue(rounded, out Shared? shared) || shared.Grant.IsFaulted || shared.Keys.Count == KeysPerLeaseMax
                 || time.GetElapsedTime(shared.SentAt) >= shared.Step)
             {
                 TimeSpan length = TimeSpan.FromMilliseconds(Math.Min(rounded + step, (long)ILeases.TimeToLiveMax.TotalMilliseconds));
                 _current[rounded] = shared = new Shared(time.GetTimestamp(), TimeSpan.FromMilliseconds(step), leases.GrantAsync(length).AsTask());
             }
-            shared.Keys++;
-            return shared.Grant;
+            shared.Keys.Add(put.KeyHash);
+            shared.Puts++;
+            return shared;
         }
     }
 
-    private async ValueTask<long[]> TakeAllAsync(IReadOnlyList<TimeSpan> lifetimes, CancellationToken cancellationToken)
+    private bool ForgetIfUsedByOthers(Shared[] taken)
     {
-        cancellationToken.ThrowIfCancellationRequested();
+        lock (_lock)
+        {
+            foreach (Shared shared in taken)
+                shared.Puts--;
+            long[] used = [.. taken.Where(static shared => shared.Puts > 0).Select(static shared => shared.Id)];
+            foreach (long id in used)
+                Forget(id);
+            return used.Length > 0;
+        }
+    }
+
+    private void Forget(long id)
+    {
+        foreach (long rounded in _current.Where(entry => entry.Value.Id == id).Select(static entry => entry.Key).ToArray())
+            _current.Remove(rounded);
+    }
+
+    private static async ValueTask<long[]> UntilGrantedAsync(Shared[] taken, CancellationToken cancellationToken)
+    {
         try
         {
-            Task<LeaseGrant[]> grants = Task.WhenAll([.. lifetimes.Select(lifetime => Take(lifetime, isNew: false))]);
+            Task<LeaseGrant[]> grants = Task.WhenAll(Array.ConvertAll(taken, static shared => shared.Grant));
             return Array.ConvertAll(await grants.WaitAsync(cancellationToken).InPlace(), static grant => grant.Id);
         }
         catch (RaftKvException failed) when (failed.Outcome != WriteOutcome.NotApplied)
@@ -117,10 +144,7 @@ internal sealed class SharedLeases(ILeases leases, TimeProvider time)
         catch (RaftKvException gone) when (gone.Error == RaftKvError.LeaseNotFound)
         {
             lock (_lock)
-            {
-                foreach (long rounded in _current.Where(entry => entry.Value.Id == id).Select(static entry => entry.Key).ToArray())
-                    _current.Remove(rounded);
-            }
+                Forget(id);
             return false;
         }
         catch (RaftKvException)
@@ -132,7 +156,10 @@ internal sealed class SharedLeases(ILeases leases, TimeProvider time)
 
     private sealed record Shared(long SentAt, TimeSpan Step, Task<LeaseGrant> Grant)
     {
-        public int Keys { get; set; }
+        public HashSet<int> Keys { get; } = [];
+
+        /// <summary>How many puts have taken the lease, except those that were denied.</summary>
+        public long Puts { get; set; }
 
         public long Id => Grant.IsCompletedSuccessfully ? Grant.Result.Id : 0;
     }

@@ -11,6 +11,7 @@ namespace RaftKv.Tests.Leases;
 public sealed class TimeToLiveTests
 {
     private static readonly TimeSpan Minute = TimeSpan.FromMinutes(1);
+    private static readonly ExpiringPut Put = ExpiringPut.Of("k"u8, Minute);
 
     private readonly ManualTime _time = new();
 
@@ -64,10 +65,10 @@ public sealed class TimeToLiveTests
     {
         await using KeyValueStore store = await OpenAsync();
         SharedLeases leases = new(store.Leases, isClockWrong ? new ManualTime() : _time);
-        await leases.TakeAsync(Minute, isNew: false, default);
+        await leases.TakeAsync(Put, isNew: false, default);
         _time.Advance(isClockWrong ? Minute * 0.9 : default);
 
-        long lease = await leases.WriteAsync([Minute], async ids =>
+        long lease = await leases.WriteAsync([Put], async ids =>
         {
             _time.Advance(isClockWrong ? default : Minute * 0.9);
             await store.PutAsync("k", "", new PutOptions { Lease = ids[0] });
@@ -87,7 +88,7 @@ public sealed class TimeToLiveTests
 
         await store.PutAsync("b", "", options);
         RaftKvException slow = await Assert.ThrowsAsync<RaftKvException>(async () => await new SharedLeases(store.Leases, _time).WriteAsync(
-            [Minute],
+            [Put],
             async ids =>
             {
                 await store.Leases.RevokeAsync(ids[0]);
@@ -110,7 +111,7 @@ public sealed class TimeToLiveTests
         SharedLeases leases = new(new Interposed(store) { Before = call => call == "KeepAlive" ? throw timeout : Task.CompletedTask }, _time);
         int attempts = 0;
 
-        await leases.WriteAsync([Minute], async ids =>
+        await leases.WriteAsync([Put], async ids =>
         {
             _time.Advance(Minute / 2);
             if (attempts++ == 0)
@@ -131,7 +132,7 @@ public sealed class TimeToLiveTests
         SharedLeases leases = new(new Interposed(store) { After = call => call == failing ? throw doubt : Task.CompletedTask }, _time);
 
         Exception? failure = await Record.ExceptionAsync(
-            async () => await leases.WriteAsync([Minute], ids => store.PutAsync("k", "", new PutOptions { Lease = ids[0] }), default));
+            async () => await leases.WriteAsync([Put], ids => store.PutAsync("k", "", new PutOptions { Lease = ids[0] }), default));
 
         Assert.Equal(isWritten ? null : WriteOutcome.NotApplied, ((RaftKvException?)failure)?.Outcome);
         Assert.Equal(isWritten, await store.GetAsync("k") is not null);
@@ -155,6 +156,18 @@ public sealed class TimeToLiveTests
         Assert.Equal(100_000, await store.CountAsync(KeyRange.All));
         _time.Advance(TimeSpan.FromSeconds(secondsMax * 1.2));
         await Until.True(async () => await store.CountAsync(KeyRange.All) == 0, "all keys expire");
+    }
+
+    [Fact, Long]
+    public async Task A_hundred_thousand_puts_of_one_key_need_one_lease()
+    {
+        await using KeyValueStore store = await OpenAsync();
+        PutOptions month = new() { TimeToLive = TimeSpan.FromDays(30) };
+
+        for (int batch = 0; batch < 200; batch++)
+            await Task.WhenAll(Enumerable.Range(0, 500).Select(_ => store.PutAsync("k", "", month).AsTask()));
+
+        Assert.Single(await store.Leases.ListAsync());
     }
 
     [Fact]
