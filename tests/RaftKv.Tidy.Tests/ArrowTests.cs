@@ -83,7 +83,7 @@ public sealed class ArrowTests
         {
             string name = Path.GetFileNameWithoutExtension(project);
             IEnumerable<string> users = Allowed.Keys.Where(user => Reaches(user, name));
-            string[] friends = [.. users, .. users.Append(name).Select(TestsOf)];
+            string[] friends = [.. users, .. users.Append(name).SelectMany(TestsOf)];
             wrong.AddRange(Items(project, "InternalsVisibleTo").Except(friends).Select(friend => $"{project} -> {friend}"));
         }
 
@@ -102,15 +102,15 @@ public sealed class ArrowTests
             .Where(project => !solution.Contains(project, StringComparison.Ordinal)));
     }
 
-    private static string TestsOf(string project) => project switch
+    private static string[] TestsOf(string project) => project switch
     {
         // The program has no test project. Its flags and commands are enumerated beside the settings of applications.
-        "RaftKv.Cli" => "RaftKv.Hosting.Tests",
-        // The simulation of object upgrades needs the internals of both the store and the simulator.
-        "RaftKv.Testing" => "RaftKv.Tests",
+        "RaftKv.Cli" => ["RaftKv.Hosting.Tests"],
+        // The simulations of membership, objects and jobs need the internals of both their project and the simulator.
+        "RaftKv.Testing" => ["RaftKv.Node.Tests", "RaftKv.Tests", "RaftKv.Hosting.Tests"],
         // The backup targets are tested against emulators in network namespaces.
-        "RaftKv.Backups.S3" => "RaftKv.Network.Tests",
-        _ => $"{project}.Tests",
+        "RaftKv.Backups.S3" => ["RaftKv.Network.Tests"],
+        _ => [$"{project}.Tests"],
     };
 
     private static bool Reaches(string from, string to) => Allowed.GetValueOrDefault(from, []).Any(next => next == to || Reaches(next, to));

@@ -39,7 +39,7 @@ internal sealed class ConnectionSet(
         return unreached ?? _all[turn % _all.Length];
     }
 
-    /// <summary>How long to wait after a number of failed attempts: only once all endpoints have failed, longer each round, and with jitter.</summary>
+    /// <summary>The pause after a number of failed attempts: only once all endpoints have failed, longer each round, and with jitter.</summary>
     /// <remarks>The first pause is about as long as the election after a leader's process has died.</remarks>
     public TimeSpan PauseAfter(int failures)
     {

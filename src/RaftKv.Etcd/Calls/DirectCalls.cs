@@ -77,7 +77,8 @@ internal sealed class DirectCalls(CallGate gate, RequestAdmission admission, Cou
         return read;
     }
 
-    private static async Task DispatchAsync(HttpContext http, ValueTask<ReadResult> reading, CallDeadline deadline, TryStart start, RequestDelegate next)
+    private static async Task DispatchAsync(
+        HttpContext http, ValueTask<ReadResult> reading, CallDeadline deadline, TryStart start, RequestDelegate next)
     {
         ReadResult read;
         try

@@ -29,6 +29,6 @@ internal static class PromiseCheck
             _ => stored.VotedFor == message.To,
         });
         if (!isKept)
-            throw new SimulationException($"Member {message.From} sent a {message.Kind} in term {message.Term} before its log held what it promises.");
+            throw new SimulationException($"Member {message.From} sent a {message.Kind} in term {message.Term} before it was durable.");
     }
 }
