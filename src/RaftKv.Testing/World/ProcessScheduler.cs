@@ -26,8 +26,10 @@ internal sealed class ProcessScheduler(SimulatedCluster cluster, SimulatedNode n
     public override long GetTimestamp()
     {
         long now = cluster.NowMicros;
-        _micros += (now - _readAt) * cluster.Options.TickMicros / node.Conditions.TickMicros;
-        _readAt = now;
+        long elapsed = (now - _readAt) * cluster.Options.TickMicros / node.Conditions.TickMicros;
+        // A slow clock that is read every microsecond must still advance.
+        if (elapsed > 0)
+            (_micros, _readAt) = (_micros + elapsed, now);
         return _micros;
     }
 
