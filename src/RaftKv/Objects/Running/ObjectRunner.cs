@@ -232,8 +232,10 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
             FailQueries(_fault, _ => _fault is not null);
             return false;
         }
-        if (Interlocked.Exchange(ref _fault, null) is not null)
+        // In this order, so that a caller who sees no fault is not refused with it.
+        if (_fault is not null)
             Sender.Resume();
+        _fault = null;
         if (hasChanged)
             TellChange();
         Replica.Maintain();
