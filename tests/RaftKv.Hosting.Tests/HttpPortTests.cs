@@ -88,8 +88,11 @@ public sealed class HttpPortTests
             Configure = (member, builder) =>
             {
                 WaitForEver(builder);
+                // The others restart while replica 3 drains, and stay for it until their own timeout ends.
                 if (member == 3)
                     builder.Services.AddHostedService(provider => new LastWrite(provider.GetRequiredService<IKeyValueStore>(), PauseAsync));
+                else
+                    builder.Services.Configure<HostOptions>(static host => host.ShutdownTimeout = TimeSpan.FromSeconds(1));
             },
             Map = application =>
             {
