@@ -274,9 +274,10 @@ internal sealed class ApplyQueue : IApplySink
         }
         _metrics.Applied(_pages.Sum(page => page.Length), start);
         _pages.Clear();
-        _answer(applied);
+        // Before the results leave: their receiver may stop the node, and a stopping queue takes no more work.
         if (_machine.CheckpointDue)
             RequestCheckpoint();
+        _answer(applied);
     }
 
     private void Checkpoint(List<TaskCompletionSource?> waiting)
