@@ -27,6 +27,7 @@ internal sealed class LogRetention
     private readonly bool _givesState;
     private readonly bool _isAutomatic;
     private bool _isWitness;
+    private bool _isExcluded;
     private LogIndex _machineDurable;
     private LogIndex _released;
     private bool _isReleasing;
@@ -94,6 +95,7 @@ internal sealed class LogRetention
                 _peersApplied.TryAdd(member, LogIndex.Zero);
         }
         _isWitness = configuration.IsWitness(_self);
+        _isExcluded = !_isAutomatic && !configuration.IsMember(_self);
     }
 
     public void Released(LogIndex through)
@@ -125,6 +127,9 @@ internal sealed class LogRetention
             _hadRoomAt = nowTick;
         // A replica that joins by itself needs all of the log, unless it can be given state.
         if (_isReleasing || (_isAutomatic && !_givesState))
+            return null;
+        // Without the entries before its removal, a restarted member would wait to be admitted instead of stopping.
+        if (_isExcluded)
             return null;
         LogIndex through = Durable(applied);
         // The bound is on what is kept for others: what the own machine still needs comes on top.
