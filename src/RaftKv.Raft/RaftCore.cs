@@ -223,6 +223,17 @@ public sealed class RaftCore
     public void SnapshotInstalled(LogPosition position, Configuration configuration) =>
         _runner.Report((position, configuration), static (protocol, state) => protocol.InstallSnapshot(state.position, state.configuration));
 
+    /// <summary>
+    /// Responds to a heartbeat of the current leader without changing the term, the log or the commit index. Call it in place of
+    /// <see cref="Receive"/> while a snapshot is being installed: on a slow disk that takes longer than the leader's quorum check allows.
+    /// </summary>
+    /// <returns>The response, which may be sent at once, or null if the heartbeat is to be dropped.</returns>
+    public HeartbeatResponse? RespondWhileInstalling(Heartbeat heartbeat)
+    {
+        ArgumentNullException.ThrowIfNull(heartbeat);
+        return _runner.IsFaulted ? null : (_protocol.Role as FollowerRole)?.RespondWhileInstalling(heartbeat);
+    }
+
     /// <summary>Fetching state goes on; the leader is told, so that it keeps waiting.</summary>
     /// <param name="receivedBytes">Bytes here so far.</param>
     public void SnapshotProgressed(long receivedBytes) =>

@@ -209,7 +209,7 @@ public sealed class NodeDriver
         switch (input)
         {
             // What is lost now is repeated when the core works again.
-            case MessagesInput or PeerGoneInput when _parts.Transfer.IsUnderWay:
+            case PeerGoneInput when _parts.Transfer.IsUnderWay:
                 break;
             case MessagesInput arrived:
                 for (int i = 0; i < arrived.Messages.Count; i++)
@@ -276,6 +276,11 @@ public sealed class NodeDriver
 
     private void Receive(Message message)
     {
+        if (_parts.Transfer.IsUnderWay)
+        {
+            _parts.Transfer.ReceiveWhileInstalling(message);
+            return;
+        }
         _parts.Membership.HeardFrom(message.From);
         _parts.Requests.CatchUp.Heard(message);
         _core.Receive(message);

@@ -38,7 +38,7 @@ internal sealed class Readiness(DriverContext context, DriverParts parts, Stoppi
             return "The member's state is being rebuilt from another member's.";
         if (context.State.Leader == NodeId.None || _catchUp.HasLostLeader)
             return Impasse ?? _leaderless;
-        if (!_catchUp.IsCaughtUp)
+        if (!_catchUp.IsCaughtUp || parts.Transfer.IsUnderWay)
             return "The member is catching up with the leader.";
         if (!parts.Membership.Configuration.IsMember(context.Options.Self))
             return "The member does not belong to the cluster.";

@@ -135,6 +135,18 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
         });
     }
 
+    /// <inheritdoc cref="RaftCore.RespondWhileInstalling"/>
+    public HeartbeatResponse? RespondWhileInstalling(Heartbeat heartbeat)
+    {
+        bool isFromLeader = heartbeat.Group == Protocol.Options.Group && heartbeat.To == Protocol.Self
+            && heartbeat.From == Protocol.Leader && heartbeat.Term == Protocol.Term;
+        if (!isFromLeader || heartbeat.Round <= 0 || heartbeat.Commit > Protocol.Log.LastIndex || !Protocol.IsVoteDurable)
+            return null;
+        // The leader's lease relies on the election timeout starting over (thesis 6.4.1).
+        HeardFrom(heartbeat.From);
+        return new HeartbeatResponse { Header = Protocol.HeaderTo(heartbeat.From), Round = heartbeat.Round };
+    }
+
     private void HeardFrom(NodeId leader)
     {
         Heard();

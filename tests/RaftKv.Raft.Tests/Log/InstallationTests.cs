@@ -53,6 +53,25 @@ public sealed class InstallationTests
         Assert.False(Assert.Single(core.TakeReady().Snapshots.ToArray()).WithoutState);
     }
 
+    [Fact]
+    public void During_an_installation_only_the_current_leader_gets_a_response_and_nothing_is_committed()
+    {
+        RaftCore core = new(new RaftOptions { Self = new NodeId(2) }, new RaftRestore { Configuration = Group }, new(1));
+        core.Receive(Entries(1, 2, 3));
+        static Heartbeat Beat(long from, long term) =>
+            new() { Header = new(default, new NodeId(from), new NodeId(2), new Term(term)), Round = 7, Commit = new LogIndex(2) };
+        // The term is not durable yet.
+        Assert.Null(core.RespondWhileInstalling(Beat(from: 1, term: 1)));
+        core.Persisted(core.TakeReady().Number);
+
+        HeartbeatResponse? response = core.RespondWhileInstalling(Beat(from: 1, term: 1));
+
+        Assert.Equal((new NodeId(1), new Term(1), 7L), (response?.To, response?.Term, response?.Round));
+        Assert.Null(core.RespondWhileInstalling(Beat(from: 3, term: 1)));
+        Assert.Null(core.RespondWhileInstalling(Beat(from: 1, term: 2)));
+        Assert.Equal((new Term(1), LogIndex.Zero, false), (core.Term, core.Commit, core.HasReady));
+    }
+
     private static long Acknowledged(ReadOnlyMemory<Message> messages) =>
         messages.ToArray().OfType<AppendResponse>().Select(response => response.Match.Value).DefaultIfEmpty().Max();
 

@@ -10,8 +10,8 @@ namespace RaftKv.Node.Driver;
 /// <remarks>
 /// The steps are durable one by one: the log notes what is coming, the machine takes it, the log begins after it. A crash between two of
 /// them leaves the old state or the new one, and the next start sees which (<see cref="Persistence.EntryStore.Restore"/>). From the first
-/// step on nothing is taken from the core and no message is given to it, so that what it holds cannot move away from what was
-/// judged; a member that is silent for a moment promises nothing.
+/// step on nothing is taken from the core and no message is given to it, so that its log and commit index stay as they were checked.
+/// Only the leader's heartbeats get a response.
 /// </remarks>
 internal sealed class Installation(DriverContext context)
 {

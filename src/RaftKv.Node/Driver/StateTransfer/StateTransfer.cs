@@ -1,5 +1,6 @@
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
+using RaftKv.Raft.Messages;
 
 namespace RaftKv.Node.Driver;
 
@@ -21,6 +22,13 @@ internal sealed class StateTransfer(DriverContext context, RaftStatus start)
 
     /// <summary>The core wants another member's state.</summary>
     public void Order(SnapshotOrder order) => _installation.Order(order);
+
+    /// <summary>Keeps the leader in contact while the core stands still. Other messages are dropped, and their senders repeat them.</summary>
+    public void ReceiveWhileInstalling(Message message)
+    {
+        if (message is Heartbeat heartbeat && context.Core.RespondWhileInstalling(heartbeat) is { } response)
+            context.Transport.Send(response);
+    }
 
     /// <summary>Entries that are applied from now on.</summary>
     public void Applying(ReadOnlySpan<Entry> entries) => _retention.Applying(entries);
