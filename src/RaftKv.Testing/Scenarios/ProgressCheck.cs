@@ -21,11 +21,13 @@ internal sealed class ProgressCheck(ScenarioRun run, Scenario scenario, Workload
     // The open segment, the next one, one that is partly released, and two for the entries since a checkpoint and during a transfer.
     private const int SegmentsMax = 5;
 
-    // A slow flush writes the bulk of all clients, about a segment. One such batch waits for its commit, one for its checkpoint, and the release of
-    // the third waits for the next flush.
-    private const int SlowFlushSegments = 3;
+    // On a slow disk one batch waits for its commit, one for its checkpoint, and the release of the third waits for the next flush.
+    private const int SlowBatches = 3;
 
     private const long StoreBytesMax = 512 * 1024;
+
+    // An open snapshot keeps the pages of every later checkpoint, until its transfer is cancelled after about two election timeouts.
+    private const long SlowTransferBytesMax = 1024 * 1024;
 
     private readonly SimulatedCluster _cluster = run.Cluster;
     private readonly SortedSet<NodeId> _faulty = [];
@@ -36,6 +38,7 @@ internal sealed class ProgressCheck(ScenarioRun run, Scenario scenario, Workload
     private readonly SortedDictionary<NodeId, (long FoundAt, Func<bool> IsRepaired)> _damage = [];
     private (SimulatedNode Node, Term Term)? _established;
     private long _fastLeaderAt;
+    private long _storeBytesMax = StoreBytesMax;
     private int _clients;
     private bool _isEnding;
 
@@ -49,9 +52,11 @@ internal sealed class ProgressCheck(ScenarioRun run, Scenario scenario, Workload
             _ = run.GuardAsync(RequestAsync(node));
     }
 
-    /// <summary>Notes which member a fault makes faulty.</summary>
+    /// <summary>Notes which member a fault makes faulty, and whether it slows a snapshot transfer.</summary>
     public void Notice(string fault)
     {
+        if (fault.StartsWith("narrow ", StringComparison.Ordinal))
+            _storeBytesMax = StoreBytesMax + SlowTransferBytesMax;
         if (fault.Split(' ') is [not ("flush" or "bandwidth"), var member, ..])
             _faulty.Add(new NodeId(long.Parse(member, System.Globalization.CultureInfo.InvariantCulture)));
     }
@@ -167,14 +172,17 @@ internal sealed class ProgressCheck(ScenarioRun run, Scenario scenario, Workload
     // A simulated log store never returns space.
     private void CheckFiles()
     {
-        int segments = SegmentsMax + (scenario.FlushMicrosMax > 0 ? SlowFlushSegments : 0);
-        long logBytesMax = _cluster.Options.LogBytesKeptMax + (segments * _cluster.Options.SegmentBytes);
+        // A fast quorum does not wait for a slow follower, whose batch is all that was written during its last flush. A batch that does not fit
+        // leaves the rest of a segment empty.
+        long segmentBytes = _cluster.Options.SegmentBytes;
+        long batchBytes = scenario.FlushMicrosMax == 0 ? 0 : ProgressScenarios.BulkBytesDuring(scenario.FlushMicrosMax) + segmentBytes;
+        long logBytesMax = _cluster.Options.LogBytesKeptMax + (SegmentsMax * segmentBytes) + (SlowBatches * batchBytes);
         foreach (SimulatedNode node in _cluster.Nodes.Take(scenario.Members).Where(node => !_faulty.Contains(node.Id)))
         {
             if (!node.HasLogStore && node.Disk.BytesUnder("wal/") is var log && log > logBytesMax)
                 throw Violation($"the log of member {node.Id} has {log} bytes, but its bound is {logBytesMax}");
-            if (node.Disk.BytesUnder("store/store.db") is var store && store > StoreBytesMax)
-                throw Violation($"the store of member {node.Id} has {store} bytes, but its bound is {StoreBytesMax}");
+            if (node.Disk.BytesUnder("store/store.db") is var store && store > _storeBytesMax)
+                throw Violation($"the store of member {node.Id} has {store} bytes, but its bound is {_storeBytesMax}");
         }
     }
 

@@ -11,6 +11,7 @@ internal sealed class ProgressScenarios
     private const long OnsetMicros = 3_000_000;
 
     private const long BulkPauseMicros = 200_000;
+    private const int BulkBytes = 8192;
 
     private static readonly long[] FlushMicros = [300_000, 1_300_000, 1_300_000, 2_000_000, 5_000_000];
     private static readonly (string Fault, string End)[] Recurring =
@@ -36,6 +37,9 @@ internal sealed class ProgressScenarios
         SplittableRandom random = new SplittableRandom(seed).Fork("progress");
         return random.Next(6) == 0 ? new ProgressScenarios(random).Build(seed, workload) : null;
     }
+
+    /// <summary>How much the bulk clients write within a time, at most.</summary>
+    public static long BulkBytesDuring(long micros) => BulkBytes * (1 + (micros / BulkPauseMicros));
 
     private Scenario Build(ulong seed, Workload workload)
     {
@@ -111,7 +115,7 @@ internal sealed class ProgressScenarios
         if (_random.Chance(0.3))
             AddRecurring(at + 3_000_000, victim);
         for (long next = OnsetMicros; next < _runMicros; next += BulkPauseMicros)
-            Add(next, $"do bulk{next / BulkPauseMicros % 8} {1 + _random.Next(_members)} bulk 8192");
+            Add(next, $"do bulk{next / BulkPauseMicros % 8} {1 + _random.Next(_members)} bulk {BulkBytes}");
     }
 
     private void AddDamage(long at, int victim)
