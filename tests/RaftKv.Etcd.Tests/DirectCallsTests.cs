@@ -6,9 +6,11 @@ using System.Text;
 using Google.Protobuf;
 using Microsoft.AspNetCore.Http;
 using RaftKv.Etcd.Gateway;
+using RaftKv.Etcd.Tests.Simulation;
 using RaftKv.Etcd.Tests.Support;
 using RaftKv.Etcd.Wire;
 using RaftKv.Node.Tests.Support;
+using RaftKv.Testing;
 
 namespace RaftKv.Etcd.Tests;
 
@@ -105,6 +107,14 @@ public sealed class DirectCallsTests : IDisposable
 
         Assert.Equal(remaining, deadline.TryHandOver() ? http.Request.Headers.GrpcTimeout.ToString() : null);
         Assert.Equal(remaining is null ? "4" : "", http.Response.Headers.GrpcStatus.ToString());
+    }
+
+    [Fact]
+    public async Task A_put_in_random_pieces_is_served_only_if_it_is_complete_in_time()
+    {
+        await using MemoryCluster cluster = await MemoryCluster.StartAsync(members: 1);
+        for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(10); seed++)
+            Assert.Equal((seed, null), (seed, await new DeadlineStory(seed).RunAsync(cluster.Members[0])));
     }
 
     [Fact]

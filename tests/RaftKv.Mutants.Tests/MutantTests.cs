@@ -1,6 +1,8 @@
+using RaftKv.Etcd.Tests.Simulation;
 using RaftKv.Hosting.Tests.Jobs.Simulation;
 using RaftKv.Node.Tests.Discovery;
 using RaftKv.Raft.Tests.Schedules;
+using RaftKv.Testing;
 using RaftKv.Testing.Scenarios;
 using RaftKv.Testing.Stores;
 using RaftKv.Testing.World;
@@ -43,11 +45,26 @@ public sealed class MutantTests
 
     private static string? Run(Mutant mutant, ulong seed) =>
         mutant.Project == "RaftKv.Raft" && !mutant.Name.StartsWith("Progress", StringComparison.Ordinal) ? RunSchedule(seed)
+        : mutant.Project == "RaftKv.Etcd" ? RunDeadlines(seed)
         : mutant.Name.StartsWith("Peers", StringComparison.Ordinal) ? RunPeers(seed)
         : mutant.Name.StartsWith("Upgrade", StringComparison.Ordinal) ? Upgrades.Run(seed).Failure
         : mutant.Name.StartsWith("Outcome", StringComparison.Ordinal) ? OutcomeStory.Run(seed)
         : mutant.Project == "RaftKv.Hosting" ? JobStory.Run(seed)
         : Store.Run(Catalog.ScenarioOf(mutant, seed) is { } text ? Scenario.Parse(text) : Store.Scenario(seed)).Failure;
+
+    // A mutant is switched on for one thread, so the story must not follow an await.
+    private static string? RunDeadlines(ulong seed)
+    {
+        MemoryCluster cluster = MemoryCluster.StartAsync(members: 1).GetAwaiter().GetResult();
+        try
+        {
+            return new DeadlineStory(seed).RunAsync(cluster.Members[0]).GetAwaiter().GetResult();
+        }
+        finally
+        {
+            cluster.DisposeAsync().AsTask().GetAwaiter().GetResult();
+        }
+    }
 
     private static string? RunPeers(ulong seed)
     {

@@ -6,7 +6,8 @@ internal static class SourceCopy
     private static readonly string[] Projects =
     [
         "src/Shared", "src/RaftKv.Raft", "src/RaftKv.Storage", "src/RaftKv.Node", "src/RaftKv", "src/RaftKv.Testing",
-        "src/RaftKv.Client", "src/RaftKv.Etcd/Protos", "src/RaftKv.Hosting",
+        "src/RaftKv.Client", "src/RaftKv.Etcd", "src/RaftKv.EtcdFiles", "src/RaftKv.Hosting",
+        "tests/RaftKv.Etcd.Tests/Simulation",
         "tests/RaftKv.Raft.Tests", "tests/RaftKv.Node.Tests/Discovery", "tests/RaftKv.Mutants", "tests/RaftKv.Mutants.Tests",
         "tests/RaftKv.Tests/Objects/Upgrades", "tests/RaftKv.Hosting.Tests/Jobs/Simulation",
     ];
@@ -14,7 +15,7 @@ internal static class SourceCopy
     private static readonly string[] Settings =
     [
         "Directory.Build.props", "src/Directory.Build.props", "tests/Directory.Build.props", "tests/LongAttribute.cs", "tests/Requires.cs",
-        "tests/Seeds.cs",
+        "tests/Seeds.cs", "tests/RaftKv.Node.Tests/Support/ManualTime.cs",
     ];
 
     public static string Folder { get; } = Path.Combine(Catalog.Root, "artifacts", "mutants");

@@ -110,6 +110,9 @@ internal sealed class CallGate(
 
     private Task AdmitAsync(ServerCallContext context)
     {
+        // At a deadline the gRPC library first sends this status, and only then cancels the call. The request may arrive in between.
+        if (context.Status.StatusCode == StatusCode.DeadlineExceeded)
+            throw EtcdStatus.DeadlineExceeded.Error();
         if (NeedsLeader(context) && store.Leader is null)
             throw EtcdStatus.NoLeader.Error();
         return publication.HoldsCalls ? publication.Serving.WaitAsync(context.CancellationToken) : Task.CompletedTask;

@@ -15,6 +15,7 @@ internal readonly struct CallDeadline : IDisposable
     private readonly HttpContext _http;
     private readonly TimeProvider _time;
     private readonly CancellationTokenSource? _source;
+    private readonly CancellationTokenRegistration _aborted;
     private readonly TimeSpan _timeout;
     private readonly long _start;
 
@@ -25,8 +26,8 @@ internal readonly struct CallDeadline : IDisposable
         if (GatewayContext.Timeout(http.Request.Headers) is not { Ticks: > 0 } timeout)
             return;
         (_timeout, _start) = (timeout, time.GetTimestamp());
-        _source = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
-        _source.CancelAfter(timeout);
+        _source = new CancellationTokenSource(timeout, time);
+        _aborted = http.RequestAborted.UnsafeRegister(static source => ((CancellationTokenSource)source!).Cancel(), _source);
     }
 
     /// <summary>The remaining time; null if the call has no deadline.</summary>
@@ -70,7 +71,11 @@ internal readonly struct CallDeadline : IDisposable
             _http.Abort();
     }
 
-    public void Dispose() => _source?.Dispose();
+    public void Dispose()
+    {
+        _aborted.Dispose();
+        _source?.Dispose();
+    }
 
     // The same response as the gRPC library's.
     private void Exceed()

@@ -6,13 +6,18 @@ namespace RaftKv.Testing.World;
 /// <summary>A scheduler in virtual time. Jobs and timers are events of the simulation, so the seed decides their order.</summary>
 internal abstract class SimulatedScheduler(SplittableRandom random) : Scheduler
 {
+    // .NET treats an instance of the base class as no context, so continuations run inline. With any other, they would go to the real thread pool.
+    private static readonly SynchronizationContext _entered = new();
+
     // The same on every machine, so that a seed runs the same way everywhere.
     public override int Processors => 2;
 
     public override long TimestampFrequency => 1_000_000;
 
-    // No context, so continuations run inline. With one, the runtime would hand them to the real thread pool.
-    protected override SynchronizationContext? Context => null;
+    /// <summary>Whether the calling code is inside <see cref="Scheduler.Enter"/>, where production runs no application code.</summary>
+    public static bool IsEntered => SynchronizationContext.Current == _entered;
+
+    protected override SynchronizationContext Context => _entered;
 
     protected SplittableRandom Random => random;
 
