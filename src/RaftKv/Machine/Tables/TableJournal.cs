@@ -14,7 +14,7 @@ internal sealed class TableJournal(string ignoredRecord)
     private const int OverheadBytes = 96;
 
     private readonly Lock _lock = new();
-    private readonly Queue<(long Index, TableChange Change)> _changes = new();
+    private Queue<(long Index, TableChange Change)> _changes = new();
     private MvccStore? _store;
     private long _bytes;
 
@@ -22,15 +22,21 @@ internal sealed class TableJournal(string ignoredRecord)
     private long _since;
     private long _index;
 
-    /// <summary>A batch begins. If the store was replaced, or the last batch was dropped, the journal starts again.</summary>
+    /// <summary>A batch begins. If the store was replaced, the journal starts again. If the last batch was dropped, so are its changes.</summary>
     public void BeginBatch(MvccStore store)
     {
         lock (_lock)
         {
-            if (_store != store || _index > store.Applied.Index)
+            long applied = store.Applied.Index;
+            if (_store != store)
             {
                 _changes.Clear();
-                (_store, _bytes, _since, _index) = (store, 0, store.Applied.Index, store.Applied.Index);
+                (_store, _bytes, _since, _index) = (store, 0, applied, applied);
+            }
+            else if (_index > applied)
+            {
+                _changes = new(_changes.Where(noted => noted.Index <= applied));
+                (_bytes, _index) = (_changes.Sum(static noted => BytesOf(noted.Change)), applied);
             }
         }
     }
