@@ -82,6 +82,18 @@ public sealed class LogRetentionTests
         Assert.Equal(isCancelled, snapshot.IsCancelled);
     }
 
+    [Fact]
+    public void A_completed_transfer_holds_back_the_log_only_until_all_members_have_applied_beyond_it()
+    {
+        LogRetention retention = Applied(1 << 20, givesState: true, new OpenSnapshot(sentBytes: 20 << 20), keptBytesMax: 1 << 20);
+        retention.Transfers.Closed(LogIndex.Zero, nowTick: 1);
+        Assert.Null(retention.Next(Last, nowTick: 2));
+
+        retention.PeerApplied(new NodeId(3), Last);
+
+        Assert.Equal(Last, retention.Next(Last, nowTick: 3));
+    }
+
     private LogRetention Applied(int entryBytes, bool givesState, OpenSnapshot? sent = null, long keptBytesMax = 256 << 20)
     {
         NodeId self = new(1);

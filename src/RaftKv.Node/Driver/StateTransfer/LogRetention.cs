@@ -59,7 +59,10 @@ internal sealed class LogRetention
     {
         // Reports may arrive out of order; what was once durable stays so.
         if (_peersApplied.TryGetValue(peer, out LogIndex known))
+        {
             _peersApplied[peer] = LogIndex.Max(known, applied);
+            Transfers.AllApplied(_peersApplied.Values.Min());
+        }
     }
 
     /// <summary>Entries that are applied from now on.</summary>

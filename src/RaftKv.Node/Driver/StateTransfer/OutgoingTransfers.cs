@@ -25,6 +25,16 @@ internal sealed class OutgoingTransfers(NodeDriverOptions options)
             closed.UntilTick = nowTick + ClosedTicks;
     }
 
+    /// <summary>Stops keeping the log for completed transfers once every member, and so the receiver, has applied entries beyond them.</summary>
+    public void AllApplied(LogIndex applied)
+    {
+        for (int i = _transfers.Count - 1; i >= 0; i--)
+        {
+            if (_transfers[i].UntilTick is not null && _transfers[i].Snapshot.Position.Index < applied)
+                _transfers.RemoveAt(i);
+        }
+    }
+
     /// <summary>Cancels the transfers that hold back too much, and returns how far the others allow the log to be released.</summary>
     /// <param name="through">How far it could be released without any transfer.</param>
     /// <param name="spareBytes">How much the disk can spare for them; null if it has plenty of space.</param>
