@@ -5,17 +5,17 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>Feeds a machine from committed entries: takes commands out of their envelopes and collects this node's own results.</summary>
-/// <param name="machine">The machine.</param>
-/// <param name="self">This member.</param>
-/// <param name="session">This run of it.</param>
-/// <param name="applied">The last entry that is not handed out any more (<see cref="RaftRestore.Applied"/>).</param>
-/// <param name="spoken">The log formats that this build speaks; null for the first alone.</param>
+/// <summary>Applies committed entries to a state machine. Unwraps the commands and collects the results of this node's own proposals.</summary>
+/// <param name="machine">The state machine.</param>
+/// <param name="self">This member's ID.</param>
+/// <param name="session">This member's session.</param>
+/// <param name="applied">The last entry that is already applied (<see cref="RaftRestore.Applied"/>).</param>
+/// <param name="spoken">The log formats that this build supports, or null for only the first.</param>
 /// <param name="attest">
-/// Opens a slice of the machine's state, once that is as of the entry given: where the slice begins, and the machine's format there. Null
-/// when the machine is no <see cref="IAttestedMachine"/>.
+/// Opens a slice of the state machine's state, once all commands before the given entry are applied. Receives that entry, the start of the slice, and
+/// the machine format at that entry. Null if the state machine is not an <see cref="IAttestedMachine"/>.
 /// </param>
-/// <remarks>Not thread-safe: one owner calls it.</remarks>
+/// <remarks>Not thread-safe.</remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class CommandApplier(
     IStateMachine machine,
@@ -33,12 +33,12 @@ public sealed class CommandApplier(
     private LogIndex _applied = applied;
     private LogFormat _format = LogFormat.First;
 
-    // The command that the machine said it applies; before the first when it said nothing.
+    // The index of the command that the state machine last reported it was applying, or -1.
     private int _begun = -1;
 
-    /// <summary>Applies entries in order and tells what became of this node's own among them.</summary>
-    /// <param name="pages">At least one page, none of them empty, each following the one before.</param>
-    /// <exception cref="RaftKvException">The machine threw, or an entry is no command of a version known here.</exception>
+    /// <summary>Applies entries in order and returns the results of this node's own proposals among them.</summary>
+    /// <param name="pages">One or more consecutive, non-empty pages of entries.</param>
+    /// <exception cref="RaftKvException">The state machine threw, or an entry has an unknown command version.</exception>
     public AppliedInput Apply(IReadOnlyList<ReadOnlyMemory<Entry>> pages)
     {
         ArgumentNullException.ThrowIfNull(pages);
@@ -65,9 +65,9 @@ public sealed class CommandApplier(
         return new AppliedInput(pages[^1].Span[^1].Position, _answers);
     }
 
-    /// <summary>Begins from what a core starts from: entries after <see cref="RaftRestore.Applied"/> come next.</summary>
-    /// <param name="run">The run of the member that the core stands for: only its own requests are answered.</param>
-    /// <param name="restored">What the core starts from.</param>
+    /// <summary>Resets the applier for a new core. The entries after <see cref="RaftRestore.Applied"/> come next.</summary>
+    /// <param name="run">The core's session. Only proposals of this session get results.</param>
+    /// <param name="restored">The state that the core starts from.</param>
     public void Begin(long run, RaftRestore restored)
     {
         ArgumentNullException.ThrowIfNull(restored);
@@ -75,9 +75,9 @@ public sealed class CommandApplier(
         GoOnAfter(restored.Applied, restored.ConfigurationAt(restored.Applied).Format);
     }
 
-    /// <summary>The machine holds everything up to an entry by other means: what follows comes next.</summary>
-    /// <param name="index">The entry.</param>
-    /// <param name="format">The log format that is active there.</param>
+    /// <summary>Skips to the entry after <paramref name="index"/>, because the state machine has received the earlier ones in a snapshot.</summary>
+    /// <param name="index">The last entry to skip.</param>
+    /// <param name="format">The log format that is active at that entry.</param>
     public void GoOnAfter(LogIndex index, LogFormat format) => (_applied, _format) = (index, format);
 
     /// <summary>Forgets the commands that were collected for the state machine.</summary>
@@ -121,7 +121,7 @@ public sealed class CommandApplier(
         _results.Add(default);
     }
 
-    // A log that was begun anew may not hold the configuration from which on slices are named: in which format to hash is not known there.
+    // A log that was reset may lack the configuration that enabled attestation. The format to hash in is then unknown.
     private void Attest(LogPosition position, ReadOnlyMemory<byte> from)
     {
         if (attest is null || _format.Library < LibraryFormat.Attestations)
@@ -130,7 +130,7 @@ public sealed class CommandApplier(
         attest(position, from, _format.Machine);
     }
 
-    // All that were collected; their answers join those of the call.
+    // Applies all collected commands, and adds their results to those of the current call.
     private void ApplyCommands()
     {
         if (_commands.Count == 0)
@@ -151,7 +151,7 @@ public sealed class CommandApplier(
         DiscardBatch();
     }
 
-    // The batch is not tried again command by command: what the machine has done of it, it alone knows.
+    // A failed batch is not retried command by command to find the culprit, because only the state machine knows how much it has applied.
     private string Named()
     {
         if (_commands.Count == 1)

@@ -3,29 +3,29 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Driver;
 
 /// <summary>
-/// The parts of a driver, one for each job and folder. They hand work to the <see cref="DriverContext"/> and answer whoever calls them; what
-/// happens in one and matters to another goes through the driver's own classes, which alone see them all.
+/// The parts of a driver, one for each job and folder. They submit work through the <see cref="DriverContext"/> and return results to their caller.
+/// Events pass from one part to another only through the driver's top-level classes, which alone see all parts.
 /// </summary>
 internal sealed class DriverParts(DriverContext context, RaftStatus start)
 {
-    /// <summary>Who belongs to the group, and in which format it writes.</summary>
+    /// <summary>The group's members and its log format.</summary>
     public Membership Membership { get; } = new(context, start);
 
-    /// <summary>Where the log begins, and state in the place of what was before.</summary>
+    /// <summary>Log retention and snapshots.</summary>
     public StateTransfer Transfer { get; } = new(context, start);
 
-    /// <summary>Whether the members' states are the same.</summary>
+    /// <summary>Comparison of the members' states.</summary>
     public Attestation Attestation { get; } = new(context, start.Configuration);
 
-    /// <summary>What was asked of this member and has not ended.</summary>
+    /// <summary>Pending requests.</summary>
     public OpenRequests Requests { get; } = new(context);
 
-    /// <summary>How the cluster is, and who votes where that is automatic.</summary>
+    /// <summary>Health reporting and automatic membership.</summary>
     public Autopilot Autopilot => field ??= new Autopilot(context, Requests.HandOver, Membership);
 
-    /// <summary>Whether other members that shut down still need this one.</summary>
+    /// <summary>Keeps this member running while other members that shut down need it for their quorum.</summary>
     public JointShutdown Shutdown => field ??= new JointShutdown(context, Membership, Requests);
 
-    /// <summary>What must be mended before anything else is done; null while nothing must.</summary>
+    /// <summary>The repair that must finish before anything else is done, or null.</summary>
     public RepairTask? Repair { get; set; }
 }

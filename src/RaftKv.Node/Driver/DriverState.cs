@@ -2,21 +2,20 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>Where a member stands, as of the work that was last handed on: what the parts of its driver share.</summary>
+/// <summary>The member's state as of the last dispatched work, shared by the parts of the driver.</summary>
 internal sealed class DriverState(RaftStatus start)
 {
     /// <summary>Ticks since the start.</summary>
     public long Tick { get; set; }
 
-    /// <summary>The leader known here, or nobody.</summary>
+    /// <summary>The known leader, if any.</summary>
     public NodeId Leader { get; set; } = start.Leader;
 
-    /// <summary>What this member is doing.</summary>
     public Role Role { get; set; }
 
-    /// <summary>The last entry the machine has applied.</summary>
+    /// <summary>The last entry that the state machine has applied.</summary>
     public LogIndex Applied { get; set; } = start.Applied;
 
-    /// <summary>Whether the group rests (<see cref="RaftStatus.IsQuiesced"/>).</summary>
+    /// <summary>Whether the group is quiesced (<see cref="RaftStatus.IsQuiesced"/>).</summary>
     public bool IsResting { get; set; }
 }

@@ -3,7 +3,7 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>Has the parts of a driver follow what happened in the core.</summary>
+/// <summary>Passes the core's events to the parts of the driver.</summary>
 internal sealed class EventFollower(DriverContext context, DriverParts parts, Stopping stopping)
 {
     public void Follow(RaftEvent happening)

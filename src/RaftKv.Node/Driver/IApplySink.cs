@@ -4,29 +4,29 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>Takes work for the machine. The calls do not wait; each answer comes back as an input.</summary>
+/// <summary>Accepts work for the state machine. No call blocks; each result comes back to the driver as an input.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public interface IApplySink
 {
     /// <summary>
-    /// Applies entries after all given before and answers with <see cref="AppliedInput"/>; the core bounds how many bytes of them are
-    /// under way. The memory of <paramref name="entries"/> is not used any more once they were answered.
+    /// Applies entries after all earlier ones and responds with <see cref="AppliedInput"/>. The core bounds the bytes in flight. The sink does not
+    /// use the memory of <paramref name="entries"/> after it has responded.
     /// </summary>
     void Apply(ReadOnlyMemory<Entry> entries);
 
     /// <summary>
-    /// Begins to take a state from another member; the one before is given up. The sink answers with <see cref="StateProgressedInput"/>,
-    /// and in the end with <see cref="StateFetchedInput"/> or <see cref="StateFailedInput"/>.
+    /// Prepares to receive a snapshot from another member, and abandons any earlier one. The sink reports <see cref="StateProgressedInput"/>, and
+    /// finally <see cref="StateFetchedInput"/> or <see cref="StateFailedInput"/>.
     /// </summary>
-    /// <param name="fetch">The number that the answers carry.</param>
-    /// <returns>Takes the state; null when the machine takes none.</returns>
+    /// <param name="fetch">The fetch number, which the responses carry.</param>
+    /// <returns>The destination of the snapshot, or null if the state machine does not support snapshots.</returns>
     ISnapshotSink? Receive(long fetch);
 
     /// <summary>
-    /// Goes on after a position, once all that was given to apply before is done, and answers with <see cref="MachineInstalledInput"/>.
+    /// Waits for all earlier entries to be applied, moves the state machine to a position, and responds with <see cref="MachineInstalledInput"/>.
     /// </summary>
-    /// <param name="position">The last entry that needs not be applied any more.</param>
-    /// <param name="format">The format that is active there.</param>
-    /// <param name="hasState">Whether the state that was fetched last takes the place of the machine's first; false on a witness.</param>
+    /// <param name="position">The last entry that no longer needs to be applied.</param>
+    /// <param name="format">The log format that is active at that entry.</param>
+    /// <param name="hasState">Whether to install the last fetched snapshot first. False on a witness.</param>
     void Install(LogPosition position, LogFormat format, bool hasState);
 }

@@ -4,61 +4,67 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>Takes the driver's work for the log. None of the calls waits; each answer comes back as an input.</summary>
+/// <summary>Accepts the driver's work for the log. No call blocks; each result comes back to the driver as an input.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public interface ILogSink
 {
     /// <summary>
-    /// Makes a Ready's batch durable, then sends its <see cref="Ready.SendAfterPersist"/>, then answers with
-    /// <see cref="PersistedInput"/>. Readys are taken in the order of their numbers; one answer may cover several. Nothing of a Ready is
-    /// used any more once it was answered.
+    /// Makes a Ready's batch durable, sends its <see cref="Ready.SendAfterPersist"/>, and then responds with <see cref="PersistedInput"/>. Readys are
+    /// processed in order of their numbers, and one response may cover several. The sink does not use a Ready after it has responded.
     /// </summary>
-    /// <remarks>What waits is bounded by the core: by its uncommitted bytes on a leader, by the leader's window on a follower.</remarks>
+    /// <remarks>The core bounds the backlog: on a leader by its uncommitted bytes, on a follower by the leader's in-flight window.</remarks>
     void Persist(Ready ready);
 
-    /// <summary>Reads entries back and answers with <see cref="LogReadInput"/>.</summary>
+    /// <summary>Reads entries from the log and responds with <see cref="LogReadInput"/>.</summary>
     void Read(LogRange range);
 
     /// <summary>
-    /// Notes that state is about to take the place of the machine's, after all that was given before, and answers with
-    /// <see cref="InstallBegunInput"/>. Nothing else is given until <see cref="EndInstall"/> was answered.
+    /// Records, after all earlier work, that a snapshot is about to be installed, and responds with <see cref="InstallBegunInput"/>. The driver
+    /// submits no other work until <see cref="EndInstall"/> has completed.
     /// </summary>
     void BeginInstall(LogPosition position, Configuration configuration);
 
-    /// <summary>The machine has the state: the log begins after it. Answers with <see cref="InstallEndedInput"/>.</summary>
+    /// <summary>
+    /// Restarts the log after the snapshot that the state machine has installed, and responds with <see cref="InstallEndedInput"/>.
+    /// </summary>
     void EndInstall();
 
-    /// <summary>Gives up the log's beginning through an entry, and answers with <see cref="ReleasedInput"/>. One at a time.</summary>
+    /// <summary>
+    /// Releases the log's prefix through an entry, and responds with <see cref="ReleasedInput"/>. Only one release may be in flight.
+    /// </summary>
     void Release(LogIndex through);
 
     /// <summary>
-    /// Notes that the log holds less than it once did, so that the next start asks for another admission. There is no answer, for the
-    /// member stops.
+    /// Records that the log has lost entries, so that the member asks to be readmitted at its next start. There is no response, because the member
+    /// stops.
     /// </summary>
     void Doubt();
 
     /// <summary>
-    /// Notes that the machine's state is not to be trusted, until <see cref="EndInstall"/>, after all that was given before, and answers
-    /// with <see cref="StateDistrustedInput"/>.
+    /// Records, after all earlier work, that the state machine's state is untrusted until <see cref="EndInstall"/>, and responds with
+    /// <see cref="StateDistrustedInput"/>.
     /// </summary>
     void Distrust();
 
-    /// <summary>Forgets that the machine's state was ever rebuilt, for all of it was found sound since. There is no answer.</summary>
+    /// <summary>Resets the count of rebuilds, because the whole state has since matched the majority's. There is no response.</summary>
     void Trust();
 
-    /// <summary>Answers another member's question from the log, after all that was given before, through the transport.</summary>
-    /// <param name="to">Who asked.</param>
-    /// <param name="ask">What it lacks.</param>
+    /// <summary>Serves another member's repair request from the log, after all earlier work, and sends the response through the transport.</summary>
+    /// <param name="to">The requesting member.</param>
+    /// <param name="ask">The entries that it lacks.</param>
     void Serve(NodeId to, RepairAsk ask);
 
-    /// <summary>Puts back entries that damage took, and answers with <see cref="RepairDoneInput"/>.</summary>
+    /// <summary>Restores entries that were lost to damage, and responds with <see cref="RepairDoneInput"/>.</summary>
     void Mend(ReadOnlyMemory<Entry> entries);
 
-    /// <summary>Gives up the log through the machine's state if that makes it whole; answers with <see cref="RepairDoneInput"/> either way.</summary>
-    /// <param name="machine">The last command the machine holds durably.</param>
+    /// <summary>
+    /// Releases the log through the state machine's durable position if that removes the damage. Responds with <see cref="RepairDoneInput"/> either
+    /// way.
+    /// </summary>
+    /// <param name="machine">The last command that is durable in the state machine.</param>
     void ReleaseDamage(LogPosition machine);
 
-    /// <summary>Gives the log up and begins anew under another disk identity; answers with <see cref="RepairDoneInput"/>.</summary>
-    /// <param name="machine">The last command the machine holds durably, from which the log then goes on.</param>
+    /// <summary>Discards the log and starts a new one under a new incarnation. Responds with <see cref="RepairDoneInput"/>.</summary>
+    /// <param name="machine">The last command that is durable in the state machine. The new log continues from it.</param>
     void BeginAnew(LogPosition machine);
 }

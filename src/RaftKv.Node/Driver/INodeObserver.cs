@@ -4,93 +4,93 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>Hears what happens inside a driver. Nothing depends on it.</summary>
+/// <summary>Receives a driver's events. The driver's behavior does not depend on it.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public interface INodeObserver
 {
-    /// <summary>The core tells of a transition.</summary>
+    /// <summary>The core has raised an event.</summary>
     void Happened(RaftEvent happening);
 
-    /// <summary>State of another member took the place of machine and log.</summary>
+    /// <summary>A snapshot from another member has replaced the state and the log.</summary>
     void Installed(LogPosition position);
 
-    /// <summary>State could not be fetched from another member; it will be tried again.</summary>
+    /// <summary>A snapshot could not be fetched. The fetch will be retried.</summary>
     void InstallFailed(string reason);
 
-    /// <summary>The group's members write in a newer format from an entry on that is committed.</summary>
+    /// <summary>The entry that activates a newer log format is committed.</summary>
     void FormatActivated(LogFormat format, LogIndex index)
     {
-        // Only of interest to those who tell or count.
+        // Optional: for logging and metrics.
     }
 
-    /// <summary>This member was told to found the group, which exists without it: it waits to be added.</summary>
-    /// <param name="members">Who belongs to it.</param>
+    /// <summary>This member is configured to bootstrap the group, but the group already exists without it. The member waits to be added.</summary>
+    /// <param name="members">The group's members.</param>
     void NotAdmitted(Configuration members)
     {
-        // Only of interest to those who tell.
+        // Optional: for logging.
     }
 
-    /// <summary>No leader is to be expected unless somebody acts, because members have lost their data.</summary>
-    /// <param name="reason">Why, and what can be done, in sentences.</param>
+    /// <summary>Members have lost their data, so no leader can be elected until an operator intervenes.</summary>
+    /// <param name="reason">The cause and the remedy, as full sentences.</param>
     void Stalled(string reason)
     {
-        // Only of interest to those who tell.
+        // Optional: for logging.
     }
 
-    /// <summary>Told where this member leads: automatic membership has appended a change, or begun to hand leadership over.</summary>
-    /// <param name="decision">What it does and why, as one sentence.</param>
+    /// <summary>Called on the leader when automatic membership has appended a change or started a leadership transfer.</summary>
+    /// <param name="decision">The action and its reason, as one sentence.</param>
     void MembershipDecided(string decision)
     {
-        // Only of interest to those who tell or count.
+        // Optional: for logging and metrics.
     }
 
     /// <summary>The member's application has drained, but other members that shut down still need it for their quorum.</summary>
-    /// <param name="members">Those members, in words.</param>
+    /// <param name="members">Those members, formatted for the log.</param>
     internal void StaysForOthers(string members)
     {
         // Only logged.
     }
 
-    /// <summary>Told where this member leads: the cluster is degraded, or in another way than before, or not any more.</summary>
+    /// <summary>Called on the leader when the cluster becomes degraded, is degraded in a different way, or recovers.</summary>
     void HealthChanged(ClusterHealth health)
     {
-        // Only of interest to those who tell.
+        // Optional: for logging.
     }
 
-    /// <summary>Damage in the log waits for the help of other members.</summary>
+    /// <summary>The log is damaged and needs other members for its repair.</summary>
     void LogDamaged(Persistence.GroupDamage damage);
 
-    /// <summary>What damage took from the log is there again, or was given up for another admission.</summary>
+    /// <summary>The log is repaired, or it was discarded so that the member can be readmitted.</summary>
     void LogMended();
 
-    /// <summary>A slice of the own state is what the majority's is.</summary>
+    /// <summary>A slice of the local state matches the majority's.</summary>
     void StateConfirmed(LogPosition position)
     {
-        // Only of interest to those who tell or count.
+        // Optional: for logging and metrics.
     }
 
-    /// <summary>A slice of the own state is not what the majority's is: the member is to be rebuilt.</summary>
-    /// <param name="position">The entry as of which the members were compared.</param>
-    /// <param name="slice">The slice, in words.</param>
+    /// <summary>A slice of the local state differs from the majority's, so the state must be rebuilt.</summary>
+    /// <param name="position">The entry at which the states were compared.</param>
+    /// <param name="slice">A description of the slice.</param>
     void StateDiverged(LogPosition position, string slice)
     {
-        // Only of interest to those who tell or count.
+        // Optional: for logging and metrics.
     }
 
-    /// <summary>Told where this member leads: the members' states differ, and none of them is a majority's, so nobody knows who is right.</summary>
-    /// <param name="position">The entry as of which the members were compared.</param>
-    /// <param name="held">Who holds what, in words.</param>
+    /// <summary>Called on the leader when the members' states differ and none has a majority, so the correct state is unknown.</summary>
+    /// <param name="position">The entry at which the states were compared.</param>
+    /// <param name="held">A description of each member's digest.</param>
     void StateDisputed(LogPosition position, string held)
     {
-        // Only of interest to those who tell or count.
+        // Optional: for logging and metrics.
     }
 
-    /// <summary>A slice of the own state cannot be read.</summary>
-    /// <param name="position">The entry as of which it was to be compared.</param>
-    /// <param name="damage">Why, in words.</param>
+    /// <summary>A slice of the local state cannot be read.</summary>
+    /// <param name="position">The entry at which the slice was to be compared.</param>
+    /// <param name="damage">A description of the damage.</param>
     void StateDamaged(LogPosition position, string damage)
     {
-        // Only of interest to those who tell or count.
+        // Optional: for logging and metrics.
     }
 
     /// <summary>The state machine has reported damage (<see cref="IDamageAwareMachine.Damage"/>).</summary>
@@ -101,12 +101,12 @@ public interface INodeObserver
         // Optional.
     }
 
-    /// <summary>Another member's state took the place of the own one, which was not to be trusted.</summary>
+    /// <summary>A snapshot from another member has replaced the untrusted local state.</summary>
     void StateRebuilt(LogPosition position)
     {
-        // Only of interest to those who tell or count.
+        // Optional: for logging and metrics.
     }
 
-    /// <summary>The driver has stopped for good.</summary>
+    /// <summary>The driver has stopped permanently.</summary>
     void Stopped(RaftKvException reason);
 }

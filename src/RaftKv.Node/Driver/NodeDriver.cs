@@ -6,17 +6,17 @@ using RaftKv.Raft.Messages;
 namespace RaftKv.Node.Driver;
 
 /// <summary>
-/// One member without threads: inputs go in through <see cref="Handle"/>, and <see cref="Pump"/> hands the work that follows to
-/// the log, the transport and the machine. The runtime and the simulator run this very code.
+/// Runs one member without any threads. Inputs go to <see cref="Handle"/>, and <see cref="Pump"/> dispatches the resulting work to the log, the
+/// transport and the state machine. Production and the simulator run the same code.
 /// </summary>
 /// <remarks>
-/// Not thread-safe: one owner calls it. The order that safety needs is kept by what is handed over, not by who runs it: messages
-/// that promise something travel inside the <see cref="Ready"/> given to <see cref="ILogSink.Persist"/> and leave after its write.
+/// Not thread-safe. Safety does not depend on which thread runs the work: votes and acknowledgements travel inside the <see cref="Ready"/> passed to
+/// <see cref="ILogSink.Persist"/>, and are sent only after its write is durable.
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class NodeDriver
 {
-    // More than any election timeout has.
+    // Larger than any election timeout.
     private const int CampaignTicksMax = 100_000;
 
     private readonly RaftCore _core;
@@ -28,13 +28,13 @@ public sealed class NodeDriver
     private readonly ReadyDispatch _dispatch;
     private readonly Readiness _readiness;
 
-    // Null with a transport that reads messages later.
+    // Null if the transport retains messages after Send returns.
     private readonly TakenReadys? _readys;
 
-    // Reported with the next tick: the core answers a report with a message, which a full queue would drop and report at once.
+    // Reported at the next tick, to avoid a loop: the core reacts with a message, which a full queue would drop and report again immediately.
     private readonly SortedSet<NodeId> _unreachable = [];
 
-    /// <summary>Joins a core to its surroundings.</summary>
+    /// <summary>Connects a core to its log, state machine, transport and observer.</summary>
     public NodeDriver(
         NodeDriverOptions options, RaftCore core, ILogSink log, IApplySink machine, ITransport transport, INodeObserver observer)
     {
@@ -53,12 +53,12 @@ public sealed class NodeDriver
             CampaignAtOnceWhenAlone(start);
     }
 
-    /// <summary>Why the driver stopped; null while it works. A stopped driver refuses requests and ignores everything else.</summary>
+    /// <summary>Why the driver stopped, or null while it runs. A stopped driver rejects requests and ignores all other inputs.</summary>
     public RaftKvException? StopReason => _stopping.Reason;
 
     /// <summary>
-    /// Whether damage in the log is being mended (<see cref="NodeDriverOptions.Damage"/>). Until then requests are refused, and nothing
-    /// is sent or taken that the protocol knows of.
+    /// Whether the log is being repaired (<see cref="NodeDriverOptions.Damage"/>). Until that ends, the member rejects requests and takes no part in
+    /// Raft.
     /// </summary>
     public bool IsRepairing => _repairs.IsRepairing;
 
@@ -68,19 +68,19 @@ public sealed class NodeDriver
     /// </summary>
     public bool IsRebuilding => _repairs.IsRebuilding;
 
-    /// <summary>Whether this member leads and found that states differ while none of them is a majority's.</summary>
+    /// <summary>Whether this member is the leader and has found that the states differ, with no majority for any of them.</summary>
     public bool IsStateDisputed => _parts.Attestation.IsDisputed;
 
     /// <summary>
-    /// Whether the damaged log was mended, or the state replaced: this driver does nothing more, and another one goes on, as another run of
-    /// the member, from what log and machine hold now.
+    /// Whether the log repair or state rebuild has finished. This driver then does nothing more, and a new driver with a new session continues from
+    /// the repaired log and state.
     /// </summary>
     public bool IsMended => _repairs.IsOver && StopReason is null;
 
-    /// <summary>Why the member is not ready (caught up, and counted), in sentences; null when it is.</summary>
+    /// <summary>Why the member is not ready, or null if it is. A ready member has caught up and has its intended role.</summary>
     public string? NotReadyReason => _readiness.Obstacle();
 
-    /// <summary>How the cluster is, by its leader's word; null while there is none.</summary>
+    /// <summary>The cluster's health as reported by the leader, or null without a leader's report.</summary>
     public ClusterHealth? Health => StopReason is null && _parts.Repair is null ? _parts.Autopilot.Health : null;
 
     /// <inheritdoc cref="Stopping.IsHandedOver"/>
@@ -95,10 +95,10 @@ public sealed class NodeDriver
     /// <summary>The log format that is active: that of the last configuration known to be committed here.</summary>
     public LogFormat ActiveFormat => _parts.Membership.Formats.Active;
 
-    /// <summary>The leader known here, or nobody.</summary>
+    /// <summary>The known leader, if any.</summary>
     public NodeId Leader => _state.Leader;
 
-    /// <summary>What this member is doing.</summary>
+    /// <summary>This member's Raft role.</summary>
     public Role Role => _state.Role;
 
     /// <inheritdoc cref="NodeDriverOptions.Incarnation"/>
@@ -110,18 +110,18 @@ public sealed class NodeDriver
     /// <summary>The last entry known to be committed.</summary>
     public LogIndex Commit => _core.Commit;
 
-    /// <summary>How many proposals of this node have not ended.</summary>
+    /// <summary>The number of this node's pending proposals.</summary>
     public int PendingProposals => _parts.Requests.Proposals.Count;
 
-    /// <summary>Whether a proposal has waited for more than half of its time: more come in than are served, or no leader takes them.</summary>
+    /// <summary>Whether a proposal has used more than half of its timeout, because of overload or because no leader accepts it.</summary>
     public bool IsBehind => _parts.Requests.Proposals.IsBehind(_state.Tick);
 
-    /// <summary>How many reads of this node have not ended.</summary>
+    /// <summary>The number of this node's pending reads.</summary>
     public int PendingReads => _parts.Requests.Reads.Count;
 
     /// <summary>
-    /// Whether the group rests (<see cref="RaftStatus.IsQuiesced"/>) and nobody waits for anything here: then nothing urgent follows from
-    /// ticks, which may come late and several at once, but before whatever else comes in.
+    /// Whether the group is quiesced (<see cref="RaftStatus.IsQuiesced"/>) and has no pending work. Ticks may then be delayed and batched, but must
+    /// be delivered before any other input.
     /// </summary>
     public bool IsAtRest =>
         _state.IsResting && StopReason is null && !_stopping.IsAsked && _unreachable.Count == 0 && !_parts.Transfer.IsUnderWay
@@ -136,13 +136,13 @@ public sealed class NodeDriver
     /// <inheritdoc cref="RaftCore.IsHeldBack"/>
     public bool IsHeldBack => _core.IsHeldBack;
 
-    /// <summary>The core's state; costs an allocation.</summary>
+    /// <summary>The core's status. Each call allocates.</summary>
     public RaftStatus Status => _core.Status;
 
     /// <inheritdoc cref="RaftCore.Limit"/>
     public void Limit(in EntryLimits limits) => _core.Limit(in limits);
 
-    /// <summary>Takes one input. Its consequences leave with the next <see cref="Pump"/>.</summary>
+    /// <summary>Handles one input. The resulting work is dispatched by the next <see cref="Pump"/>.</summary>
     public void Handle(NodeInput input)
     {
         if (StopReason is { } reason)
@@ -165,7 +165,7 @@ public sealed class NodeDriver
             HandleAtWork(input);
     }
 
-    /// <summary>Hands on everything that follows from the inputs so far. The caller then lets the transport flush.</summary>
+    /// <summary>Dispatches all work that results from the inputs so far. The caller then flushes the transport.</summary>
     public void Pump()
     {
         if (StopReason is null)
@@ -190,14 +190,14 @@ public sealed class NodeDriver
         while (_parts.Requests.MustAskAgain && StopReason is null);
         if (_readys is not null && StopReason is null && !_core.HasReady)
             _parts.Requests.Proposals.CollectEnvelopes(_core, _readys, Applied);
-        // What it owed the others before it left is on its way.
+        // A removed member stops only here, after its last messages to the others have been dispatched.
         if (_parts.Membership.IsRemoved(_core.Commit))
             Stop(StopReasons.Removed(_context.Options.Self));
         _repairs.IsolateIfDistrusted();
     }
 
-    /// <summary>Ends every request and refuses all later ones. Calling it again changes nothing.</summary>
-    /// <param name="reason">What later requests are told; its outcome is replaced by what is true for each.</param>
+    /// <summary>Fails all pending requests and rejects later ones. Idempotent.</summary>
+    /// <param name="reason">The error for those requests. Each request gets its own write outcome.</param>
     public void Stop(RaftKvException reason)
     {
         ArgumentNullException.ThrowIfNull(reason);
@@ -208,7 +208,7 @@ public sealed class NodeDriver
     {
         switch (input)
         {
-            // What is lost now is repeated when the core works again.
+            // Safe to drop: whatever is lost during an installation is repeated when the core resumes.
             case PeerGoneInput when _parts.Transfer.IsUnderWay:
                 break;
             case MessagesInput arrived:
@@ -339,7 +339,8 @@ public sealed class NodeDriver
         _parts.Requests.Superseded();
     }
 
-    // While the log is being replaced nothing else is asked of it: the question comes again. A leader of a group at rest must be heard.
+    // Repair requests are dropped while a snapshot replaces the log; the sender retries. A leader also marks the sender unreachable, so that a
+    // quiesced group wakes and the sender sees that there is a leader.
     private void HandleRepair(NodeId from, RepairNotice notice)
     {
         _parts.Membership.HeardFrom(from);
@@ -349,7 +350,7 @@ public sealed class NodeDriver
             _unreachable.Add(from);
     }
 
-    // The election timeout gives an earlier leader the time to be heard of. A sole voter has nobody to wait for.
+    // The election timeout exists to give a current leader time to make contact. A sole voter has no such leader to wait for.
     private void CampaignAtOnceWhenAlone(RaftStatus start)
     {
         if (start.Configuration.Voters is not [var voter] || start.Configuration.IsJoint || voter != start.Self)

@@ -4,26 +4,27 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Node.Driver;
 
 /// <summary>
-/// Whether a member is ready: it serves, has caught up, and counts as what it is meant to be, so that a rollout may stop the next one.
+/// Decides whether a member is ready, so that a rollout may stop the next one. A ready member serves requests, has caught up, and has its intended
+/// role.
 /// </summary>
 internal sealed class Readiness(DriverContext context, DriverParts parts, Stopping stopping)
 {
-    // Election timeouts without a leader after which the log is told why there is none.
+    // Election timeouts without a leader after which the reason is logged.
     private const int QuietTimeouts = 3;
 
     private const string NoLeader = "The member has no leader.";
 
     private readonly CatchUp _catchUp = parts.Requests.CatchUp;
 
-    // Once true it stays so: a member that serves is not taken out of service because it is to be promoted.
+    // Latches, so that a serving member does not become unready because it is about to be promoted.
     private bool _wasCounted;
     private string? _told;
     private string _leaderless = NoLeader;
 
-    /// <summary>Why no leader is to be expected, and what can be done; null when nothing is known of that.</summary>
+    /// <summary>Why no leader can be elected, and the remedy. Null if no such reason is known.</summary>
     public string? Impasse { get; private set; }
 
-    /// <summary>Why the member is not ready, in sentences; null when it is. Free of cost while it is.</summary>
+    /// <summary>Returns why the member is not ready, or null if it is. Cheap while the member is ready.</summary>
     public string? Obstacle()
     {
         if (stopping.Reason is { } reason)
@@ -55,7 +56,7 @@ internal sealed class Readiness(DriverContext context, DriverParts parts, Stoppi
             (Impasse, _told, _leaderless) = (null, null, NoLeader);
             return;
         }
-        // A replica that finds its peers by itself says whom it waits for.
+        // With peer discovery, the reason includes the peers that the replica waits for.
         if (context.Options.Voters > 0 && (_catchUp.HasLostLeader || context.State.Leader == NodeId.None))
             _leaderless = context.Options.WithOutages(NoLeader);
         Impasse = membership.Founding.Refusal ?? (_catchUp.IsCutOff ? membership.Emptied.Loss(membership.Configuration) : null);
@@ -63,7 +64,7 @@ internal sealed class Readiness(DriverContext context, DriverParts parts, Stoppi
             context.Observer.Stalled(_told = Impasse);
     }
 
-    // Asked after catching up, so what is committed here is not from before a lost disk.
+    // Called only after catching up, so the committed configuration does not predate a lost disk.
     private bool IsCounted()
     {
         (NodeId self, Configuration committed) = (context.Options.Self, context.Core.ConfigurationAt(context.Core.Commit));

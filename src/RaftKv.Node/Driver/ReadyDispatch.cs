@@ -3,7 +3,9 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>Hands the work of a <see cref="Ready"/> to the log, the transport and the machine, and its answers to whoever asked.</summary>
+/// <summary>
+/// Dispatches the work of a <see cref="Ready"/> to the log, the transport and the state machine, and its results to the pending requests.
+/// </summary>
 internal sealed class ReadyDispatch(DriverContext context, DriverParts parts, TakenReadys? readys, Stopping stopping)
 {
     private readonly EventFollower _events = new(context, parts, stopping);
@@ -12,7 +14,7 @@ internal sealed class ReadyDispatch(DriverContext context, DriverParts parts, Ta
     {
         if (StopsUnder(ready))
             return;
-        // The leader's appends leave beside its own write (thesis 10.2.1); promises travel with the write.
+        // The leader sends appends in parallel with its own write (thesis 10.2.1). Votes and acknowledgements wait for the write.
         foreach (Message message in ready.SendNow.Span)
             context.Transport.Send(message);
         bool isForLog = ready.Persist is not null || ready.SendAfterPersist.Length > 0;
@@ -39,7 +41,7 @@ internal sealed class ReadyDispatch(DriverContext context, DriverParts parts, Ta
         readys?.Add(ready, isForLog);
     }
 
-    // Looked at before anything is written: an entry that this build cannot follow is not acknowledged by it either.
+    // Checked before anything is written, so that this build never acknowledges an entry in a format that it does not support.
     private bool StopsUnder(Ready ready)
     {
         foreach (RaftEvent happening in ready.Events.Span)

@@ -5,25 +5,25 @@ using RaftKv.Raft.Messages;
 namespace RaftKv.Node.Driver;
 
 /// <summary>
-/// Has a log that is damaged, or a state that is not what the majority holds, mended before the member does anything else: decides when that
-/// begins, and what comes in meanwhile is for the <see cref="RepairTask"/> under way.
+/// Decides when to repair a damaged log or rebuild a diverged state, and routes inputs to the <see cref="RepairTask"/> while it runs. The member does
+/// nothing else meanwhile.
 /// </summary>
 internal sealed class RepairCoordinator(DriverContext context, DriverParts parts, Stopping stopping)
 {
     private readonly Attestation _attestation = parts.Attestation;
     private bool _hasLoggedDamage;
 
-    /// <summary>Whether damage in the log is being mended.</summary>
+    /// <summary>Whether the log is being repaired.</summary>
     public bool IsRepairing => parts.Repair is LogRepair { IsOver: false };
 
-    /// <summary>Whether the machine's state is not what the majority of the members holds; a damaged log is mended first.</summary>
+    /// <summary>Whether the state is untrusted and must be rebuilt. A damaged log is repaired first.</summary>
     public bool IsRebuilding =>
         parts.Repair is StateRebuild { IsOver: false } || _attestation.IsDistrusted || (context.Options.IsDistrusted && IsRepairing);
 
-    /// <summary>Whether what was to be mended is.</summary>
+    /// <summary>Whether the repair or rebuild has finished.</summary>
     public bool IsOver => parts.Repair is { IsOver: true };
 
-    /// <summary>Looks at how the member was found at its start. True when something is to be mended.</summary>
+    /// <summary>Starts a repair or rebuild if the member needs one at startup. Returns whether it does.</summary>
     public bool Begin(Configuration start)
     {
         if (!context.Options.Damage.IsNone)
@@ -38,7 +38,7 @@ internal sealed class RepairCoordinator(DriverContext context, DriverParts parts
         return parts.Repair is not null;
     }
 
-    /// <summary>Takes an input while something is mended.</summary>
+    /// <summary>Handles an input during a repair or rebuild.</summary>
     public void Handle(NodeInput input, RepairTask repair)
     {
         switch (input)
@@ -70,7 +70,7 @@ internal sealed class RepairCoordinator(DriverContext context, DriverParts parts
             stopping.Stop(refusal);
     }
 
-    /// <summary>A digest was worked out here, or another member tells one. With a state that differs nothing is answered any more.</summary>
+    /// <summary>Handles a local or remote digest. The member stops serving requests if its state has diverged.</summary>
     public void HandleAttestation(NodeInput input)
     {
         bool wasSound = !_attestation.IsDistrusted;
@@ -106,7 +106,7 @@ internal sealed class RepairCoordinator(DriverContext context, DriverParts parts
         }
     }
 
-    /// <summary>Whether another voter stores data, so that it can lead and give its state.</summary>
+    /// <summary>Whether another voter stores data, so that it can lead and provide a snapshot.</summary>
     public static bool CanRebuild(Configuration members, NodeId self) =>
         members.Members().Any(member => member != self && members.IsVoter(member) && !members.IsWitness(member));
 

@@ -3,7 +3,7 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>Stops a member, at once or after what it owes to others, and tells what comes in afterwards why nothing is taken.</summary>
+/// <summary>Stops a member, either immediately or gracefully, and rejects later inputs with the reason.</summary>
 internal sealed class Stopping(DriverContext context, DriverParts parts)
 {
     private readonly OpenRequests _requests = parts.Requests;
@@ -13,10 +13,10 @@ internal sealed class Stopping(DriverContext context, DriverParts parts)
     private long? _drainingSince;
     private long _graceEndsAt;
 
-    /// <summary>Why the member stopped; null while it works.</summary>
+    /// <summary>Why the member stopped, or null while it runs.</summary>
     public RaftKvException? Reason { get; private set; }
 
-    /// <summary>Whether a stop was asked for.</summary>
+    /// <summary>Whether a stop was requested.</summary>
     public bool IsAsked => _atTick is not null;
 
     /// <summary>Whether the application has begun to shut down.</summary>
@@ -45,7 +45,7 @@ internal sealed class Stopping(DriverContext context, DriverParts parts)
         parts.Shutdown.Close();
     }
 
-    /// <summary>Advances a joint shutdown. A member that is being repaired is not part of the quorum, so it stays for nobody.</summary>
+    /// <summary>Advances a joint shutdown. A member that is being repaired is not part of the quorum, so it does not wait for others.</summary>
     public void AdvanceShutdown()
     {
         if (parts.Repair is null)
@@ -54,7 +54,7 @@ internal sealed class Stopping(DriverContext context, DriverParts parts)
             drained.Succeed();
     }
 
-    /// <summary>The member is to stop once nothing is under way, or after a while.</summary>
+    /// <summary>Requests a stop once nothing is in flight, or after a timeout.</summary>
     public void Ask()
     {
         _atTick ??= _state.Tick + context.Options.StopTicks;
@@ -62,7 +62,7 @@ internal sealed class Stopping(DriverContext context, DriverParts parts)
         parts.Shutdown.Stop();
     }
 
-    /// <summary>Ends every request and refuses all later ones. Calling it again changes nothing.</summary>
+    /// <summary>Fails all pending requests and rejects later ones. Idempotent.</summary>
     public void Stop(RaftKvException reason)
     {
         if (Reason is not null)
@@ -73,7 +73,7 @@ internal sealed class Stopping(DriverContext context, DriverParts parts)
         context.Observer.Stopped(reason);
     }
 
-    /// <summary>Whether this build cannot follow a configuration; then the member stops.</summary>
+    /// <summary>Stops the member and returns true if this build does not support a configuration's format.</summary>
     public bool StopsUnder(Configuration configuration)
     {
         if (parts.Membership.Formats.Refusal(configuration) is not { } refusal)
@@ -82,7 +82,7 @@ internal sealed class Stopping(DriverContext context, DriverParts parts)
         return true;
     }
 
-    /// <summary>Ends everything that waits for the core or for its state.</summary>
+    /// <summary>Fails all pending requests and abandons any snapshot fetch.</summary>
     public void EndRequests(RaftKvException reason)
     {
         _requests.Stop(reason);
@@ -91,8 +91,9 @@ internal sealed class Stopping(DriverContext context, DriverParts parts)
     }
 
     /// <summary>
-    /// Goes on with a stop that was asked for. What no leader has taken is refused, for it may take long. Other members that shut down
-    /// drain first; then what was sent ends; then its vote goes to a learner, where membership is automatic; then others need a leader.
+    /// Advances a requested stop. Requests that no leader has accepted are rejected, because they could wait for long. The member then waits, in
+    /// order, for other members that shut down to drain, for its sent requests to complete, for its vote to move to a learner (with automatic
+    /// membership), and for the others to have a leader.
     /// </summary>
     public void GoOn()
     {
@@ -118,7 +119,7 @@ internal sealed class Stopping(DriverContext context, DriverParts parts)
             _requests.MustAskAgain |= context.Core.HasReady;
     }
 
-    /// <summary>Tells whoever waits for an input's consequences that there will be none.</summary>
+    /// <summary>Rejects an input that has a waiting caller.</summary>
     public void Refuse(NodeInput input, RaftKvException reason)
     {
         (input as StateOpenedInput)?.Refuse();
@@ -131,7 +132,7 @@ internal sealed class Stopping(DriverContext context, DriverParts parts)
         }
     }
 
-    // Whom to turn to when this member takes nothing: the leader, or who is to lead after it.
+    // The leader hint for rejected requests: the current leader, or the transfer target if this member leads.
     private NodeId? LeaderElsewhere
     {
         get

@@ -3,18 +3,18 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Driver;
 
 /// <summary>
-/// The Readys that were taken from the core and are still in use by the log, which is until it answers. Messages have left when they are
-/// sent, which is why the transport must not keep them; of the entries to be applied the core itself keeps account.
+/// Tracks the Readys that the log still uses, which it does until it responds. Their messages need no tracking, provided that the transport does not
+/// retain them after sending. The core itself tracks the entries to be applied.
 /// </summary>
 internal sealed class TakenReadys(RaftCore core)
 {
     private readonly Queue<Taken> _inUse = new();
     private long _persisted;
 
-    /// <summary>The number of the last one.</summary>
+    /// <summary>The number of the last Ready taken.</summary>
     public long Last { get; private set; }
 
-    /// <summary>Every one up to this number was handed back.</summary>
+    /// <summary>Every Ready up to this number has been returned to the core.</summary>
     public long Done => _inUse.TryPeek(out Taken first) ? first.Number - 1 : Last;
 
     public void Add(Ready ready, bool isForLog)
@@ -23,10 +23,10 @@ internal sealed class TakenReadys(RaftCore core)
         _inUse.Enqueue(new Taken(ready, ready.Number, isForLog));
     }
 
-    /// <summary>The log is done with all it was given up to a number.</summary>
+    /// <summary>Records that the log has finished with all Readys up to a number.</summary>
     public void Persisted(long number) => _persisted = Math.Max(_persisted, number);
 
-    /// <summary>Hands back what nobody uses any more.</summary>
+    /// <summary>Returns the Readys that are no longer in use to the core.</summary>
     public void HandBack()
     {
         while (_inUse.TryPeek(out Taken first) && (!first.IsForLog || first.Number <= _persisted))

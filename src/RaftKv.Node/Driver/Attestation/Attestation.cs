@@ -5,7 +5,7 @@ using RaftKv.Storage;
 namespace RaftKv.Node.Driver;
 
 /// <summary>
-/// Compares the members' states continuously, slice by slice, so that one that differs is found (docs/internals/repair.md, "States that differ").
+/// Continuously compares the members' states, one slice at a time, to detect divergence (docs/internals/repair.md, "States that differ").
 /// </summary>
 internal sealed class Attestation
 {
@@ -23,19 +23,19 @@ internal sealed class Attestation
         Follow(start);
     }
 
-    /// <summary>The slice in which the own state is not what the majority's is; null while there is none.</summary>
+    /// <summary>The slice in which the local state differs from the majority's, or null.</summary>
     public AttestedInput? Diverged => _own.Diverged;
 
     /// <summary>Damage that the state machine has reported, and that is to be repaired by a rebuild; null while there is none.</summary>
     public StorageCorruptException? Damage { get; set; }
 
-    /// <summary>Whether the state has diverged or is damaged, so that nothing may be served from it.</summary>
+    /// <summary>Whether the state has diverged or is damaged, so that no request may be served from it.</summary>
     public bool IsDistrusted => Diverged is not null || Damage is not null;
 
-    /// <summary>Whether this member leads and knows that states differ, but not who is right.</summary>
+    /// <summary>Whether this member is the leader and has found that the states differ, with no majority for any of them.</summary>
     public bool IsDisputed => _rounds.IsDisputed;
 
-    /// <summary>How often the state was rebuilt since the whole of it was last found sound.</summary>
+    /// <summary>The number of rebuilds since the whole state last matched the majority's.</summary>
     public int Rebuilds => _rebuilds;
 
     public void Follow(Configuration configuration) => _rounds.Follow(configuration);
@@ -47,7 +47,7 @@ internal sealed class Attestation
         _own.Tick(_context.Core.Leader, state.Tick);
     }
 
-    /// <summary>The own machine has worked out a digest.</summary>
+    /// <summary>Handles a digest that the local state machine has computed.</summary>
     public void Take(AttestedInput own)
     {
         if (own.Damage is { } damage)
@@ -56,14 +56,14 @@ internal sealed class Attestation
         Judge(own.Position, _rounds.TakeOwn(own));
     }
 
-    /// <summary>Another member tells something.</summary>
+    /// <summary>Handles a digest or a verdict from another member.</summary>
     public void Heard(NodeId from, AttestationNotice notice)
     {
         ReadOnlyMemory<byte> majority = notice is SliceNotice slice ? _rounds.Take(from, slice) : notice.Digest;
         Judge(notice.Position, majority);
     }
 
-    /// <summary>Another member's state took the place of this one's.</summary>
+    /// <summary>Called after a snapshot has replaced the local state.</summary>
     public void Replaced()
     {
         _own.Replaced();
@@ -85,7 +85,7 @@ internal sealed class Attestation
         _context.Log.Trust();
     }
 
-    /// <summary>A slice in words: where it begins, in hexadecimal digits.</summary>
+    /// <summary>Describes a slice by its start, in hexadecimal.</summary>
     public static string Describe(AttestedInput slice)
     {
         const int bytesMax = 32;

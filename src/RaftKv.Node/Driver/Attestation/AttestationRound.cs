@@ -3,7 +3,7 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>What the members hold of one slice as of one entry, as far as the leader has heard.</summary>
+/// <summary>The digests that the leader has received for one slice at one log position.</summary>
 internal sealed class AttestationRound(LogPosition position, ReadOnlyMemory<byte> from)
 {
     private readonly SortedList<NodeId, ReadOnlyMemory<byte>> _held = [];
@@ -12,14 +12,16 @@ internal sealed class AttestationRound(LogPosition position, ReadOnlyMemory<byte
 
     public ReadOnlyMemory<byte> From { get; } = from;
 
-    /// <summary>The digest that a majority holds; empty while there is none.</summary>
+    /// <summary>The digest that a majority has reported. Empty until there is one.</summary>
     public ReadOnlyMemory<byte> Majority { get; private set; }
 
-    /// <summary>Whether it was told that nobody knows who is right.</summary>
+    /// <summary>Whether the lack of a majority has already been reported.</summary>
     public bool IsDisputed { get; private set; }
 
-    /// <summary>Takes a member's digest; the last one counts.</summary>
-    /// <returns>Whether there is a majority now that was not there before: who votes may have changed since the others answered.</returns>
+    /// <summary>Records a member's digest, replacing any earlier one.</summary>
+    /// <returns>
+    /// Whether a majority has newly formed. All digests are checked, because the voters may have changed since the others responded.
+    /// </returns>
     public bool Take(NodeId member, ReadOnlyMemory<byte> digest, Configuration configuration)
     {
         _held[member] = digest;
@@ -33,9 +35,7 @@ internal sealed class AttestationRound(LogPosition position, ReadOnlyMemory<byte
         return !Majority.IsEmpty;
     }
 
-    /// <summary>
-    /// Whether it has just become clear that no digest will have a majority: all have answered that count, and they differ. True once.
-    /// </summary>
+    /// <summary>Returns true, once, when all voters that store data have responded and no digest has a majority.</summary>
     public bool BecomesDisputed(Configuration configuration)
     {
         if (IsDisputed || !Majority.IsEmpty || !IsComplete(configuration))
@@ -43,15 +43,15 @@ internal sealed class AttestationRound(LogPosition position, ReadOnlyMemory<byte
         return IsDisputed = true;
     }
 
-    /// <summary>Whether members differ, none of the digests has a majority, and some that count have not answered.</summary>
+    /// <summary>Whether the digests differ, none has a majority, and some voters that store data have not responded yet.</summary>
     public bool IsOpen(Configuration configuration) => Majority.IsEmpty && Groups() > 1 && !IsComplete(configuration);
 
-    /// <summary>Who holds what, in words.</summary>
+    /// <summary>Lists each member's digest, for the log.</summary>
     public string Describe() => string.Join(", ", _held.Select(static held => held.Value.IsEmpty
         ? $"member {held.Key} cannot read its state"
         : $"member {held.Key} has {Convert.ToHexStringLower(held.Value.Span[..Math.Min(8, held.Value.Length)])}"));
 
-    /// <summary>How many members keep state. The majority of those that vote counts.</summary>
+    /// <summary>Counts the given members that store data, which excludes witnesses.</summary>
     public static int Keepers(Configuration configuration, ReadOnlySpan<NodeId> members)
     {
         int keepers = 0;
@@ -60,7 +60,7 @@ internal sealed class AttestationRound(LogPosition position, ReadOnlyMemory<byte
         return keepers;
     }
 
-    // Of both halves while the members change.
+    // A joint configuration requires a majority of both voter sets.
     private bool IsMajority(ReadOnlySpan<byte> digest, Configuration configuration)
     {
         bool holds = Holders(digest, configuration, configuration.Voters) > Keepers(configuration, configuration.Voters) / 2;

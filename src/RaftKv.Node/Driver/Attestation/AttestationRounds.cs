@@ -6,16 +6,16 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Node.Driver;
 
 /// <summary>
-/// A leader's part in comparing states: names slice after slice by entries of the log, gathers the members' digests, and tells what the
-/// majority of the voters that keep state holds.
+/// The leader's side of state comparison. Appends a log entry for each slice, collects the members' digests, and announces the digest that a majority
+/// of the voters that store data has reported.
 /// </summary>
 /// <remarks>
-/// What counts is a majority of all those voters, not of those that answer: with less, nobody knows who is right, and nothing is rebuilt.
-/// Only entries that this leader appended itself, in its present term, are compared, so nothing that was worked out earlier can count.
+/// The majority is of all those voters, not only of those that respond. With fewer, the correct state is unknown and nothing is rebuilt. Only entries
+/// that this leader appended in its current term are compared, so a stale digest is never counted.
 /// </remarks>
 internal sealed class AttestationRounds(NodeDriverOptions options, ITransport transport, INodeObserver observer)
 {
-    // Members that lag may answer this many entries late.
+    // A lagging member may respond up to this many rounds late.
     private const int RoundsMax = 8;
 
     private readonly List<AttestationRound> _rounds = [];
@@ -25,7 +25,7 @@ internal sealed class AttestationRounds(NodeDriverOptions options, ITransport tr
     private long _requests;
     private bool _awaitsOwn;
 
-    // Where the next slice begins, the entry of the last one, and whether others stood between the entries of this walk.
+    // The start of the next slice, the entry of the last slice, and whether other entries were appended during this pass over the state.
     private ReadOnlyMemory<byte> _next;
     private LogIndex _last;
     private bool _hasMoved;
@@ -33,12 +33,12 @@ internal sealed class AttestationRounds(NodeDriverOptions options, ITransport tr
 
     private bool _isWalkDisputed;
 
-    /// <summary>Whether the members' states differ and nobody knows who is right; until a whole walk has found nothing of the kind.</summary>
+    /// <summary>Whether the members' states differ with no majority. Stays true until a whole pass finds no such slice.</summary>
     public bool IsDisputed { get; private set; }
 
     public void Follow(Configuration configuration) => _configuration = configuration;
 
-    /// <summary>Names the next slice when it is time to, and there is something new to compare.</summary>
+    /// <summary>Proposes the next slice when it is due and there is something new to compare.</summary>
     public void Tick(long nowTick, RaftCore core, LogIndex applied, LogFormat active)
     {
         if (options.AttestationTicks == 0 || core.Role != Role.Leader || active.Library < LibraryFormat.Attestations)
@@ -48,11 +48,11 @@ internal sealed class AttestationRounds(NodeDriverOptions options, ITransport tr
         }
         if (_term != core.Term)
             Begin(core.Term, nowTick);
-        // A group in which nothing happens comes to rest once its whole state was compared.
+        // An idle group stops comparing after one whole pass, so that it can quiesce.
         bool isNews = _isWalking || applied > _last;
         if (nowTick < _dueAt || _awaitsOwn || !isNews || AttestationRound.Keepers(_configuration, _configuration.Members()) < 2)
             return;
-        // A disagreement waits for whoever has not answered yet.
+        // Repeat a slice whose digests differ until the missing members have responded.
         if (_rounds.Count > 0 && _rounds[^1].IsOpen(_configuration))
             _next = _rounds[^1].From;
         ProposeResult named = core.Propose(++_requests, CommandEnvelope.Attestation(_next.Span));
@@ -67,8 +67,8 @@ internal sealed class AttestationRounds(NodeDriverOptions options, ITransport tr
             _rounds.RemoveAt(0);
     }
 
-    /// <summary>The own machine's digest, which tells where to go on.</summary>
-    /// <returns>The majority's digest, if this made one or there was one; else empty.</returns>
+    /// <summary>Records the local digest, which also gives the start of the next slice.</summary>
+    /// <returns>The majority's digest, or empty if there is no majority yet.</returns>
     public ReadOnlyMemory<byte> TakeOwn(AttestedInput own)
     {
         if (_term == Term.Zero || Find(own.Position) is not { } round)
@@ -86,8 +86,8 @@ internal sealed class AttestationRounds(NodeDriverOptions options, ITransport tr
         return round.Majority;
     }
 
-    /// <summary>Another member's digest.</summary>
-    /// <returns>The majority's digest, if this made one; else empty.</returns>
+    /// <summary>Records another member's digest.</summary>
+    /// <returns>The majority's digest if this one completed the majority; otherwise empty.</returns>
     public ReadOnlyMemory<byte> Take(NodeId from, SliceNotice notice)
     {
         long admitted = _configuration.IncarnationOf(from);

@@ -4,14 +4,13 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Driver;
 
 /// <summary>
-/// A member's part in comparing states: keeps its machine's last digests, tells the leader, and sees from what the majority holds whether
-/// its own state is sound.
+/// Each member's side of state comparison. Keeps the latest local digests, sends them to the leader, and checks them against the majority's.
 /// </summary>
 internal sealed class OwnSlices(NodeDriverOptions options, ITransport transport)
 {
     private const int KeptMax = 8;
 
-    // A digest that was not answered is told again after as many ticks, then after ever longer pauses, and not for ever.
+    // A digest without a verdict is resent with exponential backoff between these bounds, and then abandoned.
     private const int PauseTicksMin = 10;
     private const int PauseTicksMax = 160;
 
@@ -20,13 +19,13 @@ internal sealed class OwnSlices(NodeDriverOptions options, ITransport transport)
     private long _tellAt;
     private int _pause;
 
-    // Where the next slice begins if all since the beginning of the state were found sound; null when one was not.
+    // The start of the next slice, if all slices from the beginning of the state have matched. Null after a gap.
     private ReadOnlyMemory<byte>? _soundUpTo;
 
-    /// <summary>The slice in which the own state is not what the majority's is; null while there is none.</summary>
+    /// <summary>The slice in which the local state differs from the majority's, or null.</summary>
     public AttestedInput? Diverged { get; private set; }
 
-    /// <summary>Whether the whole state was found sound, slice after slice.</summary>
+    /// <summary>Whether consecutive slices that cover the whole state have matched.</summary>
     public bool IsWholeSound { get; private set; }
 
     public void Take(AttestedInput own, NodeId leader, long nowTick)
@@ -49,8 +48,10 @@ internal sealed class OwnSlices(NodeDriverOptions options, ITransport transport)
             _unanswered = null;
     }
 
-    /// <summary>What the majority holds. About a slice that was not worked out here, in this run and of this state, it says nothing.</summary>
-    /// <returns>Whether the own state was compared with it and is the same.</returns>
+    /// <summary>
+    /// Compares the majority's digest with the local one. Ignores a slice that was not computed in this session from the current state.
+    /// </summary>
+    /// <returns>Whether the digests were compared and are equal.</returns>
     public bool Judge(LogPosition position, ReadOnlySpan<byte> majority)
     {
         int at = _kept.FindIndex(kept => kept.Position == position);
@@ -73,7 +74,7 @@ internal sealed class OwnSlices(NodeDriverOptions options, ITransport transport)
         return true;
     }
 
-    /// <summary>Another member's state took the place of this one's: what was found of the old one is void.</summary>
+    /// <summary>Discards all findings about the old state after a snapshot has replaced it.</summary>
     public void Replaced()
     {
         _kept.Clear();

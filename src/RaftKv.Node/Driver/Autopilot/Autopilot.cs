@@ -4,8 +4,8 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Node.Driver;
 
 /// <summary>
-/// A member's part in the cluster's health and in automatic membership: it reports to its leader and keeps the answer. While it leads, it has a
-/// <see cref="LeaderAutopilot"/>.
+/// Each member's side of health reporting and automatic membership. Reports to the leader and keeps the leader's response. On the leader, it also
+/// runs a <see cref="LeaderAutopilot"/>.
 /// </summary>
 internal sealed class Autopilot(DriverContext context, HandOver handOver, Membership membership)
 {
@@ -20,17 +20,17 @@ internal sealed class Autopilot(DriverContext context, HandOver handOver, Member
     // of the whole cluster, the last voter must not wait for learners that have exited.
     private NodeId[]? _leavingLearners;
 
-    /// <summary>How the cluster is; null while no leader has said it.</summary>
+    /// <summary>The cluster's health, or null until the current leader has reported it.</summary>
     public ClusterHealth? Health => Present?.Health;
 
-    /// <summary>Whether no vote waits for this member.</summary>
+    /// <summary>Whether this member is not about to be promoted to voter.</summary>
     public bool IsSpare => !IsAutomatic || AboutThisRun is { IsSpare: true };
 
-    /// <summary>Whether a leader has told this member that it may stop: it has no vote any more, or nobody can take it.</summary>
+    /// <summary>Whether a leader has allowed this member to stop, because it has no vote or no other member can take its vote.</summary>
     public bool IsReleased => !IsAutomatic || _isReleased;
 
     /// <summary>Whether this member's exit may end the quorum, and waiting could prevent that.</summary>
-    /// <remarks>Judged here and not only by the leader, which may be missing, newly elected or of an earlier release.</remarks>
+    /// <remarks>Decided locally too, because the leader may be missing, newly elected or of an earlier release.</remarks>
     public bool HoldsQuorum => CanHandOverVote && AboutThisRun is not { IsDispensable: true };
 
     /// <summary>Whether neither this member's vote nor the leadership is about to move.</summary>
@@ -62,7 +62,7 @@ internal sealed class Autopilot(DriverContext context, HandOver handOver, Member
         Ordinal = _options.Ordinal,
     };
 
-    /// <summary>The application has begun to shut down, and still uses the member. The leader is told at once.</summary>
+    /// <summary>Notifies the leader immediately that the application has begun to shut down but still uses the member.</summary>
     public void Draining()
     {
         if (!IsAutomatic)
@@ -71,7 +71,7 @@ internal sealed class Autopilot(DriverContext context, HandOver handOver, Member
             Announce(ref _isDraining);
     }
 
-    /// <summary>A stop was asked for. The leader is told at once, before it gives this member a vote.</summary>
+    /// <summary>Notifies the leader immediately that a stop was requested, so that the leader does not promote this member.</summary>
     public void Stopping()
     {
         if (IsAutomatic && !_isStopping)
@@ -97,7 +97,8 @@ internal sealed class Autopilot(DriverContext context, HandOver handOver, Member
             return;
         }
 
-        // The policy waits for a first report and for a stop; a zone may be told late. By hand only the answer is of interest.
+        // The policy waits for a member's first report and for its shutdown, but a zone may be reported late. With manual membership, a report only
+        // serves to get the cluster's health in response.
         bool isUrgent = IsAutomatic && (AboutThisRun is null || _isStopping || _isDraining);
         if (isUrgent || (context.State.Tick % _options.ElectionTicks == 0 && (IsAutomatic || Health is null)))
             Tell();

@@ -3,9 +3,9 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>What a leader knows of the members in one term, from their answers and their reports.</summary>
-/// <param name="options">The driver's.</param>
-/// <param name="commit">What is committed when the term begins.</param>
+/// <summary>Tracks the members for one term of a leader, from their Raft responses and their reports.</summary>
+/// <param name="options">The driver's options.</param>
+/// <param name="commit">The commit index at the start of the term.</param>
 internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit)
 {
     // Election timeouts until a fit member is proven: three minutes by default, which is longer than a failing liveness probe lets a pod run.
@@ -17,14 +17,16 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
     private readonly Dictionary<NodeId, long> _behindSince = [];
     private readonly HashSet<NodeId> _released = [];
 
-    // What was committed one to two election timeouts ago, and what takes its place next.
+    // The commit index of one to two election timeouts ago, and the value that replaces it next.
     private LogIndex _due = commit;
     private (long Tick, LogIndex Commit) _next = (0, commit);
 
-    /// <summary>The last report of a member; null without one.</summary>
+    /// <summary>Returns a member's latest report, or null.</summary>
     public MemberReport? ReportOf(NodeId member) => _reports.GetValueOrDefault(member);
 
-    /// <summary>A member has reported. A stop is never taken back, so a report of the same run that says otherwise is a late one.</summary>
+    /// <summary>
+    /// Records a member's report. A shutdown is never undone, so a report of the same session with an earlier phase is stale and ignored.
+    /// </summary>
     public void Heard(NodeId member, MemberReport report)
     {
         if (ReportOf(member) is { } known && known.Session != report.Session)
@@ -33,10 +35,10 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
             _reports[member] = report;
     }
 
-    /// <summary>A member that stops was told that it need not wait.</summary>
+    /// <summary>Records that a stopping member was allowed to exit.</summary>
     public void Released(NodeId member) => _released.Add(member);
 
-    /// <summary>All members, ascending. The leader is among them by a report of its own.</summary>
+    /// <summary>Returns a view of all members, ordered by ID. The leader is included through its own report.</summary>
     public MemberView[] Look(RaftStatus status, long nowTick)
     {
         Configuration configuration = status.Configuration;
@@ -73,7 +75,7 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
             IsDraining = report is { IsDraining: true },
             StoppingTicks = Track(_stoppingSince, peer.Peer, report is { IsShuttingDown: true }, nowTick) ?? 0,
             IsReleased = _released.Contains(peer.Peer),
-            // A vote goes only to one that answers right now.
+            // Only a member that is responding right now may be promoted.
             FitTicks = peer.SilentTicks <= 2 * options.HeartbeatTicks ? steadyTicks : null,
             IsProven = steadyTicks >= (long)ProvenTimeouts * options.ElectionTicks,
             Zone = report?.Zone,

@@ -3,12 +3,12 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>Says how a cluster is and what is being done about it: a pure function of the members as their leader sees them.</summary>
+/// <summary>Describes the cluster's health and any corrective action. A pure function of the leader's view of the members.</summary>
 internal static class HealthAssessment
 {
-    /// <param name="members">All members, ascending.</param>
+    /// <param name="members">All members, ordered by ID.</param>
     /// <param name="configuration">The configuration in effect.</param>
-    /// <param name="wanted">How many are to vote; 0 where members are changed by hand.</param>
+    /// <param name="wanted">The target number of voters, or 0 with manual membership.</param>
     public static ClusterHealth Of(IReadOnlyList<MemberView> members, Configuration configuration, int wanted)
     {
         int tolerated = Spare(members, configuration.Voters);

@@ -3,10 +3,12 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>The leader's part for one term: looks at the members, tells them how the cluster is, and carries out what the policy decides.</summary>
+/// <summary>
+/// The leader's side of the autopilot, for one term. Assesses the members, reports the cluster's health to them, and executes the policy's decisions.
+/// </summary>
 internal sealed class LeaderAutopilot(DriverContext context, HandOver handOver)
 {
-    // Election timeouts after which a report is sent again, for it may have been lost.
+    // Election timeouts after which an unchanged report is resent, because it may have been lost.
     private const int RepeatTimeouts = 5;
 
     private readonly NodeDriverOptions _options = context.Options;
@@ -20,10 +22,10 @@ internal sealed class LeaderAutopilot(DriverContext context, HandOver handOver)
 
     public Term Term { get; } = context.Core.Term;
 
-    /// <summary>What the leader would report to itself; null before its first look.</summary>
+    /// <summary>The leader's report to itself. Null before the first assessment.</summary>
     public LeaderReport? Own { get; private set; }
 
-    /// <summary>A member has reported: it is answered with the next look.</summary>
+    /// <summary>Records a member's report. The response is sent after the next assessment.</summary>
     public void Heard(NodeId member, MemberReport report)
     {
         _detector.Heard(member, report);
@@ -32,10 +34,10 @@ internal sealed class LeaderAutopilot(DriverContext context, HandOver handOver)
             context.Core.Wake();
     }
 
-    /// <param name="own">What the leader would report of itself.</param>
+    /// <param name="own">The leader's own member report.</param>
     public void Tick(MemberReport own)
     {
-        // Where nothing is decided a few looks in an election timeout will do: a host may lead thousands of groups.
+        // With manual membership, assess only twice per election timeout, because a host may lead thousands of groups.
         if (_rules is null && _health is not null && context.State.Tick < _lookAtTick)
             return;
         _lookAtTick = context.State.Tick + _options.ElectionTicks / 2;
@@ -51,7 +53,7 @@ internal sealed class LeaderAutopilot(DriverContext context, HandOver handOver)
 
     private void Assess(MemberView[] members, RaftStatus status)
     {
-        // A new leader says nothing before it has heard who is there.
+        // A new leader reports no health until each peer has responded or timed out.
         if (_health is null && status.Peers.Any(peer => !peer.HasAnswered && peer.SilentTicks < _options.ElectionTicks))
             return;
         ClusterHealth health = HealthAssessment.Of(members, status.Configuration, _options.Voters);
@@ -104,7 +106,7 @@ internal sealed class LeaderAutopilot(DriverContext context, HandOver handOver)
         context.Transport.SendDatagram(member, ReportHeardInput.ChannelOf(_options.Group), report.Encode());
     }
 
-    // What the core does not take now, the next tick decides anew.
+    // If the core rejects the decision, the next tick decides again.
     private void CarryOut(MembershipDecision decision)
     {
         bool isTaken = decision.NextLeader != NodeId.None

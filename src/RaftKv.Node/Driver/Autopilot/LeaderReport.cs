@@ -4,13 +4,13 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>What a leader tells one member: how the cluster is, and where that member stands.</summary>
+/// <summary>The leader's report to one member: the cluster's health and that member's standing.</summary>
 /// <param name="Term">The leader's term.</param>
-/// <param name="Session">The run of the member that it is about; 0 when none has reported.</param>
-/// <param name="IsReleased">Whether the member stops and need not wait any longer.</param>
-/// <param name="IsSpare">Whether it could take a vote, and none is vacant.</param>
-/// <param name="Health">How the cluster is; null while the leader has not heard who is there.</param>
-/// <remarks>The bytes are in docs/internals/wire.md. What follows them is passed over.</remarks>
+/// <param name="Session">The session of the member that the report is for, or 0 if the member has not reported.</param>
+/// <param name="IsReleased">Whether the member is stopping and may exit now.</param>
+/// <param name="IsSpare">Whether the member is fit to vote, but no vote is vacant.</param>
+/// <param name="Health">The cluster's health, or null until the leader knows which members are reachable.</param>
+/// <remarks>The encoding is in docs/internals/wire.md. Trailing bytes are ignored.</remarks>
 internal sealed record LeaderReport(Term Term, long Session, bool IsReleased, bool IsSpare, ClusterHealth? Health)
 {
     private const byte Kind = 2;
@@ -23,7 +23,7 @@ internal sealed record LeaderReport(Term Term, long Session, bool IsReleased, bo
     private const int NoSuccessor = 32;
     private const int LeaderLeaving = 64;
 
-    // So that it fits a datagram, however many members are gone.
+    // These limits keep the report within one datagram, however many members are unreachable.
     private const int AbsentMax = 1024;
     private const int ActivityBytesMax = 16 * 1024;
 
@@ -58,7 +58,7 @@ internal sealed record LeaderReport(Term Term, long Session, bool IsReleased, bo
         return bytes;
     }
 
-    /// <summary>Reads one back; null when it is not one.</summary>
+    /// <summary>Returns null if the bytes are not a leader report.</summary>
     public static LeaderReport? Decode(ReadOnlySpan<byte> bytes)
     {
         if (bytes.Length < FixedBytes || bytes[0] != Kind)

@@ -3,11 +3,11 @@ using System.Text;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>What a member tells its leader of itself. The leader answers with a <see cref="LeaderReport"/>.</summary>
-/// <param name="Session">The run of the member.</param>
-/// <param name="IsStopping">Whether it is shutting down, so that its vote must move.</param>
-/// <param name="Zone">Its zone; null for none.</param>
-/// <remarks>The bytes are in docs/internals/wire.md. What follows them is ignored.</remarks>
+/// <summary>A member's report about itself to the leader, which responds with a <see cref="LeaderReport"/>.</summary>
+/// <param name="Session">The member's session.</param>
+/// <param name="IsStopping">Whether the member is shutting down, so that its vote must move.</param>
+/// <param name="Zone">The member's zone, or null.</param>
+/// <remarks>The encoding is in docs/internals/wire.md. Trailing bytes are ignored.</remarks>
 internal sealed record MemberReport(long Session, bool IsStopping, string? Zone)
 {
     private const byte Kind = 1;
@@ -39,7 +39,7 @@ internal sealed record MemberReport(long Session, bool IsStopping, string? Zone)
         return bytes;
     }
 
-    /// <summary>Reads one back; null when it is not one.</summary>
+    /// <summary>Returns null if the bytes are not a member report.</summary>
     public static MemberReport? Decode(ReadOnlySpan<byte> bytes)
     {
         if (bytes.Length < FixedBytes || bytes[0] != Kind || bytes.Length < FixedBytes + bytes[10])

@@ -2,26 +2,26 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>One member as its leader sees it at one moment.</summary>
-/// <param name="Id">Its number.</param>
-/// <param name="Kind">What part it plays.</param>
+/// <summary>The leader's view of one member at one moment.</summary>
+/// <param name="Id">The member's ID.</param>
+/// <param name="Kind">The member's role.</param>
 internal sealed record MemberView(NodeId Id, MemberKind Kind)
 {
     public bool IsLeader { get; init; }
 
-    /// <summary>Ticks since its last answer to this leader.</summary>
+    /// <summary>Ticks since the member last responded to this leader.</summary>
     public long SilentTicks { get; init; }
 
-    /// <summary>Whether it has been silent for longer than a pause explains.</summary>
+    /// <summary>Whether the member has been unreachable for longer than a process pause would explain.</summary>
     public bool IsAbsent { get; init; }
 
-    /// <summary>Whether it lacks what was committed an election timeout ago.</summary>
+    /// <summary>Whether the member lacks entries that were committed an election timeout ago.</summary>
     public bool IsBehind { get; init; }
 
     /// <summary>For how many ticks it has been behind without interruption. A member whose disk hangs responds, but stays behind.</summary>
     public long BehindTicks { get; init; }
 
-    /// <summary>Whether it has said that it stops.</summary>
+    /// <summary>Whether the member has reported that it is shutting down.</summary>
     public bool IsStopping { get; init; }
 
     /// <summary>Whether it is stopping, but still serves requests.</summary>
@@ -33,16 +33,19 @@ internal sealed record MemberView(NodeId Id, MemberKind Kind)
     /// <inheritdoc cref="NodeDriverOptions.Ordinal"/>
     public int? Ordinal { get; init; }
 
-    /// <summary>Whether it stops and was told that it need not wait any longer.</summary>
+    /// <summary>Whether the member is stopping and has been allowed to exit.</summary>
     public bool IsReleased { get; init; }
 
-    /// <summary>For how many ticks it has been fit to vote: there, caught up, on record and not stopping. Null when it is not now.</summary>
+    /// <summary>
+    /// For how many ticks the member has been fit to vote: responding, caught up, with its incarnation recorded, and not stopping. Null if it is not
+    /// fit now.
+    /// </summary>
     public long? FitTicks { get; init; }
 
     /// <summary>Whether it has been fit for so long that it is unlikely to be in a crash loop.</summary>
     public bool IsProven { get; init; }
 
-    /// <summary>Its zone; null when it has none, or has not said.</summary>
+    /// <summary>The member's zone, or null if it has none or has not reported.</summary>
     public string? Zone { get; init; }
 
     public bool Votes => Kind is MemberKind.Voter or MemberKind.Witness;

@@ -3,8 +3,8 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>One step of automatic membership: one change of the configuration, or a hand-over of leadership.</summary>
-/// <param name="Words">What is done and why, as one sentence.</param>
+/// <summary>One step of automatic membership: a configuration change or a leadership transfer.</summary>
+/// <param name="Words">The action and its reason, as one sentence.</param>
 internal sealed record MembershipDecision(string Words)
 {
     public IReadOnlyList<NodeId> Promoted { get; init; } = [];
@@ -13,7 +13,7 @@ internal sealed record MembershipDecision(string Words)
 
     public IReadOnlyList<NodeId> Removed { get; init; } = [];
 
-    /// <summary>Who is to lead, in place of a change; nobody otherwise.</summary>
+    /// <summary>The target of a leadership transfer, or no node if the decision is a configuration change.</summary>
     public NodeId NextLeader { get; init; }
 
     public MemberChange[] Steps() =>

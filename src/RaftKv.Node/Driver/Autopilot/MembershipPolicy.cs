@@ -4,25 +4,25 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Driver;
 
 /// <summary>
-/// Roles follow the replicas: a pure function from the members as their leader sees them to at most one step. No step lowers the number of failures
-/// that the cluster bears, or the voters below those wanted. Safety rests on Raft alone: a wrong view costs no data.
+/// Assigns roles as replicas come and go. A pure function from the leader's view of the members to at most one step. No step lowers the fault
+/// tolerance or takes the number of voters below the target. Safety depends on Raft alone, so a wrong view cannot lose data.
 /// </summary>
-/// <remarks>Witnesses, and learners that the core is about to promote, are left as they are until they have been away for long.</remarks>
+/// <remarks>Witnesses, and learners that the core is about to promote, are left alone until they have been unreachable for a long time.</remarks>
 internal static class MembershipPolicy
 {
-    /// <summary>The next step, the most urgent first; null when there is none.</summary>
-    /// <param name="members">All members, ascending, under a configuration that is not joint.</param>
-    /// <param name="rules">What is aimed at.</param>
+    /// <summary>Returns the most urgent step, or null if nothing is to be done.</summary>
+    /// <param name="members">All members, ordered by ID. The configuration must not be joint.</param>
+    /// <param name="rules">The target number of voters and the timeouts.</param>
     public static MembershipDecision? Decide(IReadOnlyList<MemberView> members, PolicyRules rules)
     {
-        // What cannot be committed would only stand in the way of a recovery.
+        // Without a quorum a change cannot be committed, and would only obstruct a recovery.
         if (!IsQuorum(members, member => !member.IsAbsent))
             return null;
         return Relieve(members, rules) ?? Grow(members, rules) ?? Shrink(members, rules) ?? Prune(members, rules) ?? StepDown(members)
             ?? Prefer(members);
     }
 
-    /// <summary>Whether a learner will be given a vote that the cluster lacks, once it is steady and a failing voter has been waited for.</summary>
+    /// <summary>Whether a learner will be promoted once it is steady and any failing voter has timed out.</summary>
     public static bool HasVacancy(IReadOnlyList<MemberView> members, PolicyRules rules)
     {
         MemberView[] later = [.. members.Select(member => member.IsAbsent || member.IsBehind ? member with { SilentTicks = long.MaxValue } : member)];
@@ -30,26 +30,31 @@ internal static class MembershipPolicy
         return (Relieve(later, atOnce) ?? Grow(later, atOnce)) is not null;
     }
 
-    /// <summary>Whether a voter that stops can be rid of its vote if it waits: it is one too many, or a learner is there.</summary>
+    /// <summary>Whether a stopping voter can give up its vote by waiting, because there is a surplus voter or a reachable learner.</summary>
     public static bool MayRelieve(IReadOnlyList<MemberView> members, PolicyRules rules) =>
         members.Count(member => member.Votes) > rules.Voters
         || members.Any(member => member is { Kind: MemberKind.Learner, IsAbsent: false, IsStopping: false });
 
-    /// <summary>Whether a vote could move at some time: there is one too many, or a learner that is not stopping, however slow or silent.</summary>
+    /// <summary>
+    /// Whether a vote could ever move: there is a surplus voter, or a learner that is not stopping, even a slow or unreachable one.
+    /// </summary>
     public static bool HasSuccessor(IReadOnlyList<MemberView> members, PolicyRules rules) =>
         members.Count(member => member.Votes) > rules.Voters || members.Any(member => member is { Votes: false, IsStopping: false });
 
     /// <summary>Whether the voters that respond, have caught up and are not stopping are a quorum.</summary>
     public static bool HasQuorumOfFitVoters(IReadOnlyList<MemberView> members) => IsQuorum(members, member => member.FitTicks is not null);
 
-    /// <summary>Whether a learner stops. A leader that stops removes it first, for the next one would not know that it has gone for good.</summary>
+    /// <summary>
+    /// Whether a learner is stopping. A stopping leader removes it first, because the next leader would not know that it has left permanently.
+    /// </summary>
     public static bool HasStoppingLearner(IReadOnlyList<MemberView> members) =>
         members.Any(member => member is { Votes: false, IsStopping: true, IsDraining: false });
 
     private static bool IsQuorum(IReadOnlyList<MemberView> members, Func<MemberView, bool> isAvailable) =>
         !QuorumLoss.IsLost(members.Count(member => member.Votes), members.Count(member => member.Votes && isAvailable(member)));
 
-    // A voter that is dead, cannot write or stops has failed already. One that stops may be back soon, so the others go first; the leader goes last.
+    // A voter that is dead, cannot write or is stopping counts as failed. A stopping voter may return soon, so the others are replaced first. The
+    // leader is replaced last.
     private static MembershipDecision? Relieve(IReadOnlyList<MemberView> members, PolicyRules rules)
     {
         bool isSurplus = members.Count(member => member.Votes) > rules.Voters;
@@ -78,7 +83,8 @@ internal static class MembershipPolicy
         return null;
     }
 
-    // An even number bears no more than one less, and two voters would both have to run: a single replica could not be rolled.
+    // Grows to odd sizes. An even number of voters tolerates no more failures than one fewer. With two, both would have to run, so not even one
+    // replica could be restarted.
     private static MembershipDecision? Grow(IReadOnlyList<MemberView> members, PolicyRules rules)
     {
         int voters = members.Count(member => member.Votes);
@@ -94,7 +100,7 @@ internal static class MembershipPolicy
             : null;
     }
 
-    // From an odd number one less would bear less: that waits until a voter stops or dies.
+    // Shrinks only from an even size. From an odd size it would lower the fault tolerance, so that waits until a voter stops or dies.
     private static MembershipDecision? Shrink(IReadOnlyList<MemberView> members, PolicyRules rules)
     {
         int voters = members.Count(member => member.Votes);
@@ -125,13 +131,13 @@ internal static class MembershipPolicy
             ? new($"Leadership moves to member {next.Id}, because leader {leader.Id} is shutting down.") { NextLeader = next.Id }
             : null;
 
-    // Nothing has failed, so a move can only add risk. It needs a proven heir and a quorum of proven voters.
+    // Nothing has failed, so moving a vote can only add risk. It requires a proven learner and a quorum of proven voters.
     private static MembershipDecision? Prefer(IReadOnlyList<MemberView> members) =>
         members.All(member => !member.Votes || member.FitTicks is not null) && IsQuorum(members, member => member.IsProven)
             ? Spread(members) ?? PreferLowOrdinals(members)
             : null;
 
-    // Only to a zone with two votes fewer, so that no vote moves back.
+    // Moves a vote only to a zone with at least two fewer voters, so that it never moves back.
     private static MembershipDecision? Spread(IReadOnlyList<MemberView> members)
     {
         MemberView? voter = members.Where(member => member is { Kind: MemberKind.Voter, IsLeader: false, Zone: not null })
@@ -164,7 +170,7 @@ internal static class MembershipPolicy
     private static MemberView? NextLeader(IReadOnlyList<MemberView> members) => members
         .Where(member => member is { Kind: MemberKind.Voter, IsLeader: false, FitTicks: not null }).MinBy(member => member.Ordinal ?? int.MaxValue);
 
-    // The learners that may vote, the best first: in the zone with the fewest voters, then the proven, the lowest ordinal and the longest fit.
+    // The learners that can be promoted, best first: by fewest voters in the zone, then proven, then lowest ordinal, then fit for longest.
     private static IEnumerable<MemberView> Heirs(IReadOnlyList<MemberView> members, long steadyTicks, MemberView? without = null) => members
         .Where(member => member.Kind == MemberKind.Learner && member.FitTicks >= steadyTicks)
         .OrderBy(member => VotersIn(members, member.Zone) - (without is not null && without.Zone == member.Zone ? 1 : 0))

@@ -1,11 +1,11 @@
 namespace RaftKv.Node.Driver;
 
-/// <summary>Answers on their way from the machine to the driver, in a list that is used again once the driver has handed them out.</summary>
+/// <summary>A pooled list that carries proposal results from the state machine to the driver.</summary>
 internal sealed class AnswerList : List<ProposalAnswer>
 {
     private const int KeptMax = 4096;
 
-    /// <summary>Nobody reads the answers here any more.</summary>
+    /// <summary>Returns the list to the pool. The caller must not use it afterwards.</summary>
     public void Release()
     {
         Clear();

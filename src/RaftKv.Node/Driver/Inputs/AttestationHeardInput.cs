@@ -3,15 +3,15 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>Another member tells what it holds, or what the majority does.</summary>
-/// <param name="from">The member.</param>
-/// <param name="notice">What it tells.</param>
+/// <summary>Another member has sent its digest of a slice, or the majority's digest.</summary>
+/// <param name="from">The sender.</param>
+/// <param name="notice">The digest or verdict.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class AttestationHeardInput(NodeId from, AttestationNotice notice) : NodeInput
 {
-    /// <summary>The member.</summary>
+    /// <summary>The sender.</summary>
     public NodeId From { get; } = from;
 
-    /// <summary>What it tells.</summary>
+    /// <summary>The digest or verdict.</summary>
     public AttestationNotice Notice { get; } = notice;
 }

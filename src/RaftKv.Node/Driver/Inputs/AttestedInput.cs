@@ -3,26 +3,26 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>The machine's own digest of a slice that an entry names.</summary>
+/// <summary>The local state machine's digest of the slice that a log entry specifies.</summary>
 /// <param name="position">The entry.</param>
-/// <param name="from">Where the slice begins.</param>
-/// <param name="digest">The digest, and where the next slice begins; null when the state cannot be read there.</param>
-/// <param name="damage">Why it cannot be read, in words; null when it can.</param>
+/// <param name="from">The start of the slice.</param>
+/// <param name="digest">The digest and the start of the next slice, or null if the slice cannot be read.</param>
+/// <param name="damage">Why the slice cannot be read, or null if it can.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class AttestedInput(LogPosition position, ReadOnlyMemory<byte> from, SliceDigest? digest, string? damage = null) : NodeInput
 {
     /// <summary>The entry.</summary>
     public LogPosition Position { get; } = position;
 
-    /// <summary>Where the slice begins.</summary>
+    /// <summary>The start of the slice.</summary>
     public ReadOnlyMemory<byte> From { get; } = from;
 
-    /// <summary>The digest; empty when the state cannot be read there.</summary>
+    /// <summary>The digest, or empty if the slice cannot be read.</summary>
     public ReadOnlyMemory<byte> Digest { get; } = digest?.Digest ?? default;
 
-    /// <summary>Where the next slice begins; empty at the end of the state, and when it cannot be read.</summary>
+    /// <summary>The start of the next slice. Empty at the end of the state, or if this slice cannot be read.</summary>
     public ReadOnlyMemory<byte> Next { get; } = digest?.Next ?? default;
 
-    /// <summary>Why the state cannot be read there, in words; null when it can.</summary>
+    /// <summary>Why the slice cannot be read, or null if it can.</summary>
     public string? Damage { get; } = damage;
 }

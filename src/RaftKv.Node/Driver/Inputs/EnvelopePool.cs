@@ -3,13 +3,12 @@ using System.ComponentModel;
 namespace RaftKv.Node.Driver;
 
 /// <summary>
-/// Memory for this node's commands, used again after the log has let go of them. For machines that do not keep commands
-/// (<see cref="IStateMachine.KeepsCommands"/>). Thread-safe.
+/// Pools the buffers of this node's commands, for state machines that do not retain commands (<see cref="IStateMachine.KeepsCommands"/>). A buffer is
+/// reused after the log has finished with it. Thread-safe.
 /// </summary>
 /// <remarks>
-/// A command's memory comes back only from the log of a member that appended it as leader and led without a break until then; any
-/// other is left to the collector, which costs memory and never a command. What is lent is not counted: whoever never gives it back
-/// costs an allocation and nothing else.
+/// A buffer is returned only if this member appended the command as leader and has led ever since. Any other buffer is left to the garbage collector,
+/// which costs memory but cannot corrupt a command. Rented buffers are not tracked, so a buffer that is never returned only costs an allocation.
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class EnvelopePool
@@ -24,11 +23,10 @@ public sealed class EnvelopePool
     private readonly bool _poisons;
     private long _bytes;
 
-    /// <summary>Makes an empty pool.</summary>
-    /// <param name="bytesMax">How many bytes are kept for later; default 4 MiB. Too small: more is allocated.</param>
+    /// <summary>Creates an empty pool.</summary>
+    /// <param name="bytesMax">How many bytes of free buffers are kept. The default is 4 MiB. A smaller value causes more allocations.</param>
     /// <param name="poisons">
-    /// Whether what comes back is overwritten, so that whoever still reads it notices. Default: the switch <c>RaftKv.Audit</c> of
-    /// <see cref="AppContext"/>.
+    /// Whether returned buffers are overwritten, to expose use after return. Defaults to the <see cref="AppContext"/> switch <c>RaftKv.Audit</c>.
     /// </param>
     public EnvelopePool(long bytesMax = 4 * 1024 * 1024, bool? poisons = null)
     {
@@ -36,7 +34,7 @@ public sealed class EnvelopePool
         _poisons = poisons ?? (AppContext.TryGetSwitch("RaftKv.Audit", out bool isOn) && isOn);
     }
 
-    /// <summary>Memory of at least a size; null when it is too large to be kept here.</summary>
+    /// <summary>Returns a buffer of at least the given size, or null if the size is too large to pool.</summary>
     internal byte[]? Rent(int bytes)
     {
         if (bytes > BytesMax)
@@ -53,7 +51,7 @@ public sealed class EnvelopePool
         return GC.AllocateUninitializedArray<byte>((step + 1) * StepBytes);
     }
 
-    /// <summary>Nobody reads the memory any more.</summary>
+    /// <summary>Returns a buffer that is no longer in use.</summary>
     internal void Return(byte[] memory)
     {
         if (_poisons)

@@ -3,15 +3,15 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>A node tells who belongs to the group.</summary>
-/// <param name="from">The node.</param>
-/// <param name="notice">What it tells.</param>
+/// <summary>Another node has sent its view of the group's membership.</summary>
+/// <param name="from">The sender.</param>
+/// <param name="notice">The sender's configuration.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class MembersHeardInput(NodeId from, MemberNotice notice) : NodeInput
 {
-    /// <summary>The node.</summary>
+    /// <summary>The sender.</summary>
     public NodeId From { get; } = from;
 
-    /// <summary>What it tells.</summary>
+    /// <summary>The sender's configuration.</summary>
     public MemberNotice Notice { get; } = notice;
 }

@@ -4,7 +4,7 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>Something that happened to a node. A closed family: whatever is not among it cannot reach the driver.</summary>
+/// <summary>An event for the driver to handle. The set of input types is closed, and nothing else reaches the driver.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public abstract class NodeInput
 {
@@ -13,7 +13,7 @@ public abstract class NodeInput
     }
 }
 
-/// <summary>One unit of the protocol's time has passed.</summary>
+/// <summary>One tick of Raft's logical clock has passed.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class TickInput : NodeInput
 {
@@ -21,7 +21,7 @@ public sealed class TickInput : NodeInput
     {
     }
 
-    /// <summary>The only one: ticks do not differ.</summary>
+    /// <summary>The shared instance.</summary>
     public static TickInput Instance { get; } = new();
 }
 
@@ -34,29 +34,29 @@ public sealed class MessagesInput(IReadOnlyList<Message> messages) : NodeInput
     public IReadOnlyList<Message> Messages { get; } = messages;
 }
 
-/// <summary>Everything handed to <see cref="ILogSink.Persist"/> up to a number is durable.</summary>
-/// <param name="readyNumber">The largest <see cref="Ready.Number"/> that is durable with all before it.</param>
+/// <summary>All work passed to <see cref="ILogSink.Persist"/> up to a Ready number is durable.</summary>
+/// <param name="readyNumber">The largest <see cref="Ready.Number"/> that is durable together with all earlier ones.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class PersistedInput(long readyNumber) : NodeInput
 {
-    /// <summary>The largest <see cref="Ready.Number"/> that is durable with all before it.</summary>
+    /// <summary>The largest <see cref="Ready.Number"/> that is durable together with all earlier ones.</summary>
     public long ReadyNumber { get; } = readyNumber;
 }
 
-/// <summary>The answer to <see cref="ILogSink.Read"/>.</summary>
-/// <param name="range">What was asked for.</param>
-/// <param name="entries">The first of them, at least one unless the log was cut meanwhile.</param>
+/// <summary>The response to <see cref="ILogSink.Read"/>.</summary>
+/// <param name="range">The requested range.</param>
+/// <param name="entries">A prefix of the range. It has at least one entry, unless the log was truncated in the meantime.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class LogReadInput(LogRange range, ReadOnlyMemory<Entry> entries) : NodeInput
 {
-    /// <summary>What was asked for.</summary>
+    /// <summary>The requested range.</summary>
     public LogRange Range { get; } = range;
 
-    /// <summary>The first of the entries asked for; fewer when they are many.</summary>
+    /// <summary>The requested entries, or a prefix of them if the range is large.</summary>
     public ReadOnlyMemory<Entry> Entries { get; } = entries;
 }
 
-/// <summary>The answer to <see cref="ILogSink.Release"/>: the log now begins after a position.</summary>
+/// <summary>The response to <see cref="ILogSink.Release"/>. The log now begins after the given position.</summary>
 /// <param name="newBase">The last entry that is no longer kept.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class ReleasedInput(LogPosition newBase) : NodeInput
@@ -65,16 +65,16 @@ public sealed class ReleasedInput(LogPosition newBase) : NodeInput
     public LogPosition Base { get; } = newBase;
 }
 
-/// <summary>The answer to <see cref="IApplySink.Apply"/>: the machine holds everything up to a position.</summary>
+/// <summary>The response to <see cref="IApplySink.Apply"/>. The state machine has applied everything up to a position.</summary>
 /// <param name="through">The last entry applied, of whatever kind.</param>
-/// <param name="results">Answers to this node's own proposals among them.</param>
+/// <param name="results">The results of this node's own proposals among the applied entries.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class AppliedInput(LogPosition through, IReadOnlyList<ProposalAnswer> results) : NodeInput
 {
     /// <summary>The last entry applied, of whatever kind.</summary>
     public LogPosition Through { get; } = through;
 
-    /// <summary>Answers to this node's own proposals among the entries applied.</summary>
+    /// <summary>The results of this node's own proposals among the applied entries.</summary>
     public IReadOnlyList<ProposalAnswer> Results { get; } = results;
 }
 
@@ -87,20 +87,20 @@ public sealed class CheckpointedInput(LogPosition durable) : NodeInput
     public LogPosition Durable { get; } = durable;
 }
 
-/// <summary>Another member tells how far it has applied the log durably.</summary>
+/// <summary>Another member has reported how far it has durably applied the log.</summary>
 /// <param name="peer">The member.</param>
-/// <param name="applied">Entries up to here are committed, durable and applied there.</param>
+/// <param name="applied">The index up to which entries are committed, durable and applied on that member.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class PeerAppliedInput(NodeId peer, LogIndex applied) : NodeInput
 {
     /// <summary>The member.</summary>
     public NodeId Peer { get; } = peer;
 
-    /// <summary>Entries up to here are committed, durable and applied there.</summary>
+    /// <summary>The index up to which entries are committed, durable and applied on that member.</summary>
     public LogIndex Applied { get; } = applied;
 }
 
-/// <summary>Messages to another member were dropped: it cannot be reached, or too much waits for it.</summary>
+/// <summary>Messages to another member were dropped, because it is unreachable or its send queue is full.</summary>
 /// <param name="peer">The member.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class PeerUnreachableInput(NodeId peer) : NodeInput
@@ -118,11 +118,11 @@ public sealed class PeerGoneInput(NodeId peer) : NodeInput
     public NodeId Peer { get; } = peer;
 }
 
-/// <summary>A worker met something the node cannot go on after.</summary>
-/// <param name="reason">What it met.</param>
+/// <summary>A worker has hit an error that is fatal to the node.</summary>
+/// <param name="reason">The error.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class FaultInput(RaftKvException reason) : NodeInput
 {
-    /// <summary>What it met.</summary>
+    /// <summary>The error.</summary>
     public RaftKvException Reason { get; } = reason;
 }

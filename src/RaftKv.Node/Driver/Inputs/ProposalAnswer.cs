@@ -2,15 +2,15 @@ using System.ComponentModel;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>The machine's answer to one of this node's own proposals.</summary>
-/// <param name="requestId">The number the proposal was made under.</param>
-/// <param name="result">The answer.</param>
+/// <summary>The state machine's result for one of this node's own proposals.</summary>
+/// <param name="requestId">The proposal's request ID.</param>
+/// <param name="result">The result.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public readonly struct ProposalAnswer(long requestId, CommandResult result)
 {
-    /// <summary>The number the proposal was made under.</summary>
+    /// <summary>The proposal's request ID.</summary>
     public long RequestId { get; } = requestId;
 
-    /// <summary>The answer.</summary>
+    /// <summary>The result.</summary>
     public CommandResult Result { get; } = result;
 }

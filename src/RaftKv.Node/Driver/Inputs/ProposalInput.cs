@@ -4,24 +4,23 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>A command to be replicated, and who waits for its result.</summary>
+/// <summary>A request to replicate a command and return its result.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public abstract class ProposalInput : RequestInput
 {
     /// <summary>Copies a command, so that the caller may reuse its bytes.</summary>
     /// <param name="payload">The command.</param>
     /// <param name="pool">
-    /// Where the copy's memory comes from and goes to; null, the default, for memory of its own. Only for a machine that does not keep
-    /// commands.
+    /// The pool for the copy's buffer, or null to allocate one. Pass a pool only if the state machine does not retain commands.
     /// </param>
     protected ProposalInput(ReadOnlySpan<byte> payload, EnvelopePool? pool = null) => Copy(payload, pool);
 
-    /// <summary>Makes one without a command, for <see cref="Renew"/>.</summary>
+    /// <summary>Creates an instance without a command, for <see cref="Renew"/>.</summary>
     private protected ProposalInput()
     {
     }
 
-    /// <summary>Makes the object another proposal, once nobody knows it any more.</summary>
+    /// <summary>Reuses this object for another proposal. Nothing may still refer to the previous one.</summary>
     private protected void Renew(ReadOnlySpan<byte> payload, EnvelopePool? pool)
     {
         Renew();
@@ -29,7 +28,7 @@ public abstract class ProposalInput : RequestInput
         Copy(payload, pool);
     }
 
-    /// <summary>Lets go of the command.</summary>
+    /// <summary>Drops the reference to the command.</summary>
     private protected void Forget() => (Envelope, Lent) = (default, null);
 
     private void Copy(ReadOnlySpan<byte> payload, EnvelopePool? pool)
@@ -40,36 +39,36 @@ public abstract class ProposalInput : RequestInput
         Envelope = CommandEnvelope.Copy(payload, memory ?? GC.AllocateUninitializedArray<byte>(length));
     }
 
-    /// <summary>Bytes of the command and its envelope.</summary>
+    /// <summary>The size of the command including its envelope.</summary>
     internal int Bytes => Envelope.Length;
 
-    /// <summary>The envelope with the command; sealed when the driver gives it a number.</summary>
+    /// <summary>The command in its envelope. The header is written when the driver assigns the request ID.</summary>
     internal Memory<byte> Envelope { get; private set; }
 
-    /// <summary>Where the envelope's memory goes back to, and that memory; null when it is left to the collector.</summary>
+    /// <summary>The envelope's buffer and the pool that it returns to, or null if it is left to the garbage collector.</summary>
     internal (EnvelopePool Pool, byte[] Memory)? Lent { get; private set; }
 
-    /// <summary>Whether it has ended for whoever waits once it is committed, where this member can tell: no answer is wanted.</summary>
+    /// <summary>Whether the caller needs no result, so that the proposal may complete as soon as this member knows that it is committed.</summary>
     internal virtual bool EndsCommitted => false;
 
     internal long RequestId { get; set; }
 
     /// <summary>
-    /// The latest term in which it can have been appended; zero while it has been appended nowhere for certain. Once an entry of
-    /// a later term is applied here without this one, it is in no log that counts.
+    /// The latest term in which the proposal may have been appended, or zero if it is certainly in no log. Once an entry of a later term is applied
+    /// here without it, the proposal can never be committed.
     /// </summary>
     internal Term SentIn { get; set; }
 
-    /// <summary>Whether it was forwarded a second time in the same term, so that a refusal may speak of the second copy alone.</summary>
+    /// <summary>Whether the proposal was forwarded twice in the same term, so that a rejection may apply only to the second copy.</summary>
     internal bool WasRepeated { get; set; }
 
-    /// <summary>Called once, on the driver's thread, with the machine's answer. Must not call back into the driver.</summary>
+    /// <summary>Called once, on the driver's thread, with the state machine's result. Must not call back into the driver.</summary>
     protected internal abstract void Succeed(CommandResult result);
 
-    /// <summary>The envelope's memory is in the log: it goes back from there, or never.</summary>
+    /// <summary>Passes ownership of the buffer to the log, which may or may not return it to the pool.</summary>
     internal void LeaveToLog() => Lent = null;
 
-    /// <summary>Moves the command to memory of its own: what the log may still hold must never change.</summary>
+    /// <summary>Copies the command to a new buffer, because the log may still refer to the old one, which must never change.</summary>
     internal void CopyEnvelope()
     {
         Envelope = CommandEnvelope.Copy(Envelope.Span[CommandEnvelope.HeaderBytes..], new byte[Envelope.Length]);

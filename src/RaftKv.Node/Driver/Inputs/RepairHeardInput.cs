@@ -3,15 +3,15 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>Another member tells something about the mending of a log.</summary>
-/// <param name="from">The member.</param>
-/// <param name="notice">What it tells.</param>
+/// <summary>Another member has sent a log repair message.</summary>
+/// <param name="from">The sender.</param>
+/// <param name="notice">The message.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class RepairHeardInput(NodeId from, RepairNotice notice) : NodeInput
 {
-    /// <summary>The member.</summary>
+    /// <summary>The sender.</summary>
     public NodeId From { get; } = from;
 
-    /// <summary>What it tells.</summary>
+    /// <summary>The message.</summary>
     public RepairNotice Notice { get; } = notice;
 }

@@ -3,24 +3,26 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>Another member's driver tells how it is, or how the cluster is. It came as a datagram, for no group but for the driver of one.</summary>
-/// <param name="from">The member.</param>
-/// <param name="report">What it sent.</param>
+/// <summary>
+/// Another member's driver has sent a report about itself or the cluster. Reports are datagrams on a channel reserved for the group's drivers.
+/// </summary>
+/// <param name="from">The sender.</param>
+/// <param name="report">The encoded report.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class ReportHeardInput(NodeId from, ReadOnlyMemory<byte> report) : NodeInput
 {
-    // No group has such a number, so builds that know of no reports drop them.
+    // No group has an ID this large, so builds that predate reports drop them.
     private const long ChannelsFrom = 1L << 62;
 
-    /// <summary>The member.</summary>
+    /// <summary>The sender.</summary>
     public NodeId From { get; } = from;
 
-    /// <summary>What it sent.</summary>
+    /// <summary>The encoded report.</summary>
     public ReadOnlyMemory<byte> Report { get; } = report;
 
-    /// <summary>The number under which the drivers of a group send each other datagrams.</summary>
+    /// <summary>Returns the channel on which a group's drivers exchange datagrams.</summary>
     internal static GroupId ChannelOf(GroupId group) => new(ChannelsFrom + group.Value);
 
-    /// <summary>The group whose drivers send under a number; null when that is a group's own.</summary>
+    /// <summary>Returns the group whose drivers use a channel, or null if the channel is an ordinary group ID.</summary>
     internal static GroupId? GroupOf(GroupId channel) => channel.Value >= ChannelsFrom ? new GroupId(channel.Value - ChannelsFrom) : null;
 }

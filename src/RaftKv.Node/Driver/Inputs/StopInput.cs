@@ -3,8 +3,8 @@ using System.ComponentModel;
 namespace RaftKv.Node.Driver;
 
 /// <summary>
-/// The node is to stop: new requests are refused, those under way end, a leader hands over; then the driver stops by itself, after
-/// <see cref="NodeDriverOptions.StopTicks"/> in any case.
+/// Requests a graceful stop. New requests are rejected, requests in flight complete, and a leader transfers leadership. The driver then stops, at the
+/// latest after <see cref="NodeDriverOptions.StopTicks"/>.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class StopInput : NodeInput
@@ -13,6 +13,6 @@ public sealed class StopInput : NodeInput
     {
     }
 
-    /// <summary>The only one: they do not differ.</summary>
+    /// <summary>The shared instance.</summary>
     public static StopInput Instance { get; } = new();
 }

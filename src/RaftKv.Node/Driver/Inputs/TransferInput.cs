@@ -3,15 +3,15 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>A wish to hand leadership over, and who waits for it.</summary>
-/// <param name="target">The member that is to lead; null for the one that holds most of the log.</param>
+/// <summary>A request to transfer leadership.</summary>
+/// <param name="target">The intended leader, or null for the member with the most up-to-date log.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public abstract class TransferInput(NodeId? target) : RequestInput
 {
-    /// <summary>The member that is to lead; null for the one that holds most of the log.</summary>
+    /// <summary>The intended leader, or null for the member with the most up-to-date log.</summary>
     public NodeId? Target { get; } = target;
 
     /// <summary>Called once, on the driver's thread, when another member leads. Must not call back into the driver.</summary>
-    /// <param name="leader">The member that leads; after a disturbed election not always the target.</param>
+    /// <param name="leader">The new leader. If the election was contested, it may not be the target.</param>
     protected internal abstract void Succeed(NodeId leader);
 }

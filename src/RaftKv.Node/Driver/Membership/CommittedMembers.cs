@@ -4,8 +4,8 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Node.Driver;
 
 /// <summary>
-/// Tells of each configuration once it is known to be committed (<see cref="NodeDriverOptions.MembersCommitted"/>): what a deposed leader
-/// alone had appended is never told.
+/// Reports each configuration to <see cref="NodeDriverOptions.MembersCommitted"/> once it is known to be committed. A configuration that only a
+/// deposed leader appended is never reported.
 /// </summary>
 internal sealed class CommittedMembers
 {
@@ -22,10 +22,10 @@ internal sealed class CommittedMembers
             _next = start.ConfigurationIndex;
     }
 
-    /// <summary>Another configuration is in effect.</summary>
+    /// <summary>Called when a new configuration takes effect.</summary>
     public void Changed(ConfigurationChanged changed) => _next = changed.Index;
 
-    /// <summary>Looks whether the configuration in effect is committed.</summary>
+    /// <summary>Reports the current configuration if it has just been committed.</summary>
     public void Follow()
     {
         if (_next is not { } next || _core.Commit < next)
@@ -34,7 +34,7 @@ internal sealed class CommittedMembers
         Tell(_core.Commit);
     }
 
-    // A node that waits to be added, or to be admitted anew, knows of nobody.
+    // A node that waits to be added or readmitted has an empty configuration.
     private void Tell(LogIndex commit)
     {
         Configuration committed = _core.ConfigurationAt(commit);

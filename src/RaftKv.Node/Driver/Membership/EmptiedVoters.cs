@@ -4,12 +4,12 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>Voters that had a disk and say that their logs are empty: a survivor learns from them that its majority is gone.</summary>
+/// <summary>Tracks voters that once had data and now report an empty log. A surviving member uses this to detect that the quorum is lost.</summary>
 internal sealed class EmptiedVoters
 {
     private readonly SortedSet<NodeId> _emptied = [];
 
-    /// <summary>Another node tells who belongs to the group.</summary>
+    /// <summary>Handles another node's membership notice.</summary>
     public void Heard(NodeId from, MemberNotice notice, Configuration members)
     {
         if (notice.Index == LogIndex.Zero && members.IncarnationOf(from) != 0)
@@ -18,10 +18,10 @@ internal sealed class EmptiedVoters
             _emptied.Remove(from);
     }
 
-    /// <summary>A leader is heard, which admits them anew.</summary>
+    /// <summary>Called while there is a leader, which will readmit those voters.</summary>
     public void Clear() => _emptied.Clear();
 
-    /// <summary>That they leave no majority, and what can be done; null when they do.</summary>
+    /// <summary>Returns a description of the quorum loss and its remedy, or null if a quorum remains.</summary>
     public string? Loss(Configuration members)
     {
         if (_emptied.Count == 0)

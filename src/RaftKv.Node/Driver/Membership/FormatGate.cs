@@ -5,12 +5,12 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Node.Driver;
 
 /// <summary>
-/// In which format the group's members write, as this member knows it: tells the core what the others speak, sees to it that this build
-/// speaks what the group writes, and says from which entry on a format is active for good.
+/// Tracks the group's log format. Tells the core which formats the peers support, checks that this build supports the group's format, and reports
+/// when a new format is permanently active.
 /// </summary>
 /// <remarks>
-/// A format is in effect with the entry that raises it, but that entry may still be replaced by another leader's. Whoever writes in a new
-/// format waits until it is committed, so that no log holds anything that is newer than the configuration before it.
+/// A format takes effect with the entry that raises it, but another leader may still overwrite that entry. Writers therefore use a new format only
+/// after the entry is committed, so that no log contains an entry in a newer format than the preceding configuration allows.
 /// </remarks>
 internal sealed class FormatGate
 {
@@ -27,27 +27,28 @@ internal sealed class FormatGate
             _next = (start.ConfigurationIndex, start.Configuration.Format);
     }
 
-    /// <summary>The format of the last configuration that is known to be committed here. It never goes down.</summary>
+    /// <summary>The format of the last configuration that is known to be committed. It never decreases.</summary>
     public LogFormat Active { get; private set; }
 
-    /// <summary>The newest format that this build speaks.</summary>
+    /// <summary>The newest format that this build supports.</summary>
     public LogFormat Newest => _spoken.Max;
 
-    /// <summary>Why this build cannot go on under a configuration; null when it can.</summary>
+    /// <summary>Returns an error if this build does not support a configuration's format; otherwise null.</summary>
     public RaftKvException? Refusal(Configuration configuration) => Refusal(configuration, _spoken, _self);
 
-    /// <summary>Why a build cannot go on under a configuration; null when it can.</summary>
+    /// <summary>Returns an error if the given range does not cover a configuration's format; otherwise null.</summary>
     public static RaftKvException? Refusal(Configuration configuration, LogFormatRange spoken, NodeId self)
     {
-        // A node that waits to be added knows of no format yet.
+        // A node that waits to be added does not know the format yet.
         bool isKnown = !configuration.Voters.IsEmpty;
         return isKnown && !spoken.Covers(configuration.Format) ? StopReasons.FormatNotSpoken(self, configuration.Format, spoken) : null;
     }
 
-    /// <summary>Another configuration is in effect.</summary>
+    /// <summary>Called when a new configuration takes effect.</summary>
     public void Changed(ConfigurationChanged changed)
     {
-        // What follows on an entry that raises the format names the same. An entry that is replaced is heard of first, as what was before it.
+        // Later configurations repeat the raised format, so keep the index of the first. If that entry is overwritten, the core first reports a
+        // change back to the configuration before it.
         LogFormat format = changed.Configuration.Format;
         if (format == Active)
             _next = null;
@@ -55,7 +56,7 @@ internal sealed class FormatGate
             _next = (changed.Index, format);
     }
 
-    /// <summary>Tells the core what its peers speak, when that has changed.</summary>
+    /// <summary>Passes the peers' supported formats to the core when they change.</summary>
     public void Tick(RaftCore core, ITransport transport)
     {
         IReadOnlyDictionary<NodeId, LogFormatRange> spoken = transport.PeerFormats;
@@ -65,7 +66,7 @@ internal sealed class FormatGate
         core.PeersSpeak(spoken);
     }
 
-    /// <summary>Looks whether a format has become active for good.</summary>
+    /// <summary>Activates a pending format once its entry is committed.</summary>
     public void Follow(LogIndex commit, INodeObserver observer)
     {
         if (_next is not { } next || commit < next.Index)

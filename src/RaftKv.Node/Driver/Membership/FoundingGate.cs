@@ -5,20 +5,21 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Node.Driver;
 
 /// <summary>
-/// Keeps an initial member with an empty log from bootstrapping the group a second time. It cannot tell a first start from a lost disk, so it asks
-/// the others, and takes no part in electing an empty log while one of them has the group.
+/// Keeps an initial member with an empty log from bootstrapping the group a second time. The member cannot tell a first start from a lost disk, so it
+/// queries the others. While any of them has the group's data, it does not help to elect a member with an empty log.
 /// </summary>
 /// <remarks>
-/// What a member has said holds while it is away, for it is stopped to be recovered from. Only its own word that it is empty takes it back. Members
-/// that cannot be reached are not waited for: a quorum bootstraps. Tests: SecondFoundingTests, SlowSurvivorTests.
+/// A member's report that it has data stays valid while it is down, because it may have been stopped for a recovery from its data. Only its own
+/// report of an empty log cancels that. Unreachable members are not waited for, so a quorum is enough to bootstrap. Tests: SecondFoundingTests,
+/// SlowSurvivorTests.
 /// </remarks>
 internal sealed class FoundingGate
 {
-    // Election timeouts for which a member is waited for that neither answers nor is known to be out of reach.
+    // How many election timeouts to wait for a member that has not responded and is not known to be unreachable.
     private const int PatienceTimeouts = 3;
 
-    // The same for a member whose process is there: it may be paused, overloaded or still opening its log. The wait is bounded because a proxy
-    // may accept connections for a member that has never started.
+    // The same for a member that accepts connections: it may be paused, overloaded or still opening its log. The wait is bounded because a proxy may
+    // accept connections for a member that has never started.
     private const int LongPatienceTimeouts = 60;
 
     private static readonly LogIndex FirstEntry = new(1);
@@ -29,7 +30,7 @@ internal sealed class FoundingGate
     private readonly SortedSet<NodeId> _unreachable = [];
     private readonly SortedSet<NodeId> _empty = [];
 
-    // Who has the group, each with an entry that is committed there.
+    // The members that have the group's data, each with an index that is committed there.
     private readonly SortedDictionary<NodeId, LogIndex> _holders = [];
     private NodeId[] _awaited = [];
     private LogIndex _required;
@@ -45,10 +46,10 @@ internal sealed class FoundingGate
         Require();
     }
 
-    /// <summary>Why this member bootstraps nothing, and what can be done; null while nothing is in the way.</summary>
+    /// <summary>Why this member does not bootstrap, and the remedy. Null if nothing prevents it.</summary>
     public string? Refusal { get; private set; }
 
-    /// <summary>Another node tells who belongs to the group.</summary>
+    /// <summary>Handles another node's membership notice.</summary>
     public void Heard(NodeId from, MemberNotice notice)
     {
         if (_isOver)
@@ -58,7 +59,7 @@ internal sealed class FoundingGate
             _empty.Add(from);
         else
             _empty.Remove(from);
-        // Disks are put on record only after something was committed.
+        // Incarnations are recorded only after an entry has been committed.
         if (notice.Index == LogIndex.Zero)
             _holders.Remove(from);
         else if (notice.IsCommitted || !notice.Configuration.Incarnations.IsEmpty)
@@ -66,7 +67,7 @@ internal sealed class FoundingGate
         Require();
     }
 
-    /// <summary>A member cannot be reached.</summary>
+    /// <summary>Records that a member is unreachable.</summary>
     public void Unreachable(NodeId member)
     {
         if (_unanswered.Contains(member))
@@ -105,7 +106,7 @@ internal sealed class FoundingGate
 
     private void Require()
     {
-        // In this order: a handshake names a holder before its response ceases to be due.
+        // The order matters: a handshake records a member as having data before its response stops being due.
         _awaited = [.. _unanswered.Where(IsAwaited)];
         foreach (NodeId holder in _isOver ? [] : _context.Options.TakeHolders?.Invoke() ?? [])
             Holds(holder, FirstEntry);

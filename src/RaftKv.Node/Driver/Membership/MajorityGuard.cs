@@ -4,20 +4,20 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Node.Driver;
 
 /// <summary>
-/// Judges on the leader whether a change would cost the majority. A configuration is in effect once it is appended, so one whose voters cannot commit
-/// it can never be taken back.
+/// Checks on the leader whether a membership change would lose the quorum. A configuration takes effect when it is appended, so it can never be
+/// undone if its voters cannot commit it.
 /// </summary>
-/// <remarks>Only answers that come after the wish count: a member that died a moment before has answered lately, too.</remarks>
+/// <remarks>Only responses that arrive after the request count, because a member that has just died has also responded recently.</remarks>
 internal sealed class MajorityGuard(DriverContext context)
 {
-    // How long a silent voter is waited for: long enough for a pause of its process, and short enough for the caller to get the refusal.
+    // How long to wait for a voter's response: long enough for a process pause, and short enough for the caller to get the rejection.
     private readonly int _patienceTicks =
         Math.Clamp(context.Options.RequestTicks / 2, 2 * context.Options.ElectionTicks, 10 * context.Options.ElectionTicks);
 
-    /// <summary>Whether the change may be appended now. If not, it is refused, or asked about again with the next tick.</summary>
-    /// <param name="wish">The wish.</param>
+    /// <summary>Whether the change may be appended now. If not, it is either rejected or checked again at the next tick.</summary>
+    /// <param name="wish">The request.</param>
     /// <param name="members">The configuration in effect, which is committed and not joint.</param>
-    /// <param name="refusal">Why it is refused; null while answers are awaited.</param>
+    /// <param name="refusal">Why the change is rejected, or null while responses are awaited.</param>
     public bool Allows(MembershipInput wish, Configuration members, out RaftKvException? refusal)
     {
         refusal = wish.Change.NeedsCaughtUp ? Behind(wish.Change.Node) : null;
@@ -47,11 +47,11 @@ internal sealed class MajorityGuard(DriverContext context)
         return false;
     }
 
-    // A witness votes at once and cannot be heard before it is a member. It is trusted to come where all others are there.
+    // A new witness votes immediately, but cannot respond before it is a member. It is assumed to start if all other voters respond.
     private static bool HasMajority(Configuration next, Configuration members, NodeId[] missing) => missing.Length == 0
         || 2 * next.Voters.ToArray().Count(voter => members.IsVoter(voter) && !missing.Contains(voter)) > next.Voters.Length;
 
-    // As in etcd, a learner is caught up with nine tenths of the log.
+    // As in etcd, a learner counts as caught up when it has 90% of the log.
     private RaftKvException? Behind(NodeId learner)
     {
         RaftStatus status = context.Core.Status;

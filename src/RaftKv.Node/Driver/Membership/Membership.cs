@@ -4,21 +4,21 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Node.Driver;
 
 /// <summary>
-/// Who belongs to the group, as this member knows it: carries out wishes to change it, notices that this member was removed, and tells
-/// those who do not know that they were.
+/// This member's view of the group's membership. Executes change requests, detects this member's removal, and notifies removed members that are
+/// unaware of theirs.
 /// </summary>
 /// <remarks>
-/// A removed member no longer receives the log and so rarely learns of its removal from there. It learns it from whomever it talks to:
-/// a member that hears one which is none answers with the configuration, and one that knows no leader asks. The answer is believed
-/// when it is committed and newer than the last committed entry found here at which this member belonged to the group; then it was removed
-/// after it was admitted. One that was never admitted, or whose admission is under way, is not misled by one that does not know of it yet.
+/// A removed member no longer receives the log, so it rarely sees the entry that removes it. Instead, a member that receives a message from a
+/// non-member responds with the configuration, and a member without a leader asks for it. The response proves a removal if it is committed and newer
+/// than the last locally committed entry at which this member belonged to the group. So a member that was never admitted, or is being admitted, is
+/// not misled by a peer that does not know of it yet.
 /// </remarks>
 internal sealed class Membership(DriverContext context, RaftStatus start)
 {
-    // Whoever pretends to be many nodes is answered late, not with memory.
+    // Bounds the memory that a sender with many node IDs can use. Nodes beyond the limit are notified later.
     private const int StrangersMax = 64;
 
-    // Ticks between questions while no leader is known.
+    // Ticks between membership queries while no leader is known.
     private const int AskTicks = 10;
 
     private readonly NodeDriverOptions _options = context.Options;
@@ -34,13 +34,13 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
     private (LogIndex Commit, LogIndex Index, Role Role) _seen;
     private bool _isNotAdmittedTold;
 
-    /// <summary>In which format the members write.</summary>
+    /// <summary>The group's log format.</summary>
     public FormatGate Formats { get; } = new(start, context.Core);
 
-    /// <summary>Whether this member may found the group.</summary>
+    /// <summary>Decides whether this member may bootstrap the group.</summary>
     public FoundingGate Founding { get; } = new(context, start);
 
-    /// <summary>Who has lost its data.</summary>
+    /// <summary>The voters that have lost their data.</summary>
     public EmptiedVoters Emptied { get; } = new();
 
     /// <summary>The configuration in effect, committed or not.</summary>
@@ -49,16 +49,16 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
     /// <summary>The entry that holds <see cref="Configuration"/>.</summary>
     public LogIndex Index => _index;
 
-    /// <summary>How many wishes have not ended.</summary>
+    /// <summary>The number of pending change requests.</summary>
     public int Count => _all.Count;
 
-    /// <summary>Whether this member was admitted with this very disk, by its own log.</summary>
+    /// <summary>Whether the local configuration records this member with the given incarnation.</summary>
     public bool IsOnRecord(long incarnation) => incarnation != 0 && Configuration.IncarnationOf(_options.Self) == incarnation;
 
-    /// <summary>Whether the configuration is among what is known to be committed.</summary>
+    /// <summary>Whether the current configuration is known to be committed.</summary>
     public bool IsCommitted(LogIndex commit) => commit >= _index;
 
-    /// <summary>Another configuration is in effect.</summary>
+    /// <summary>Called when a new configuration takes effect.</summary>
     public void Changed(ConfigurationChanged changed)
     {
         (_index, Configuration) = (changed.Index, changed.Configuration);
@@ -66,7 +66,7 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
         _committed.Changed(changed);
     }
 
-    /// <summary>Looks what has become committed, and tells of it.</summary>
+    /// <summary>Reports a newly committed format or configuration.</summary>
     public void Follow()
     {
         Formats.Follow(context.Core.Commit, context.Observer);
@@ -85,7 +85,7 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
         _seen = default;
     }
 
-    /// <summary>Carries wishes on if anything has changed that they depend on. True when something did.</summary>
+    /// <summary>Advances pending requests if the commit index, configuration or role has changed. Returns whether any of them had.</summary>
     public bool Work(RaftCore core)
     {
         (LogIndex, LogIndex, Role) now = (core.Commit, _index, core.Role);
@@ -100,15 +100,18 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
         return true;
     }
 
-    /// <summary>Whether this member was one and is none any more, by a configuration that is committed.</summary>
+    /// <summary>Whether the current configuration is committed and removes this member.</summary>
     public bool IsRemoved(LogIndex commit) =>
         IsCommitted(commit) && IsRemovedBy(_index, Configuration);
 
-    /// <summary>Whether this member was one, and is none by what is committed at an entry.</summary>
+    /// <summary>Whether the configuration committed at an index removes this member, which was admitted earlier.</summary>
     public bool IsRemovedBy(LogIndex index, Configuration committed) =>
         _options.Voters == 0 && _admittedAt is { } admitted && index > admitted && !committed.IsMember(_options.Self);
 
-    /// <summary>Another node's word. True when this member was removed; whoever waits for just that has his answer.</summary>
+    /// <summary>
+    /// Handles another node's membership notice. Returns true if it proves that this member was removed, and completes the requests that this
+    /// satisfies.
+    /// </summary>
     public bool Heard(NodeId from, MemberNotice notice)
     {
         Founding.Heard(from, notice);
@@ -128,7 +131,8 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
     }
 
     /// <summary>
-    /// Whether the group exists without this member, which was told to found it and never belonged to it. True once: it waits to be added.
+    /// Returns true, once, if this member is configured to bootstrap a group that already exists and has never included it. The member then waits to
+    /// be added.
     /// </summary>
     public bool FindsNotAdmitted(MemberNotice notice)
     {
@@ -139,7 +143,7 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
         return isNews;
     }
 
-    /// <summary>A message came from a node: if it is no member, it is told so with the next tick.</summary>
+    /// <summary>Called for each message. A sender that is not a member is sent the configuration at the next tick.</summary>
     public void HeardFrom(NodeId node)
     {
         if (!Configuration.IsMember(node))
@@ -154,13 +158,13 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
             Fail(wish, RaftKvError.Timeout, "The membership was not changed before the deadline.", outcome, core.Leader);
         }
         _waiting.RemoveAll(static wish => wish.IsOver);
-        // A hand-over of leadership ends, and voters answer, without a trace here.
+        // Check pending requests on every tick, because the end of a leadership transfer and the voters' responses do not change _seen.
         if (_waiting.Count > 0)
             _seen = default;
         Speak(nowTick, core.Leader, IsCommitted(core.Commit), transport);
     }
 
-    /// <summary>Asks the members when there is no leader, and tells those who do not know it who the members are.</summary>
+    /// <summary>Queries the members if there is no leader, and sends the configuration to nodes whose view is outdated.</summary>
     public void Speak(long nowTick, NodeId leader, bool isCommitted, Transport.ITransport transport)
     {
         bool asks = leader == NodeId.None && nowTick % AskTicks == 0;
@@ -177,7 +181,7 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
         _toTell.Clear();
     }
 
-    /// <summary>Ends everything: the node stops.</summary>
+    /// <summary>Fails all pending requests, because the node is stopping.</summary>
     public void Stop(RaftKvException reason)
     {
         while (_all.First is MembershipInput wish)
@@ -233,7 +237,7 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
             Refuse(wish, Words(result.Error), core);
     }
 
-    // A change waits for the one before it, and is judged by the voters that this one leaves.
+    // A change waits until the previous one has finished, and is then checked against the resulting voters.
     private bool IsAllowed(MembershipInput wish, RaftCore core)
     {
         if (!IsCommitted(core.Commit) || Configuration.IsJoint || !ReferenceEquals(Configuration, core.Status.Configuration))
@@ -248,7 +252,7 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
         return false;
     }
 
-    // Who keeps the newest format of this build from being active, in words; null when nobody does.
+    // Describes the member that prevents activating this build's newest format, or returns null if none does.
     private static string? Unspoken(RaftStatus status)
     {
         LogFormat newest = status.Formats.Max;

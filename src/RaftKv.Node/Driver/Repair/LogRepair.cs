@@ -5,28 +5,24 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Node.Driver;
 
 /// <summary>
-/// Gets back what damage took from a member's log, before the member does anything else: it neither votes nor acknowledges meanwhile, as
-/// if it were down.
+/// Restores the entries that a member's log has lost to damage. Until then the member neither votes nor acknowledges, as if it were down.
 /// </summary>
 /// <remarks>
-/// Missing entries are asked of one member after the other. Each hole has an anchor, a position that is known; whoever has it in his log
-/// has the missing entries exactly as they were (Raft 5.3), committed or not, so what is put back makes the log what it was and no
-/// promise is lost.
-/// <para>
-/// Where more may be lost than can be told, or nobody has the entries any more, the member gives its log up and asks for
-/// admission anew under another disk identity, like one whose disk was lost. It does so only once a leader has led for three election
-/// timeouts without it: then the group can decide without its word. Until then nothing is given up, so that members which lost too
-/// much at once can still be helped by hand.
-/// </para>
+/// Missing entries are requested from each member in turn. Each hole has an anchor, a position known to be in the log. By the Log Matching Property
+/// (Raft 5.3), any member that has the anchor has exactly the missing entries, committed or not. Restoring them therefore recreates the original log
+/// and breaks no acknowledgement.
+/// <para>If the extent of the loss is unknown, or no member has the entries any more, the member discards its log and asks to be readmitted under a
+/// new incarnation, as after a lost disk. It does so only after a leader has led for three election timeouts without it, which shows that the group
+/// has a quorum without it. Until then nothing is discarded, so that an operator can still recover if too many members were damaged at once.</para>
 /// </remarks>
 internal sealed class LogRepair(DriverContext context, Configuration configuration)
     : RepairTask(context.Options.ElectionTicks, leader: default)
 {
-    // Ticks between questions that were not answered, and between repeated notices.
+    // Ticks between retries of a repair request, and between repeated notices.
     private const int AskTicks = 5;
 
-    // In election timeouts: how long a member keeps asking when none of the answers helps it on, and how long a leader must have led. One
-    // that has lost its majority leads for two at most.
+    // In election timeouts: how long a member retries without progress, and how long a leader must have led. A leader that has lost its quorum steps
+    // down within two.
     private const int Patience = 10;
     private const int Steadiness = 3;
 
@@ -86,8 +82,8 @@ internal sealed class LogRepair(DriverContext context, Configuration configurati
     }
 
     /// <summary>
-    /// A member that a leader talks to was not removed, whatever somebody says who has not heard of its admission yet. It takes an entry to
-    /// remove a member: a node that came with nothing knows of no members at all.
+    /// Detects this member's removal. A member that a leader contacts was not removed, even if the sender does not know of its admission yet. A
+    /// notice with index zero proves nothing, because a node with an empty log knows no members.
     /// </summary>
     public override void Heard(NodeId from, MemberNotice notice)
     {
@@ -149,7 +145,7 @@ internal sealed class LogRepair(DriverContext context, Configuration configurati
         List<NodeId> lost = [_options.Self];
         foreach ((NodeId node, (long since, long heardAt)) in _waitToo)
         {
-            // What it said before it was put right may have been on the way for a while.
+            // Count a peer as lost only if it keeps saying so: notices that it sent before its repair may have been delayed.
             if (Now - heardAt <= 2 * AskTicks && heardAt - since >= Steadiness * _options.ElectionTicks)
                 lost.Add(node);
         }

@@ -4,26 +4,26 @@ using RaftKv.Raft.Messages;
 namespace RaftKv.Node.Driver;
 
 /// <summary>
-/// What a member does before anything else because its log or its state cannot be trusted. It takes no part in the protocol meanwhile, as
-/// if it were down, and only listens whether there is a leader.
+/// Work that a member must finish first, because its log or state cannot be trusted. Meanwhile it takes no part in Raft, as if it were down, and only
+/// observes whether there is a leader.
 /// </summary>
 internal abstract class RepairTask(int electionTicks, NodeId leader)
 {
     private readonly SortedDictionary<NodeId, long> _heardAt = [];
 
-    /// <summary>Whether there is nothing left to be done.</summary>
+    /// <summary>Whether the task has finished.</summary>
     public bool IsOver { get; protected set; }
 
-    /// <summary>Why it is hopeless, or needless; null while it is neither.</summary>
+    /// <summary>Why the task is impossible or unnecessary, or null.</summary>
     public RaftKvException? Refusal { get; protected set; }
 
-    /// <summary>What requests are told meanwhile.</summary>
+    /// <summary>The error that requests get while the task runs.</summary>
     public abstract RaftKvException Meanwhile { get; }
 
-    /// <summary>Ticks since it was begun.</summary>
+    /// <summary>Ticks since the task began.</summary>
     protected long Now { get; private set; }
 
-    /// <summary>Whose word as a leader was heard within an election timeout, since when, and when last; nobody by default.</summary>
+    /// <summary>The leader seen within the last election timeout, if any, with the ticks of its first and latest message.</summary>
     protected (NodeId Node, Term Term, long Since, long HeardAt) Leader { get; private set; } = (leader, default, 0, 0);
 
     public void Tick()
@@ -34,7 +34,7 @@ internal abstract class RepairTask(int electionTicks, NodeId leader)
         Work();
     }
 
-    /// <summary>A message of the protocol came: the word of a leader tells that there is one.</summary>
+    /// <summary>Notes the sender of a Raft message, and whether it is a leader.</summary>
     public void Receive(Message message)
     {
         _heardAt[message.From] = Now;
@@ -44,24 +44,24 @@ internal abstract class RepairTask(int electionTicks, NodeId leader)
         Leader = (message.From, message.Term, isNew ? Now : Leader.Since, Now);
     }
 
-    /// <summary>Another member's word about damaged logs.</summary>
+    /// <summary>Handles another member's log repair message.</summary>
     public abstract void Heard(NodeId from, RepairNotice notice);
 
-    /// <summary>Another node's word about who belongs to the group: this member may have been removed, and then nobody will help it.</summary>
+    /// <summary>Handles another node's membership notice. It may show that this member was removed, in which case no member will help it.</summary>
     public abstract void Heard(NodeId from, MemberNotice notice);
 
-    /// <summary>What log, machine or transport answered.</summary>
-    /// <returns>Whether the input was for it.</returns>
+    /// <summary>Handles a response from the log, the state machine or the transport.</summary>
+    /// <returns>Whether the input belonged to this task.</returns>
     public abstract bool Handle(NodeInput input);
 
-    /// <summary>The node stops.</summary>
+    /// <summary>Called when the node stops.</summary>
     public virtual void Stop()
     {
     }
 
-    /// <summary>Whether a member was heard of late, so that it can be hoped to answer. Who stands for election repeats that.</summary>
+    /// <summary>Whether a member has sent a message recently, and so is likely to respond. A candidate keeps sending vote requests.</summary>
     protected bool IsHeard(NodeId node) => _heardAt.TryGetValue(node, out long at) && Now - at <= 2 * electionTicks;
 
-    /// <summary>Goes on as far as it can by now.</summary>
+    /// <summary>Advances the task as far as is possible now.</summary>
     protected abstract void Work();
 }

@@ -4,18 +4,17 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Node.Driver;
 
 /// <summary>
-/// Replaces a machine's state that cannot be trusted by another member's, before the member does anything else: it neither votes nor
-/// acknowledges meanwhile, as if it were down.
+/// Replaces an untrusted state with a snapshot from another member. Until then the member neither votes nor acknowledges, as if it were down.
 /// </summary>
 /// <remarks>
-/// Log, term and vote are sound, so nothing that was promised is in doubt; the member is silent because one that takes part may be elected,
-/// and a leader's own machine answers. First it is noted durably that the state is not to be trusted; then another's is fetched and put in
-/// place as when a member lags (<see cref="Installation"/>), and the log goes on behind it. Whatever the moment of a crash, the note stands
-/// until the new state and the log are in place, and the next start begins here again.
+/// The log, term and vote are intact, so no acknowledgement is in doubt. The member stays out of Raft because it could be elected, and a leader
+/// responds from its own state. The rebuild first durably marks the state as untrusted. It then fetches and installs a snapshot, as a lagging member
+/// does (<see cref="Installation"/>), and the log continues after it. The mark stays until the new state and the log are in place, so a crash at any
+/// point restarts the rebuild.
 /// </remarks>
 internal sealed class StateRebuild : RepairTask
 {
-    // Ticks before another member is asked when one could not help; ever more while none can.
+    // Bounds of the exponential backoff after a failed fetch, in ticks.
     private const int PauseTicksMin = 5;
     private const int PauseTicksMax = 80;
 
@@ -38,9 +37,11 @@ internal sealed class StateRebuild : RepairTask
     private bool _isReplacing;
     private long? _fetchAt;
 
-    /// <param name="context">Its core stands still meanwhile, and knows whom to ask first: the leader, which holds what the majority holds.</param>
-    /// <param name="membership">Who else keeps state, and who must be told or asked whether this member was removed.</param>
-    /// <param name="lastFetch">The number of the last fetch before.</param>
+    /// <param name="context">
+    /// The core is paused during the rebuild. Its last known leader is tried first, because the leader has the majority's state.
+    /// </param>
+    /// <param name="membership">Provides the other members that store data, and detects this member's removal.</param>
+    /// <param name="lastFetch">The number of the previous fetch.</param>
     public StateRebuild(DriverContext context, Membership membership, long lastFetch)
         : base(context.Options.ElectionTicks, context.Core.Leader)
     {
@@ -52,7 +53,7 @@ internal sealed class StateRebuild : RepairTask
 
     public override RaftKvException Meanwhile => StopReasons.Rebuilding();
 
-    /// <summary>Notes that the state is not to be trusted; the rest follows. Calling it again changes nothing.</summary>
+    /// <summary>Marks the state as untrusted, which starts the rebuild. Idempotent.</summary>
     public void Begin()
     {
         if (_hasBegun)
@@ -61,7 +62,7 @@ internal sealed class StateRebuild : RepairTask
         _context.Log.Distrust();
     }
 
-    // Its log is as good as anybody's.
+    // Only the state is untrusted, so the log can still serve other members' repairs.
     public override void Heard(NodeId from, RepairNotice notice)
     {
         if (notice is RepairAsk ask && !_isReplacing)
@@ -111,7 +112,7 @@ internal sealed class StateRebuild : RepairTask
         _isFetching = false;
     }
 
-    // The first tick begins if nobody has.
+    // The first tick starts the rebuild if nothing else has.
     protected override void Work()
     {
         Begin();
@@ -119,7 +120,7 @@ internal sealed class StateRebuild : RepairTask
         _membership.Speak(Now, Leader.Node, _isCommitted, _context.Transport);
     }
 
-    // This member's log stands still, and every member that it names may be replaced meanwhile.
+    // The local log does not advance during a rebuild, and all members in its configuration may be replaced meanwhile.
     private void Learn(MemberNotice notice)
     {
         if (SourcesIn(notice.Configuration) is not { Length: > 0 } sources)
@@ -135,12 +136,12 @@ internal sealed class StateRebuild : RepairTask
     {
         switch (state)
         {
-            // With it in place this member would no longer know that it ever belonged to the group.
+            // After installing this snapshot, the member would no longer know that it had ever belonged to the group.
             case StateFetchedInput { Description: var fetched }
                 when _membership.IsRemovedBy(fetched.Position.Index, fetched.Configuration):
                 Refusal = StopReasons.Removed(_options.Self);
                 break;
-            // The log goes on behind the state, so it must reach back there.
+            // The snapshot must reach the log's base, so that the log can continue after it without a gap.
             case StateFetchedInput fetched when fetched.Description.Position.Index >= _atLeast.Index:
                 _isFetching = false;
                 _isReplacing = true;
@@ -158,10 +159,10 @@ internal sealed class StateRebuild : RepairTask
         }
     }
 
-    // Who was just started knows nobody yet: the first time it waits whether there is a leader, if there is anybody to ask.
+    // A member that has just started knows no leader. Before the first fetch it waits for one, unless there is no source at all.
     private void FetchIfDue()
     {
-        // Who gave its log up knows no members until a leader speaks to it.
+        // A member that discarded its log knows no other members until a leader contacts it.
         if (!_knowsMembers)
         {
             if (Leader.Node == NodeId.None)
@@ -194,8 +195,8 @@ internal sealed class StateRebuild : RepairTask
         }
     }
 
-    // The leader every other time, for it has what the majority has; else the members in turn, because it may not be able to help. Who is
-    // silent may hold a fetch up for long, so two of three times those that are not come first.
+    // Every other attempt uses the leader, which has the majority's state. The rest rotate through the members, because the leader may be unable to
+    // help. An unreachable member can stall a fetch for long, so two of three attempts prefer recently seen members.
     private NodeId Next()
     {
         if (_attempts % 2 == 0 && Leader.Node != NodeId.None)
@@ -214,7 +215,7 @@ internal sealed class StateRebuild : RepairTask
         _fetchAt = Now + _pause;
         _pause = Math.Min(2 * _pause, PauseTicksMax);
         _context.Observer.InstallFailed(reason);
-        // The leader's own state may be damaged. It answers an older list with its own, which names others to ask.
+        // The leader's own state may be damaged. It responds to an outdated configuration with its own, which provides other sources.
         if (Leader.Node == NodeId.None)
             return;
         MemberNotice own = new(_options.Group, _membership.Index, IsCommitted: false, _membership.Configuration);

@@ -4,31 +4,31 @@ using RaftKv.Raft.Messages;
 namespace RaftKv.Node.Driver;
 
 /// <summary>
-/// Whether the machine is behind the leader by less than a request may take. Heartbeats name no more than this member holds, so it asks as a
-/// linearizable read does: once after its start, and again when it has fallen behind or lost its leader.
+/// Tracks whether the state machine lags the leader by less than a request timeout. A heartbeat's commit index is capped at this member's log, so the
+/// member uses a ReadIndex request instead: once after startup, and again after it has fallen behind or lost its leader.
 /// </summary>
 internal sealed class CatchUp(DriverContext context, PendingReads reads)
 {
     private readonly DriverState _state = context.State;
 
-    // The question under way, when it was asked, and its answer.
+    // The ReadIndex request in flight, the tick at which it was sent, and its result.
     private long? _requestId;
     private long _askedTick = -1;
     private LogIndex? _target;
 
-    // The most that a leader has named as committed; and what that was when the present span of a request's time began.
+    // The commit index that a leader last sent, and its value at the start of the current request-timeout interval.
     private LogIndex _leaderCommit;
     private LogIndex _due;
 
     public bool IsCaughtUp { get; private set; }
 
-    /// <summary>Ticks in which no leader was heard, other than at rest.</summary>
+    /// <summary>Consecutive ticks without a message from a leader. Zero while the group is quiesced.</summary>
     public long LeaderlessTicks { get; private set; }
 
-    /// <summary>Whether no leader was heard for an election timeout. Anything may have been committed since.</summary>
+    /// <summary>Whether no leader has made contact for an election timeout. Anything may have been committed since.</summary>
     public bool HasLostLeader => LeaderlessTicks >= context.Options.ElectionTicks;
 
-    /// <summary>Whether no leader was heard for longer than an election takes.</summary>
+    /// <summary>Whether no leader has made contact for longer than an election takes.</summary>
     public bool IsCutOff => LeaderlessTicks > 2 * context.Options.ElectionTicks;
 
     public void Heard(Message message)
@@ -59,7 +59,7 @@ internal sealed class CatchUp(DriverContext context, PendingReads reads)
         _due = LogIndex.Max(_leaderCommit, context.Core.Commit);
     }
 
-    /// <summary>Looks whether the machine has come as far as the leader said, and asks the leader if that is due.</summary>
+    /// <summary>Checks whether the state machine has reached the leader's read index, and requests one if needed.</summary>
     public void Work()
     {
         if (IsCaughtUp)
@@ -68,13 +68,13 @@ internal sealed class CatchUp(DriverContext context, PendingReads reads)
             Ask();
         if (_target is not { } target || _state.Applied < target)
             return;
-        // If it took long, the leader is further by now.
+        // If catching up took long, the leader has advanced since, so another round is needed.
         (IsCaughtUp, _target) = (_state.Tick - _askedTick <= SpanTicks, null);
     }
 
     private int SpanTicks => Math.Max(context.Options.RequestTicks, context.Options.ElectionTicks);
 
-    // At most once in a tick: while leadership is unsettled questions are dropped as fast as they are asked.
+    // At most once per tick, because requests are dropped immediately while leadership is unsettled.
     private void Ask()
     {
         if (_state.Role == Role.Leader)

@@ -3,21 +3,21 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Driver;
 
 /// <summary>
-/// Hands leadership over (thesis 3.10) for those who asked. The core gives each attempt one election timeout; the next tick makes
-/// another one, until somebody else leads or the last wish has expired. Writes that wait get their turn between two attempts.
+/// Executes leadership transfer requests (thesis 3.10). The core aborts an attempt after one election timeout. The next tick retries, until another
+/// member leads or the last request has timed out. Waiting writes are proposed between attempts.
 /// </summary>
 internal sealed class HandOver(NodeDriverOptions options)
 {
     private readonly RequestQueue _all = new(options.RequestTicks);
     private NodeId? _wanted;
 
-    // The term of the last attempt whose end is not known: who leads after it is not settled.
+    // The term of the last attempt, until the next leader is known.
     private Term _attemptedIn;
 
-    /// <summary>Whom the attempt under way is for, or nobody.</summary>
+    /// <summary>The target of the attempt in progress, if any.</summary>
     public NodeId Target { get; private set; }
 
-    /// <summary>How many wait for it.</summary>
+    /// <summary>The number of pending transfer requests.</summary>
     public int Count => _all.Count;
 
     public void Add(TransferInput transfer, long nowTick, RaftCore core)
@@ -42,7 +42,7 @@ internal sealed class HandOver(NodeDriverOptions options)
             _wanted = null;
     }
 
-    /// <summary>Begins an attempt unless one is under way. With nobody to be heard of, the next call tries again.</summary>
+    /// <summary>Starts an attempt unless one is in progress. If no suitable member is responding, the next call retries.</summary>
     public void Attempt(RaftCore core)
     {
         if (Target != NodeId.None || core.Role != Role.Leader)
@@ -50,7 +50,7 @@ internal sealed class HandOver(NodeDriverOptions options)
         Attempt(core, _wanted ?? Best(core.Status));
     }
 
-    /// <summary>Begins an attempt for a member, on a leader with none under way. True when it has begun.</summary>
+    /// <summary>Starts a transfer to a member, and returns whether it started. Call only on a leader with no attempt in progress.</summary>
     public bool Attempt(RaftCore core, NodeId target)
     {
         if (target == NodeId.None || core.TransferLeadership(target) != TransferStatus.Started)
@@ -60,8 +60,8 @@ internal sealed class HandOver(NodeDriverOptions options)
     }
 
     /// <summary>
-    /// For a member that stops: hands over if it leads. True once there is nothing to hand over, or nobody to: it followed, or
-    /// another member leads, or it has lost its majority, which it notices within two election timeouts.
+    /// Transfers leadership for a stopping member. Returns true if it was a follower, another member leads, no member can succeed it, or it has lost
+    /// its quorum, which it detects within two election timeouts.
     /// </summary>
     public bool IsDone(RaftCore core)
     {
@@ -69,20 +69,22 @@ internal sealed class HandOver(NodeDriverOptions options)
         {
             if (!HasHeir(core.Status))
                 return true;
-            // The attempt under way may be for a member that was named; any other is as good from now on.
+            // The attempt in progress may have an explicit target. From now on any voter will do.
             _wanted = null;
             Attempt(core);
             return false;
         }
-        // In a later term an election runs, and this member's vote may be what it takes.
+        // An election is running in a later term, and may need this member's vote.
         bool isElecting = _attemptedIn != Term.Zero && core.Term > _attemptedIn && core.Leader == NodeId.None;
         return !isElecting;
     }
 
-    /// <summary>The attempt under way came to nothing: this member goes on leading.</summary>
+    /// <summary>Called when the attempt has failed and this member remains the leader.</summary>
     public void Aborted() => Target = NodeId.None;
 
-    /// <summary>This member led when the wishes were made, so whoever else leads now does so in a later term (Raft 5.2).</summary>
+    /// <summary>
+    /// Completes the requests if another member leads. This member led when they were made, so that leader has a later term (Raft 5.2).
+    /// </summary>
     public void LeaderChanged(NodeId leader)
     {
         Target = NodeId.None;
@@ -97,7 +99,7 @@ internal sealed class HandOver(NodeDriverOptions options)
         _wanted = null;
     }
 
-    /// <summary>Ends everything: the node stops.</summary>
+    /// <summary>Fails all pending requests, because the node is stopping.</summary>
     public void Stop(RaftKvException reason)
     {
         while (_all.First is TransferInput transfer)

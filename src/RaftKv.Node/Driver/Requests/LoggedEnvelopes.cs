@@ -3,28 +3,28 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Driver;
 
 /// <summary>
-/// This node's commands that stand in its own log since it leads: their memory goes back to its pool once nobody can look at it.
+/// Tracks the buffers of commands that this node has appended in its current term as leader, and returns each to its pool once it is unreferenced.
 /// </summary>
 /// <remarks>
-/// An entry is looked at by the core while it is in the core's window, by those who were handed a <see cref="Ready"/> before it
-/// left the window, until they are done with that, and by the machine until it was applied. A leader never cuts its own log, so an index
-/// stands for one entry; with its leadership everything here is forgotten, and left to the collector. So is what would be kept here longer
-/// than the core keeps it: the machine is behind, and reads it back from the log.
+/// An entry has three users: the core, while the entry is in its in-memory window; the holders of any <see cref="Ready"/> taken before the entry left
+/// that window; and the state machine, until the entry is applied. A leader never truncates its own log, so an index identifies one entry. When
+/// leadership ends, all buffers are left to the garbage collector. So are buffers that would be held much longer than the core holds their entries:
+/// the state machine is then behind, and reads those entries from the log.
 /// </remarks>
 internal sealed class LoggedEnvelopes
 {
-    // Memory comes in steps, so it is more than the core counts.
+    // Buffer sizes are rounded up, so they total more than the core counts.
     private const int SlackFactor = 2;
 
     private readonly Queue<Held> _held = new();
     private Term _term;
     private long _bytes;
 
-    // Entries before the first left the window when Readys up to the second had been taken.
+    // Entries before _left had left the core's window by the time that Ready number _takenUntilThen was taken.
     private LogIndex _left;
     private long _takenUntilThen;
 
-    /// <summary>A command was appended at an index, this member leading.</summary>
+    /// <summary>Records a command that this member has appended as leader.</summary>
     public void Add(Term term, LogIndex index, EnvelopePool pool, byte[] memory)
     {
         if (term != _term)
@@ -34,8 +34,8 @@ internal sealed class LoggedEnvelopes
         _bytes += memory.Length;
     }
 
-    /// <summary>Gives back what nobody looks at any more.</summary>
-    /// <param name="core">The core, which owes no Ready at this moment.</param>
+    /// <summary>Returns unreferenced buffers to their pools.</summary>
+    /// <param name="core">The core. It must have no pending Ready.</param>
     /// <param name="readysTaken">The number of the last Ready that was taken.</param>
     /// <param name="readysDone">Every Ready up to this number was handed back.</param>
     /// <param name="applied">The machine has applied everything up to here.</param>

@@ -2,7 +2,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>What was asked of this member and has not ended.</summary>
+/// <summary>This member's pending proposals, reads and leadership transfers.</summary>
 internal sealed class OpenRequests(DriverContext context)
 {
     private readonly RaftCore _core = context.Core;
@@ -16,12 +16,10 @@ internal sealed class OpenRequests(DriverContext context)
 
     public HandOver HandOver { get; } = new(context.Options);
 
-    /// <summary>How many have not ended.</summary>
     public int Count => Proposals.Count + Reads.Count + HandOver.Count;
 
     /// <summary>
-    /// Whether the core is to be asked again in the same pump: a leader became known while work was handed on, or takes work again, and what
-    /// waited for that goes to it.
+    /// Whether the current pump must submit to the core again, because a leader became known or available during dispatch and requests wait for it.
     /// </summary>
     public bool MustAskAgain { get; set; }
 
@@ -43,7 +41,7 @@ internal sealed class OpenRequests(DriverContext context)
         }
     }
 
-    /// <summary>Asks the core for everything that waits to be asked.</summary>
+    /// <summary>Submits all waiting requests to the core.</summary>
     public void Ask()
     {
         MustAskAgain = false;
@@ -53,7 +51,7 @@ internal sealed class OpenRequests(DriverContext context)
         CatchUp.Work();
     }
 
-    /// <summary>A leader may be known now, so what waits for one is worth another try.</summary>
+    /// <summary>Marks the requests that wait for a leader for a retry, because one may be known now.</summary>
     public void TryAgain()
     {
         Proposals.TryAgain();
@@ -61,7 +59,7 @@ internal sealed class OpenRequests(DriverContext context)
         MustAskAgain = true;
     }
 
-    /// <summary>The machine has applied more: answers what waited for it.</summary>
+    /// <summary>Completes the requests that waited for the newly applied entries.</summary>
     public void Applied(AppliedInput applied)
     {
         RefuseOnWitness();
@@ -69,7 +67,7 @@ internal sealed class OpenRequests(DriverContext context)
         Reads.Applied(_state.Applied);
     }
 
-    /// <summary>State took the place of the log. What this member proposed may be within it, answered by nobody.</summary>
+    /// <summary>Called after a snapshot has replaced the log. It may include this member's proposals, which then get no result.</summary>
     public void Superseded()
     {
         RefuseOnWitness();
@@ -77,14 +75,14 @@ internal sealed class OpenRequests(DriverContext context)
         Reads.Applied(_state.Applied);
     }
 
-    /// <summary>Ends what has waited too long for the log.</summary>
+    /// <summary>Fails the proposals and reads that have timed out.</summary>
     public void Expire()
     {
         Proposals.Expire(_state.Tick, _state.Leader);
         Reads.Expire(_state.Tick, _state.Leader);
     }
 
-    /// <summary>Ends everything.</summary>
+    /// <summary>Fails all pending requests.</summary>
     public void Stop(RaftKvException reason)
     {
         Proposals.Stop(reason);

@@ -4,13 +4,13 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>This node's proposals, from their arrival to their one answer.</summary>
+/// <summary>Tracks this node's proposals from arrival until each completes, exactly once.</summary>
 /// <remarks>
-/// A proposal is unsent until the core takes it, and then sent. A sent one ends when this node applies its entry, or when an entry
-/// of a later term is applied here before it. In the second case it was overwritten or never arrived: terms never fall along the
-/// log (Raft 5.3), so no entry of its term can follow any more, it can be proposed again and nobody need know. That a forwarded
-/// proposal's addressee did not lead is not believed earlier than that, for the message may have been delivered twice, and only the
-/// second copy after the leader fell (test A_forwarded_proposal_refused_after_it_was_appended_is_applied_once).
+/// A proposal is unsent until the core accepts it. A sent proposal completes when this node applies its entry. If an entry of a later term is applied
+/// first, the proposal was overwritten or never arrived. Terms never decrease along the log (Raft 5.3), so it can no longer be committed, and is
+/// proposed again without involving the caller. A "not leader" response to a forwarded proposal is not enough for a retry: the message may have been
+/// delivered twice, with only the second copy arriving after the leader was deposed (test
+/// A_forwarded_proposal_refused_after_it_was_appended_is_applied_once).
 /// </remarks>
 internal sealed class PendingProposals(NodeDriverOptions options)
 {
@@ -22,7 +22,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     private readonly List<Proposal> _batch = [];
     private readonly LoggedEnvelopes _logged = new();
 
-    // Those that end committed, in the order of the log; of this member's present leadership.
+    // Proposals of this member's current leadership that complete on commit, in log order.
     private readonly Queue<(LogPosition Position, ProposalInput Proposal)> _uncommitted = new();
 
     // Forwarded without a response before this member lost its leader. If the same leader returns, they are forwarded again.
@@ -33,10 +33,9 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     private Term _appliedTerm;
     private bool _leaderMissing;
 
-    /// <summary>How many have not ended.</summary>
     public int Count => _all.Count;
 
-    /// <summary>Whether the oldest has waited for more than half of its time.</summary>
+    /// <summary>Whether the oldest proposal has used more than half of its timeout.</summary>
     public bool IsBehind(long nowTick) => _all.First is { } oldest && oldest.DeadlineTick - nowTick < (options.RequestTicks + 1) / 2;
 
     public void Add(ProposalInput proposal, long nowTick)
@@ -45,7 +44,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
         _unsent.Add(proposal);
     }
 
-    /// <summary>A leader may be known now, so unsent proposals are worth another try.</summary>
+    /// <summary>Marks unsent proposals for a retry, because a leader may be known now.</summary>
     public void TryAgain() => _leaderMissing = false;
 
     /// <summary>Hands unsent proposals to the core, in batches.</summary>
@@ -68,14 +67,14 @@ internal sealed class PendingProposals(NodeDriverOptions options)
         _batch.Clear();
     }
 
-    /// <summary>The answer to a proposal that was forwarded.</summary>
+    /// <summary>Handles the response to a forwarded proposal.</summary>
     public void Answered(ProposalResult answer, RaftCore core)
     {
         if (!_sent.TryGetValue(answer.RequestId, out ProposalInput? proposal))
             return;
         switch (answer.Status)
         {
-            // The leader takes a number once, also when it refuses it, so no second copy of the message can be appended.
+            // The leader processes a request ID only once, even if it rejects it, so a duplicate of the message cannot be appended.
             case ProposeStatus.TooLarge:
                 const string tooLarge = "The command is larger than the leader accepts.";
                 Fail(proposal, RaftKvError.TooLarge, tooLarge, WriteOutcome.NotApplied, answer.Leader);
@@ -83,16 +82,16 @@ internal sealed class PendingProposals(NodeDriverOptions options)
             case ProposeStatus.Busy:
                 Fail(proposal, RaftKvError.Busy, "Too many writes are pending at the leader.", WriteOutcome.NotApplied, answer.Leader);
                 break;
-            // For the same reason a leader that hands over has it nowhere. The next tick or leader is asked, not the same one at once.
+            // For the same reason, a transferring leader has not appended it. Retry at the next tick or leader change, not immediately.
             case ProposeStatus.Transferring:
                 _leaderMissing = true;
                 Revive(proposal);
                 break;
-            // It never left this node, unless it did before.
+            // The proposal never left this node, unless this was a repeated attempt.
             case ProposeStatus.NoLeader when !proposal.WasRepeated:
                 Revive(proposal);
                 break;
-            // The message or its answer is lost. In the same term the leader recognises the number, so it may be sent once more.
+            // The request or its response was lost. Within one term the leader deduplicates by request ID, so it is safe to resend.
             case ProposeStatus.Unknown when core.Term == proposal.SentIn:
                 proposal.WasRepeated = true;
                 if (core.Propose(proposal.RequestId, proposal.Envelope).Status == ProposeStatus.NoLeader)
@@ -103,7 +102,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
         }
     }
 
-    /// <summary>Ends the proposals that wait for no answer and are committed. A member that no longer leads leaves them to the machine.</summary>
+    /// <summary>Completes the committed proposals that need no result. If this member no longer leads, they complete when they are applied.</summary>
     public void EndCommitted(RaftCore core)
     {
         while (_uncommitted.TryPeek(out (LogPosition Position, ProposalInput Proposal) next))
@@ -139,7 +138,9 @@ internal sealed class PendingProposals(NodeDriverOptions options)
         }
     }
 
-    /// <summary>State of another member took the place of the log: what was sent may be in it or not.</summary>
+    /// <summary>
+    /// Fails all sent proposals with an unknown outcome after a snapshot has replaced the log, because it may or may not include them.
+    /// </summary>
     public void Superseded(NodeId leader)
     {
         ProposalInput[] sent = [.. _sent.Values];
@@ -150,7 +151,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
         }
     }
 
-    /// <summary>Ends what has waited too long.</summary>
+    /// <summary>Fails the proposals that have timed out.</summary>
     public void Expire(long nowTick, NodeId leader)
     {
         while (_all.Expired(nowTick) is ProposalInput proposal)
@@ -170,7 +171,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     public void CollectEnvelopes(RaftCore core, TakenReadys readys, LogIndex applied) =>
         _logged.Collect(core, readys.Last, readys.Done, applied);
 
-    /// <summary>Ends what no leader has taken: it is in no log.</summary>
+    /// <summary>Fails the proposals that no leader has accepted. They are in no log.</summary>
     public void RefuseUnsent(RaftKvException refusal)
     {
         foreach (ProposalInput proposal in _unsent)
@@ -181,7 +182,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
         _unsent.Clear();
     }
 
-    /// <summary>Ends everything: the node stops.</summary>
+    /// <summary>Fails all pending proposals.</summary>
     public void Stop(RaftKvException reason)
     {
         while (_all.First is ProposalInput proposal)
@@ -204,7 +205,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
         _unanswered.Clear();
     }
 
-    // Fills the batch from a place in the list and returns where it ended; what ended meanwhile is left out.
+    // Fills the batch from the given list index, skipping completed proposals, and returns the index after the batch.
     private int TakeBatch(int next)
     {
         _batch.Clear();
@@ -224,7 +225,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     private void Propose(RaftCore core, int start, int end)
     {
         ProposeResult result = core.Propose(CollectionsMarshal.AsSpan(_batch));
-        // The core's term is at least the one the batch was stamped with, and a later one only delays the verdict.
+        // The core's term is at least the one that the batch was stamped with. A later term only delays detecting that it was lost.
         Term term = core.Term;
         LogIndex index = result.Position.Index;
         for (int i = start; i < end; i++)
@@ -265,7 +266,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
         proposal.LeaveToLog();
     }
 
-    // Entries of a later term are applied, so whatever was sent in an earlier one and has not been applied never will be.
+    // An entry of a later term has been applied, so an unapplied proposal that was sent in an earlier term never will be.
     private void ReviveOverwritten()
     {
         List<ProposalInput> overwritten = [];

@@ -2,10 +2,12 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>This node's reads: all that arrive together are confirmed together, then wait until the machine is new enough.</summary>
+/// <summary>
+/// This node's pending linearizable reads. Reads that arrive together share one confirmation, and then wait for the state machine to catch up.
+/// </summary>
 internal sealed class PendingReads(NodeDriverOptions options)
 {
-    // Lists that are used again, and how many reads one may have room for.
+    // The maximum number of pooled lists, and the maximum capacity of each.
     private const int SpareMax = 16;
     private const int SpareReadsMax = 4096;
 
@@ -17,7 +19,6 @@ internal sealed class PendingReads(NodeDriverOptions options)
     private long _lastRequestId;
     private bool _leaderMissing;
 
-    /// <summary>How many have not ended.</summary>
     public int Count => _all.Count;
 
     public void Add(ReadInput read, long nowTick)
@@ -26,13 +27,13 @@ internal sealed class PendingReads(NodeDriverOptions options)
         _unasked.Add(read);
     }
 
-    /// <summary>The next number for a question to the core.</summary>
+    /// <summary>Returns the next ID for a read request to the core.</summary>
     public long TakeRequestId() => ++_lastRequestId;
 
-    /// <summary>A leader may be known now, so reads without one are worth another try.</summary>
+    /// <summary>Marks waiting reads for a retry, because a leader may be known now.</summary>
     public void TryAgain() => _leaderMissing = false;
 
-    /// <summary>Asks the core once for everything that has arrived since.</summary>
+    /// <summary>Submits one read request to the core for all reads that have arrived since the last one.</summary>
     public void Flush(RaftCore core)
     {
         if (_unasked.Count == 0 || _leaderMissing)
@@ -59,7 +60,7 @@ internal sealed class PendingReads(NodeDriverOptions options)
                 _confirmed.Enqueue(reads, answer.Index.Value);
             return;
         }
-        // Asking again at once could turn in circles while leadership is unsettled: the next tick or leader asks.
+        // An immediate retry could spin while leadership is unsettled, so retry at the next tick or leader change.
         _leaderMissing = true;
         _unasked.AddRange(reads);
         Reuse(reads);
@@ -74,7 +75,7 @@ internal sealed class PendingReads(NodeDriverOptions options)
         }
     }
 
-    /// <summary>Ends what has waited too long.</summary>
+    /// <summary>Fails the reads that have timed out.</summary>
     public void Expire(long nowTick, NodeId leader)
     {
         while (_all.Expired(nowTick) is ReadInput read)
@@ -87,7 +88,7 @@ internal sealed class PendingReads(NodeDriverOptions options)
         _unasked.RemoveAll(static read => read.IsOver);
     }
 
-    /// <summary>Ends what no leader was asked for.</summary>
+    /// <summary>Fails the reads that have not been submitted to a leader.</summary>
     public void RefuseUnasked(RaftKvException refusal)
     {
         foreach (ReadInput read in _unasked)
@@ -98,7 +99,7 @@ internal sealed class PendingReads(NodeDriverOptions options)
         _unasked.Clear();
     }
 
-    /// <summary>Ends everything: the node stops.</summary>
+    /// <summary>Fails all pending reads.</summary>
     public void Stop(RaftKvException reason)
     {
         while (_all.First is ReadInput read)

@@ -1,9 +1,6 @@
 namespace RaftKv.Node.Driver;
 
-/// <summary>
-/// Requests that have not ended, in the order of their deadlines. All have the same time, so the order is that of arrival, and
-/// both ends cost O(1).
-/// </summary>
+/// <summary>Pending requests in deadline order. All have the same timeout, so this is also arrival order, and adding and removing are O(1).</summary>
 internal sealed class RequestQueue(int requestTicks)
 {
     private RequestInput? _first;
@@ -23,7 +20,7 @@ internal sealed class RequestQueue(int requestTicks)
         Count++;
     }
 
-    /// <summary>Marks a request as over and takes it out.</summary>
+    /// <summary>Marks a request as completed and removes it.</summary>
     public void End(RequestInput request)
     {
         Invariant.Check(!request.IsOver);

@@ -26,7 +26,7 @@ internal sealed class JointShutdown(DriverContext context, Membership membership
     // The commit index when another member last finished draining. The last backup must include it.
     private LogIndex _drainedCommit;
 
-    // Whether the member began to close as the leader, with nobody left to drain, so that its last backup is the cluster's last.
+    // Whether the member began to close as the leader with no other member still draining, so that its last backup is the cluster's last.
     private bool _isLastLeader;
 
     /// <summary>Whether the layer above may save its last backup and stop the member. It does that only once.</summary>

@@ -2,10 +2,10 @@ using System.Buffers.Binary;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>What members tell each other while one of them shuts down.</summary>
-/// <param name="Session">The run of the sender.</param>
-/// <param name="Phase">How far the sender's shutdown is.</param>
-/// <remarks>The bytes are in docs/internals/wire.md. What follows them is ignored.</remarks>
+/// <summary>The message that members exchange while one of them shuts down.</summary>
+/// <param name="Session">The sender's session.</param>
+/// <param name="Phase">The sender's shutdown phase.</param>
+/// <remarks>The encoding is in docs/internals/wire.md. Trailing bytes are ignored.</remarks>
 internal readonly record struct ShutdownNotice(long Session, ShutdownPhase Phase)
 {
     private const byte Kind = 3;

@@ -53,12 +53,12 @@ internal sealed class ShutdownNotices(DriverContext context, Membership membersh
 
     /// <param name="from">The sender.</param>
     /// <param name="notice">The sender's phase.</param>
-    /// <param name="response">What the sender is told, unless this member has announced a shutdown of its own.</param>
+    /// <param name="response">The phase to respond with, unless this member has announced a shutdown of its own.</param>
     public void Heard(NodeId from, ShutdownNotice notice, ShutdownPhase response)
     {
         if (!membership.Configuration.IsMember(from))
             return;
-        // A run never returns to these phases, so such a notice is a late one.
+        // A session never returns to these phases, so such a notice is stale.
         ShutdownNotice last = _heard.GetValueOrDefault(from).Notice;
         if (notice.Phase <= ShutdownPhase.Draining && notice.Phase < last.Phase && notice.Session == last.Session)
             return;

@@ -4,12 +4,12 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Driver;
 
 /// <summary>
-/// Tells the other members how far this one has applied durably: each news at the next tick, and again while there is none. What comes
-/// after it they keep, for this member's own log may be damaged.
+/// Announces this member's durably applied index: at the tick after it changes, and periodically otherwise. The other members retain the entries
+/// after it, because this member may need them to repair its log.
 /// </summary>
 internal sealed class AppliedAnnouncement(ITransport transport, GroupId group)
 {
-    // An unchanged announcement is repeated after this many ticks, for a transport may lose it, then after ever longer pauses.
+    // The transport may lose an announcement, so an unchanged one is repeated with exponential backoff between these bounds, in ticks.
     private const int PauseTicksMin = 10;
     private const int PauseTicksMax = 160;
 

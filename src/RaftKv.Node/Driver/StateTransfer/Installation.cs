@@ -4,14 +4,14 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Node.Driver;
 
 /// <summary>
-/// Brings this member up to date by another's state (Raft 7): fetches it beside everything else, then puts it in the place of machine
-/// and log while the core stands still.
+/// Brings this member up to date with a snapshot (Raft 7). Fetches it in the background, and then replaces the state and the log while the core is
+/// paused.
 /// </summary>
 /// <remarks>
-/// The steps are durable one by one: the log notes what is coming, the machine takes it, the log begins after it. A crash between two of
-/// them leaves the old state or the new one, and the next start sees which (<see cref="Persistence.EntryStore.Restore"/>). From the first
-/// step on nothing is taken from the core and no message is given to it, so that its log and commit index stay as they were checked.
-/// Only the leader's heartbeats get a response.
+/// Each step is durable before the next: the log records the pending installation, the state machine installs the snapshot, and the log restarts
+/// after it. A crash between steps leaves either the old state or the new one, and the next start detects which
+/// (<see cref="Persistence.EntryStore.Restore"/>). From the first step on, no Ready is taken from the core and no message is delivered to it, so its
+/// log and commit index stay as they were checked. Only the leader's heartbeats get a response.
 /// </remarks>
 internal sealed class Installation(DriverContext context)
 {
@@ -21,7 +21,7 @@ internal sealed class Installation(DriverContext context)
     private bool _isFetching;
     private bool _hasState;
 
-    // Which leader offered the state that is being fetched, and the last entry that it includes, once that is known.
+    // The leader that offered the snapshot being fetched, and the snapshot's last entry once it is known.
     private (NodeId Leader, LogIndex Through) _fetching;
     private LogPosition _position;
     private Configuration _configuration = Configuration.Empty;
@@ -29,7 +29,7 @@ internal sealed class Installation(DriverContext context)
     /// <summary>The number of the last fetch.</summary>
     public long LastFetch => _fetch;
 
-    /// <summary>Whether the core stands still.</summary>
+    /// <summary>Whether a snapshot is being installed, so that the core is paused.</summary>
     public bool IsUnderWay { get; private set; }
 
     public void Order(SnapshotOrder order)
@@ -38,7 +38,7 @@ internal sealed class Installation(DriverContext context)
             return;
         if (order.WithoutState)
         {
-            // A witness keeps positions alone.
+            // A witness stores only log positions, so there is nothing to fetch.
             Begin(order.AtLeast, order.Configuration, hasState: false);
             return;
         }
@@ -79,8 +79,8 @@ internal sealed class Installation(DriverContext context)
 
     public void MachineHasIt() => context.Log.EndInstall();
 
-    /// <summary>Everything is in place: the core goes on from there.</summary>
-    /// <returns>The position.</returns>
+    /// <summary>Resumes the core from the installed snapshot.</summary>
+    /// <returns>The snapshot's position.</returns>
     public LogPosition End()
     {
         (IsUnderWay, _failures) = (false, 0);
@@ -112,8 +112,8 @@ internal sealed class Installation(DriverContext context)
         _core.SnapshotFailed();
     }
 
-    // The leader offers its own state, but what any member has applied is as good; and the file of one may be damaged where that member
-    // does not look. Who came with nothing knows nobody but the leader: the offer says who the others are.
+    // Rotates through the members after failures. Any member's snapshot is as good as the leader's, and one member's file may have damage that it has
+    // not noticed. A member with an empty log knows only the leader, so it takes the other members from the offer.
     private NodeId Source(SnapshotOrder order)
     {
         Configuration offered = order.Configuration;

@@ -2,9 +2,9 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>Finds where the last so many bytes of the log begin, to within a part of them: a mark every so often.</summary>
-/// <param name="start">The last entry applied before this run; how many bytes those before it have is not known.</param>
-/// <param name="bytesMax">How many bytes.</param>
+/// <summary>Approximates the index at which the last N bytes of the log begin, by recording a mark at regular byte intervals.</summary>
+/// <param name="start">The last entry applied before this session. The sizes of earlier entries are unknown.</param>
+/// <param name="bytesMax">N, the number of bytes.</param>
 internal sealed class LogBytes(LogIndex start, long bytesMax)
 {
     private const int Parts = 64;
@@ -15,8 +15,7 @@ internal sealed class LogBytes(LogIndex start, long bytesMax)
     private long _marked;
 
     /// <summary>
-    /// An entry after which the log has about so many bytes; zero while it is not known to have more. Entries from before this run
-    /// count nothing.
+    /// The entry that about N bytes follow, or zero until the log is known to be larger. Entries from before this session count as zero bytes.
     /// </summary>
     public LogIndex First => _total > bytesMax ? _start : LogIndex.Zero;
 
@@ -34,7 +33,7 @@ internal sealed class LogBytes(LogIndex start, long bytesMax)
             _start = _marks.Dequeue().Index;
     }
 
-    /// <summary>The log was replaced by state up to an entry.</summary>
+    /// <summary>Called after a snapshot has replaced the log up to an entry.</summary>
     public void Reset(LogIndex index)
     {
         _marks.Clear();

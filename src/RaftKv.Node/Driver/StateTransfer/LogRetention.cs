@@ -4,12 +4,12 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Node.Driver;
 
 /// <summary>
-/// Decides how much of the log's beginning nobody needs again: what the own machine has in a durable checkpoint, and every member has
-/// applied durably. A member that lags by more than a bound is not waited for: it gets state in place of the log, if machines give any.
+/// Decides how much of the log's prefix can be released: the entries that are in a durable local checkpoint and that every member has durably
+/// applied. If the state machine supports snapshots, a member that lags by more than a limit is not waited for, and gets a snapshot instead.
 /// </summary>
 internal sealed class LogRetention
 {
-    // Few entries are worth giving up when they are this large together.
+    // Even a few entries are worth releasing if they total this many bytes.
     private const long ReleaseBytesMin = 4 * 1024 * 1024;
 
     private readonly SortedList<NodeId, LogIndex> _peersApplied = [];
@@ -18,7 +18,7 @@ internal sealed class LogRetention
     private readonly long _keptWhenLow;
     private readonly Func<bool>? _isLowOnSpace;
 
-    // An entry after each ReleaseBytesMin of those that are not released.
+    // One index for every ReleaseBytesMin bytes of unreleased entries.
     private readonly Queue<LogIndex> _marks = [];
     private readonly Func<bool>? _isShortOfRoom;
     private readonly int _shortTicksMax;
@@ -57,7 +57,7 @@ internal sealed class LogRetention
 
     public void PeerApplied(NodeId peer, LogIndex applied)
     {
-        // Reports may arrive out of order; what was once durable stays so.
+        // Reports may arrive out of order, and a durable index never decreases.
         if (_peersApplied.TryGetValue(peer, out LogIndex known))
         {
             _peersApplied[peer] = LogIndex.Max(known, applied);
@@ -65,7 +65,7 @@ internal sealed class LogRetention
         }
     }
 
-    /// <summary>Entries that are applied from now on.</summary>
+    /// <summary>Accounts for entries that are about to be applied.</summary>
     public void Applying(ReadOnlySpan<Entry> entries)
     {
         _bytes.Add(entries);
@@ -81,10 +81,10 @@ internal sealed class LogRetention
         }
     }
 
-    /// <summary>Forgets members that left; one that came needs everything.</summary>
+    /// <summary>Stops tracking removed members. A new member is assumed to need the whole log.</summary>
     public void Follow(Configuration configuration)
     {
-        // Where membership is automatic, learners do not hear of each other.
+        // With automatic membership, learners get no announcements from each other.
         bool hearsAll = !_isAutomatic || configuration.IsVoter(_self);
         NodeId[] members = [.. configuration.Members().Where(member => hearsAll || configuration.IsVoter(member))];
         for (int i = _peersApplied.Count - 1; i >= 0; i--)
@@ -109,7 +109,7 @@ internal sealed class LogRetention
             _marks.Dequeue();
     }
 
-    /// <summary>The log was replaced by state up to an entry.</summary>
+    /// <summary>Called after a snapshot has replaced the log up to an entry.</summary>
     public void Installed(LogIndex through)
     {
         _released = through;
@@ -119,24 +119,24 @@ internal sealed class LogRetention
         _marks.Clear();
     }
 
-    /// <summary>How far the own machine needs no log again: a witness has none.</summary>
+    /// <summary>Returns the index up to which the local state machine no longer needs the log. A witness has no state to checkpoint.</summary>
     public LogIndex Durable(LogIndex applied) => _isWitness ? applied : LogIndex.Min(_machineDurable, applied);
 
-    /// <summary>The entry through which the log can be given up now; null while that is not worth it.</summary>
+    /// <summary>Returns the entry through which to release the log now, or null if a release is not worthwhile.</summary>
     public LogIndex? Next(LogIndex applied, long nowTick)
     {
         bool isShort = _isShortOfRoom?.Invoke() == true;
         if (!isShort)
             _hadRoomAt = nowTick;
-        // A replica that joins by itself needs all of the log, unless it can be given state.
+        // Without snapshots, a replica that joins automatically needs the whole log.
         if (_isReleasing || (_isAutomatic && !_givesState))
             return null;
         // Without the entries before its removal, a restarted member would wait to be admitted instead of stopping.
         if (_isExcluded)
             return null;
         LogIndex through = Durable(applied);
-        // The bound is on what is kept for others: what the own machine still needs comes on top.
-        // A disk that stays short keeps nothing for them. Puts are refused meanwhile, so the members that run have caught up.
+        // The limit applies to entries kept for other members, in addition to those that the local state machine needs. If the disk stays short of
+        // space, none are kept for others. Puts are rejected meanwhile, so the running members have caught up.
         bool keepsNothing = nowTick - _hadRoomAt > _shortTicksMax;
         bool isLow = isShort || _isLowOnSpace?.Invoke() == true;
         LogIndex keptFrom = !_givesState ? LogIndex.Zero : keepsNothing ? through : isLow ? _bytesWhenLow.First : _bytes.First;

@@ -3,17 +3,17 @@ using RaftKv.Node.Transport;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>Hands a state that the transport fetches to a machine's receiver, and tells the driver how it goes.</summary>
-/// <param name="receiver">Takes the state; the caller keeps it.</param>
-/// <param name="fetch">The number that the answers carry.</param>
-/// <param name="answer">Takes the answers.</param>
+/// <summary>Passes a snapshot from the transport to the state machine's receiver, and reports progress to the driver.</summary>
+/// <param name="receiver">Receives the snapshot. The caller retains ownership.</param>
+/// <param name="fetch">The fetch number, which the reports carry.</param>
+/// <param name="answer">Receives the reports.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class SnapshotIntake(IMachineReceiver receiver, long fetch, Action<NodeInput> answer) : ISnapshotSink
 {
     private SnapshotDescription? _description;
 
     /// <inheritdoc/>
-    /// <value>Null: a state begins anew with each fetch, and goes on where it was with each connection within one.</value>
+    /// <value>Always null. Each fetch starts from the beginning, and only a reconnection within a fetch resumes.</value>
     public SnapshotHolding? Held => null;
 
     /// <inheritdoc/>

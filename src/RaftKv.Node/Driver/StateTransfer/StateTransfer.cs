@@ -5,8 +5,8 @@ using RaftKv.Raft.Messages;
 namespace RaftKv.Node.Driver;
 
 /// <summary>
-/// What follows from where the log begins and how far the machine has come: entries that nobody needs again are given up, state takes the
-/// place of both, and states that are sent to others hold the log back.
+/// Coordinates log retention and snapshots. Releases entries that are no longer needed, installs incoming snapshots, and retains the log for outgoing
+/// ones.
 /// </summary>
 internal sealed class StateTransfer(DriverContext context, RaftStatus start)
 {
@@ -14,26 +14,26 @@ internal sealed class StateTransfer(DriverContext context, RaftStatus start)
     private readonly Installation _installation = new(context);
     private readonly AppliedAnnouncement _announcement = new(context.Transport, context.Options.Group);
 
-    /// <summary>Whether another member's state is being put in the place of machine and log: the core stands still.</summary>
+    /// <summary>Whether a snapshot is being installed, so that the core is paused.</summary>
     public bool IsUnderWay => _installation.IsUnderWay;
 
     /// <summary>The number of the last fetch.</summary>
     public long LastFetch => _installation.LastFetch;
 
-    /// <summary>The core wants another member's state.</summary>
+    /// <summary>Handles the core's request for a snapshot.</summary>
     public void Order(SnapshotOrder order) => _installation.Order(order);
 
-    /// <summary>Keeps the leader in contact while the core stands still. Other messages are dropped, and their senders repeat them.</summary>
+    /// <summary>Keeps the leader in contact while the core is paused. Other messages are dropped, and their senders repeat them.</summary>
     public void ReceiveWhileInstalling(Message message)
     {
         if (message is Heartbeat heartbeat && context.Core.RespondWhileInstalling(heartbeat) is { } response)
             context.Transport.Send(response);
     }
 
-    /// <summary>Entries that are applied from now on.</summary>
+    /// <summary>Accounts for entries that are about to be applied.</summary>
     public void Applying(ReadOnlySpan<Entry> entries) => _retention.Applying(entries);
 
-    /// <summary>Another configuration is in effect.</summary>
+    /// <summary>Called when a new configuration takes effect.</summary>
     public void Follow(Configuration configuration) => _retention.Follow(configuration);
 
     public void Tick()
@@ -44,7 +44,7 @@ internal sealed class StateTransfer(DriverContext context, RaftStatus start)
             context.Log.Release(through);
     }
 
-    /// <summary>Takes what log, machine, transport and peers answer about it.</summary>
+    /// <summary>Handles retention and snapshot inputs from the log, the state machine, the transport and the peers.</summary>
     public void Handle(NodeInput input)
     {
         switch (input)
@@ -72,7 +72,7 @@ internal sealed class StateTransfer(DriverContext context, RaftStatus start)
             case StateOpenedInput opened:
                 HandleOpened(opened);
                 break;
-            // Noted for the next start: the machine has failed, and word of that follows.
+            // The state was marked for the next start because the state machine has failed. The fault itself arrives next.
             case StateDistrustedInput:
                 break;
             case StateClosedInput closed:
@@ -83,7 +83,7 @@ internal sealed class StateTransfer(DriverContext context, RaftStatus start)
         }
     }
 
-    /// <summary>Everything is in place: the core goes on from there, and so does this member.</summary>
+    /// <summary>Resumes the core and the driver from the installed snapshot.</summary>
     public void End()
     {
         LogPosition installed = _installation.End();
@@ -91,7 +91,7 @@ internal sealed class StateTransfer(DriverContext context, RaftStatus start)
         _retention.Installed(installed.Index);
     }
 
-    /// <summary>Gives up what is being fetched.</summary>
+    /// <summary>Abandons any fetch in progress.</summary>
     public void Stop() => _installation.Stop();
 
     private void HandleOpened(StateOpenedInput opened)
