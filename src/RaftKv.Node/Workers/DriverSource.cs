@@ -4,7 +4,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Workers;
 
-/// <summary>Makes a group's drivers from what its log and its machine hold: one at the start, and another when log or state was mended.</summary>
+/// <summary>Creates a group's drivers from its log and state machine: one at startup, and a new one after each repair or rebuild.</summary>
 internal sealed class DriverSource(
     GroupId id, RaftNodeOptions options, HostParts host, EntryStore store, GroupMachine machine, ILogSink log, StatusPublisher publisher)
 {
@@ -12,10 +12,10 @@ internal sealed class DriverSource(
 
     private readonly SplittableRandom _random = new((ulong)host.Scheduler.NextRandom());
 
-    /// <summary>Whether this member belongs to the group by the last driver made, as far as its own log can tell.</summary>
+    /// <summary>Whether this member belonged to the group, according to its own log, when the last driver was created.</summary>
     public bool IsAdmitted { get; private set; }
 
-    /// <summary>The disk identity that the last driver made states.</summary>
+    /// <summary>The incarnation of the last driver created.</summary>
     public long Disk { get; private set; }
 
     /// <exception cref="RaftKvException">The log cannot be repaired.</exception>
@@ -24,7 +24,7 @@ internal sealed class DriverSource(
         GroupDamage damage = store.Repair.Examine(options.NodeId, machine.Durable);
         bool isWhole = damage.IsNone && !store.Replacement.IsDistrusted;
         RaftRestore restored = isWhole ? store.Restore(options.NodeId, machine.Applied) : store.Repair.RestoreMeanwhile(machine.Applied);
-        // Each driver is another run of the member: what the one before asked for is not answered to this one.
+        // Each driver gets a new session, so that it does not receive the results of the previous driver's requests.
         long session = host.Scheduler.NextRandom();
         machine.Applier.Begin(session, restored);
         long incarnation = Disk = store.Incarnation(host.Incarnation);
@@ -70,7 +70,7 @@ internal sealed class DriverSource(
         return new NodeDriver(driverOptions, core, log, machine.Sink, host.Transport, observer);
     }
 
-    // A shorter silence than two election timeouts may be a pause.
+    // At least two election timeouts, because a shorter outage may be only a process pause.
     private long SilenceTicks(TimeSpan time) => Math.Max((long)Math.Ceiling(time / options.TickInterval), 2L * options.ElectionTicks);
 
     private RaftOptions CoreOptions(long session, long incarnation) => new()
@@ -90,7 +90,7 @@ internal sealed class DriverSource(
         EntryBytesMax = Command.PayloadBytesLimit + CommandEnvelope.HeaderBytes,
         PendingReadsMax = options.PendingReadsMax,
         ForwardedProposalsMax = options.PendingProposalsMax,
-        // A follower with the same memory would drop what is beyond this, and all behind it would be read from the log and sent again.
+        // A follower with the same memory budget would drop anything beyond this, and all later entries would have to be reread and resent.
         InflightBytesMax = Math.Min(InflightBytesMax, host.Memory.Entries.UnwrittenBytesAlone),
     };
 }

@@ -9,7 +9,7 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Workers;
 
-/// <summary>What one group has for itself on a host: driver, machine, queues, limits; put together at start and taken apart at the end.</summary>
+/// <summary>Assembles one group's parts on a host (driver, state machine, queues and limits), and closes them at the end.</summary>
 internal sealed class GroupParts : ICarriedGroup, IAsyncDisposable
 {
     private readonly Lock _lock = new();
@@ -26,13 +26,13 @@ internal sealed class GroupParts : ICarriedGroup, IAsyncDisposable
     private Task? _disposing;
     private Task? _written;
 
-    /// <summary>Puts a group together; nothing of it runs yet.</summary>
-    /// <param name="id">Which one it is.</param>
-    /// <param name="members">Its founding members.</param>
-    /// <param name="options">How it is set up.</param>
-    /// <param name="host">Where it runs.</param>
-    /// <param name="openMachine">Gives its machine; may look into its part of the log.</param>
-    /// <param name="ownsHost">Whether the host is there for this group alone and ends with it.</param>
+    /// <summary>Assembles a group without starting it.</summary>
+    /// <param name="id">The group's ID.</param>
+    /// <param name="members">The initial members.</param>
+    /// <param name="options">The group's options.</param>
+    /// <param name="host">The host that runs the group.</param>
+    /// <param name="openMachine">Opens the state machine. It may inspect the group's part of the log.</param>
+    /// <param name="ownsHost">Whether the host exists only for this group and closes with it.</param>
     public GroupParts(
         GroupId id, NodeId[] members, RaftNodeOptions options, HostParts host, Func<EntryStore, IStateMachine> openMachine, bool ownsHost)
     {
@@ -74,15 +74,15 @@ internal sealed class GroupParts : ICarriedGroup, IAsyncDisposable
     public int WaitingToApply => _machine.Waiting;
 
     /// <summary>
-    /// Whether the log has all that was given to it. A group that stopped while the disk was full may have votes and acknowledgements there
-    /// that are on their way yet.
+    /// Whether all of the group's log writes have finished. A group that stopped while the disk was full may still have votes and acknowledgements
+    /// queued behind a write.
     /// </summary>
     public bool IsWritten => _written is { IsCompleted: true };
 
     /// <inheritdoc cref="RaftNode.Recovered"/>
     public Task Recovered => _runner.Recovered;
 
-    /// <summary>Where the memory of commands comes from; null when the machine keeps it.</summary>
+    /// <summary>The pool for command buffers, or null if the state machine retains commands.</summary>
     public EnvelopePool? Envelopes { get; }
 
     public Action<NodeId, ReadOnlyMemory<byte>>? DatagramHeard { get; set; }
@@ -109,7 +109,7 @@ internal sealed class GroupParts : ICarriedGroup, IAsyncDisposable
         _host.Discovery?.Start(new DiscoveredNode(
             this, (TcpTransport)_host.Transport, () => _drivers.Disk, () => _host.Register.HasIdentity(Id), Post, _leaving.Token));
 
-        // What the core owes from the start, such as the lone member's campaign, must not wait for the first tick.
+        // Tick at once, so that the core's initial work, such as a sole voter's election, does not wait for the timer.
         Post(TickInput.Instance);
         if (_host.Fault is { } fault)
             Post(new FaultInput(fault));
@@ -123,7 +123,7 @@ internal sealed class GroupParts : ICarriedGroup, IAsyncDisposable
 
     public void Post(RequestInput request, bool isAlone) => _host.Loop.Post(_runner, request, isAlone);
 
-    /// <summary>Whether a command is not to be taken, as it needs room of which there is little.</summary>
+    /// <summary>Whether to reject a command because it needs disk space and little is left.</summary>
     public bool LacksRoomFor(ReadOnlyMemory<byte> command) => IsShortOfRoom && !_machine.Room!.MakesRoom(command);
 
     public void MakeRoom() => _machine.MakeRoom();
@@ -140,7 +140,7 @@ internal sealed class GroupParts : ICarriedGroup, IAsyncDisposable
         return _runner.HandedOver;
     }
 
-    /// <summary>Completes on a worker thread, because what follows reads the store.</summary>
+    /// <summary>Completes on a worker thread, because the continuation reads the store.</summary>
     public Task WaitUntilMayCloseAsync() => _runner.Stopped.IsCompleted ? Task.CompletedTask : _host.WorkThreads.RunAsync(async () =>
     {
         DrainedInput drained = new();
@@ -157,7 +157,9 @@ internal sealed class GroupParts : ICarriedGroup, IAsyncDisposable
         return new ValueTask(_disposing);
     }
 
-    /// <summary>Closes everything and the machine with it, while the directory is locked unless the group has closed before.</summary>
+    /// <summary>
+    /// Closes the group and its state machine. The directory stays locked until the state machine is closed, unless the group had closed already.
+    /// </summary>
     public async Task CloseWithMachineAsync(Func<ValueTask> closeMachine)
     {
         bool isClosing;
@@ -181,7 +183,7 @@ internal sealed class GroupParts : ICarriedGroup, IAsyncDisposable
             _host.Register.Follow(Id, known);
     }
 
-    // A group that faulted releases what it holds by itself.
+    // A faulted group releases its resources automatically.
     private async Task CloseWhenStoppedAsync()
     {
         await _runner.Stopped.ConfigureAwait(true);

@@ -17,7 +17,7 @@ using RaftKv.Storage.Wal;
 
 namespace RaftKv.Node.Workers;
 
-/// <summary>What all groups of a process share: directory, log and its thread, other threads, loop, connections, clock.</summary>
+/// <summary>The resources that all groups of a process share: the directory, the log, threads, the loop, connections and the clock.</summary>
 internal sealed class HostParts : IObservedHost
 {
     private static readonly TimeSpan LookPause = TimeSpan.FromSeconds(0.5);
@@ -34,7 +34,7 @@ internal sealed class HostParts : IObservedHost
     private readonly ClusterConflicts _conflicts;
     private ITimer? _ticks;
 
-    // Of the timer: when the log was last short of room and looked for some, and whether that was told.
+    // Owned by the timer: when it last tried to free space for the log, and whether the shortage has been logged.
     private long _lookedAt;
     private bool _isLogShort;
 
@@ -82,25 +82,25 @@ internal sealed class HostParts : IObservedHost
             NodeLog.DamageFound(Logger, options.NodeId, damage.File, damage.Offset, damage.What);
     }
 
-    /// <summary>The options, with the number that the directory has.</summary>
+    /// <summary>The options, with the member ID that is stored in the directory.</summary>
     public RaftNodeOptions Options { get; }
 
-    /// <summary>Finds the members where membership is automatic, and then keeps the transport's peers in place of <see cref="Peers"/>.</summary>
+    /// <summary>Discovers the members when membership is automatic. It then manages the transport's peers instead of <see cref="Peers"/>.</summary>
     public DiscoveryWorker? Discovery { get; }
 
-    /// <summary>What the groups' parts are lent.</summary>
+    /// <summary>The services that the host provides to its groups.</summary>
     public HostServices Services { get; }
 
     public ILogger Logger => Services.Logger;
 
-    /// <summary>Serves operators; null while nobody does.</summary>
+    /// <summary>The handler of operator requests, or null.</summary>
     public OperatorHandler? Operators { get; set; }
 
     public NodeMetrics Metrics => Services.Metrics;
 
     public WriteAheadLog Log { get; }
 
-    /// <summary>The disk identity that this process states (<see cref="RaftOptions.Incarnation"/>).</summary>
+    /// <summary>This process's incarnation (<see cref="RaftOptions.Incarnation"/>).</summary>
     public long Incarnation { get; }
 
     public ITransport Transport { get; }
@@ -118,7 +118,7 @@ internal sealed class HostParts : IObservedHost
     /// <inheritdoc cref="HostServices.WorkThreads"/>
     public Executor WorkThreads => Services.WorkThreads;
 
-    /// <summary>For reads of a machine that follow a barrier.</summary>
+    /// <summary>Runs reads of a state machine that follow a read barrier.</summary>
     public Executor ReadThreads { get; }
 
     public EnvelopePool Envelopes { get; init; } = new();
@@ -129,7 +129,7 @@ internal sealed class HostParts : IObservedHost
 
     public ReadBudget ReadBudget { get; }
 
-    /// <summary>What is in use of the memory budget, as of some moment; the limits add up to the budget, but for rounding.</summary>
+    /// <summary>Returns the approximate usage of each part of the memory budget. The limits add up to the budget, apart from rounding.</summary>
     public IReadOnlyList<MemoryPart> MemoryParts() =>
     [
         new("requests", Memory.Requests.BytesMax, Memory.Requests.Used),
@@ -159,7 +159,7 @@ internal sealed class HostParts : IObservedHost
     /// <summary>Why the host has failed, or null. It is set before the groups are notified, so a group that starts meanwhile finds it.</summary>
     public RaftKvException? Fault => _fault;
 
-    /// <summary>Opens everything; nothing runs yet.</summary>
+    /// <summary>Opens all resources without starting anything.</summary>
     public static HostParts Open(RaftNodeOptions options)
     {
         Stack<IDisposable> opened = [];
@@ -175,8 +175,8 @@ internal sealed class HostParts : IObservedHost
             NodeIdentity identity = directory.Claim(options);
             options = options.For(identity.NodeId);
             WalOptions logOptions = new() { KeepWhatFollowsDamage = true, SegmentBytes = options.LogSegmentBytes, SpareSegmentsMax = 1 };
-            // Whoever joined was given no members: the cluster has them on record.
-            // A store that ran alone and now finds peers keeps its number, 1, and may have the only log there is.
+            // A member that joined has no configured members, but it does have peers. The exception is a standalone store that now uses discovery: it
+            // keeps ID 1, and may have the only copy of the log.
             bool hasJoined = options.FindsPeers ? identity.NodeId.Value != 1 && options.Voters > 1 : options.FoundsNothing;
             directory.PlaceLog(identity, logOptions);
             long opening = Scheduler.Of(options.TimeProvider).NextRandom();
@@ -195,14 +195,14 @@ internal sealed class HostParts : IObservedHost
         }
     }
 
-    /// <summary>Opens a group's machine in the directory it has here.</summary>
+    /// <summary>Returns a function that opens a group's state machine in the group's directory.</summary>
     public Func<EntryStore, IStateMachine> Machine(GroupId group, Func<IStorageDirectory, IStateMachine> open) => store =>
         MachineFiles.Open(store, _self, () => _directory.OpenStore(group), open,
             damage => NodeLog.StateSetAside(Logger, _self, group, damage.Message));
 
     /// <summary>
-    /// Gives back what log and directory hold of a group that does not run. The log comes first: what a crash leaves of a machine's files is then
-    /// refused at a start, where a log without them would look like one that lost its machine.
+    /// Deletes the log entries and files of a group that is not running. The log goes first. After a crash, leftover state machine files are then
+    /// rejected at startup, whereas a log without them would look as if its state had been lost.
     /// </summary>
     public void Forget(GroupId group)
     {
@@ -219,7 +219,7 @@ internal sealed class HostParts : IObservedHost
         _ticks = _time.CreateTimer(static host => ((HostParts)host!).Tick(), this, _tickInterval, _tickInterval);
     }
 
-    /// <summary>Which members cannot be reached and why, in sentences; empty when all can.</summary>
+    /// <summary>Describes which members are unreachable and why. Empty if all are reachable.</summary>
     public string Outages() => Discovery?.Waiting is not { Length: > 0 } waiting ? (Transport as TcpTransport)?.Outages() ?? ""
         : Conflict is { } conflict ? $"{waiting} There is a conflict: {conflict}."
         : waiting;
@@ -227,15 +227,16 @@ internal sealed class HostParts : IObservedHost
     /// <inheritdoc cref="RaftNode.Conflict"/>
     public string? Conflict => _conflicts.Present;
 
-    /// <summary>A group that runs here, or null.</summary>
+    /// <summary>Returns a group that runs on this host, or null.</summary>
     public ICarriedGroup? Find(GroupId group) => _groups.GetValueOrDefault(group);
 
-    /// <summary>Another configuration is in effect in a group.</summary>
+    /// <summary>Called when a new configuration takes effect in a group.</summary>
     public void Follow(GroupId group, Configuration members)
     {
         Register.Follow(group, members);
         Peers.Update(group, members);
-        // Voters must be able to elect at once. A learner talks to the leader alone, so its threads do not grow with the cluster.
+        // Voters stay connected to each other, so that an election can start at once. A learner connects only to the leader, so its thread count does
+        // not grow with the cluster.
         if (Discovery is not null)
             (Transport as TcpTransport)?.KeepConnected(members.IsVoter(_self) ? [.. members.Members().Where(members.IsVoter)] : []);
     }
@@ -252,7 +253,7 @@ internal sealed class HostParts : IObservedHost
             Memory.Entries.GroupLeft();
     }
 
-    /// <summary>Closes everything but the directory, which stays locked. No group runs any more.</summary>
+    /// <summary>Closes everything except the directory, which stays locked. All groups must have stopped.</summary>
     public async Task CloseAsync()
     {
         if (_ticks is not null)
@@ -268,16 +269,16 @@ internal sealed class HostParts : IObservedHost
         await _loopThread.StopAsync().ConfigureAwait(true);
         Log.Dispose();
         Metrics.Dispose();
-        // Whoever closes a machine waits for its readers.
+        // Not awaited: closing a state machine waits for its readers.
         _ = ReadThreads.StopAsync();
-        // This is one of its threads: they end when nothing is left to do.
+        // Not awaited, because this code runs on one of those threads. They exit when no work is left.
         _ = WorkThreads.StopAsync();
     }
 
-    /// <summary>Gives the directory back.</summary>
+    /// <summary>Releases the directory's lock.</summary>
     public void Unlock() => _directory.Dispose();
 
-    // Of the first group, which is the only one as a rule.
+    // Describes the first group, which is usually the only one.
     private MemberHistory? History(long sinceSeconds) => (Find(default) ?? Groups.MinBy(group => group.Id)) is { Recovered.IsCompleted: true } first
         ? new MemberHistory(sinceSeconds, first.Revision ?? first.Status.Applied.Value, IsRevision: first.Revision is not null)
         : null;
@@ -294,7 +295,7 @@ internal sealed class HostParts : IObservedHost
             MakeRoomForLog();
     }
 
-    // What machines have in a checkpoint the log can give up, and go on in.
+    // Checkpoints let the log release entries and reuse their space.
     private void MakeRoomForLog()
     {
         if (_isLogShort == Log.HasRoom)
@@ -319,11 +320,11 @@ internal sealed class HostParts : IObservedHost
             NodeLog.DiskHasRoom(Logger, node);
     }
 
-    // Without its log no group can promise anything any more, and after a failure of a thread or timer nobody knows what was left undone.
+    // Faults every group. Without the log no group can acknowledge anything, and after a thread or timer fails, it is unknown what was left undone.
     private void Fail(Exception met)
     {
         RaftKvException reason = _fault = StopReasons.From(met);
-        // First, or whoever closes the host now could stop the groups before they hear why.
+        // Notify the groups first. Otherwise a caller that reacts by closing the host could stop them before they learn the reason.
         Loop.PostToAll(new FaultInput(reason));
         _faulted.TrySetResult(reason);
     }

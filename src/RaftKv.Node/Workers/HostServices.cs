@@ -5,14 +5,14 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Workers;
 
-/// <summary>What a host lends to the parts of its groups: threads, clock, figures and log messages.</summary>
-/// <param name="Self">This process's number.</param>
-/// <param name="ApplyThreads">For the machines' batches.</param>
-/// <param name="CheckpointThreads">For what works on a machine beside its batches.</param>
-/// <param name="WorkThreads">For reading the log back, and for what takes several steps: giving state to others, closing.</param>
-/// <param name="Time">The clock to go by.</param>
-/// <param name="Metrics">Takes figures.</param>
-/// <param name="Logger">Takes log messages.</param>
+/// <summary>The services that a host provides to its groups: threads, the clock, metrics and logging.</summary>
+/// <param name="Self">This member's ID.</param>
+/// <param name="ApplyThreads">Apply batches of commands.</param>
+/// <param name="CheckpointThreads">Run checkpoints and digests in parallel with applying.</param>
+/// <param name="WorkThreads">Read the log, and run multi-step work such as sending snapshots and closing.</param>
+/// <param name="Time">The clock.</param>
+/// <param name="Metrics">The node's metrics.</param>
+/// <param name="Logger">The node's logger.</param>
 internal sealed record HostServices(
     NodeId Self,
     Executor ApplyThreads,
@@ -24,7 +24,7 @@ internal sealed record HostServices(
 {
     public Scheduler Scheduler { get; } = Scheduler.Of(Time);
 
-    /// <summary>Says that there is little room on the disk, and why, or with null that there is enough again.</summary>
+    /// <summary>Logs a shortage of disk space with its reason, or the end of the shortage if the reason is null.</summary>
     public void TellOfShortage(string? why)
     {
         if (why is not null)

@@ -4,29 +4,29 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Workers;
 
-/// <summary>A group that runs here, as the host and the other members see it. For any thread.</summary>
+/// <summary>A group that runs on this host, as seen by the host and by requests from other members. Thread-safe.</summary>
 internal interface ICarriedGroup : IObservedGroup
 {
-    /// <summary>The revision of its machine; null when that counts none.</summary>
+    /// <summary>The state machine's revision, or null if it has no revisions.</summary>
     long? Revision { get; }
 
-    /// <summary>Completes when its machine holds what was known here to be committed at the start.</summary>
+    /// <summary>Completes when the state machine has applied everything that was known to be committed at startup.</summary>
     Task Recovered { get; }
 
-    /// <summary>Its published state, and whoever waits for one.</summary>
+    /// <summary>Publishes the group's status.</summary>
     StatusPublisher Publisher { get; }
 
-    /// <summary>Takes what the layers above other members' nodes send; null while nobody does.</summary>
+    /// <summary>Receives datagrams from the layer above the node on other members. Null if there is no handler.</summary>
     Action<NodeId, ReadOnlyMemory<byte>>? DatagramHeard { get; }
 
-    /// <summary>Has the machine take less of the disk, and need less of the log.</summary>
+    /// <summary>Asks the state machine to free disk space and to checkpoint, so that more of the log can be released.</summary>
     void MakeRoom();
 
-    /// <summary>Asks the own driver to change who belongs to the group; completes when that is committed.</summary>
-    /// <exception cref="RaftKvException">It is not, or not known to be; also when this member does not lead.</exception>
+    /// <summary>Submits a membership change to the local driver, and completes when it is committed.</summary>
+    /// <exception cref="RaftKvException">The change failed or its outcome is unknown. Also thrown if this member is not the leader.</exception>
     Task ChangeAsync(MembershipChange change);
 
-    /// <summary>Opens the state of the group's machine for another member; null when there is none that would do.</summary>
-    /// <param name="atLeast">What it must include.</param>
+    /// <summary>Opens a snapshot for another member. Returns null if no suitable one is available.</summary>
+    /// <param name="atLeast">The position that the snapshot must include.</param>
     Task<ISnapshotReader?> OpenSnapshotAsync(LogPosition atLeast);
 }

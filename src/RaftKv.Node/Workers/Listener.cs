@@ -7,12 +7,12 @@ namespace RaftKv.Node.Workers;
 /// <summary>Opens the socket on which the other members reach a node.</summary>
 internal static class Listener
 {
-    /// <summary>Whether others than this machine reach a node that asks them for nothing.</summary>
+    /// <summary>Whether other machines can reach the node at an address without authentication.</summary>
     public static bool IsOpenToAnybody(IPEndPoint? address, RaftNodeOptions options) =>
         address is not null && !IPAddress.IsLoopback(address.Address) && options.SharedSecret is null
         && options.Certificates?.RequiresTlsAt(address) != true;
 
-    /// <summary>A listening socket; null when the node is set up without one.</summary>
+    /// <summary>Returns a listening socket, or null if the node is configured without one.</summary>
     /// <exception cref="RaftKvException">The address is taken or cannot be bound.</exception>
     public static Socket? Open(RaftNodeOptions options)
     {
@@ -29,7 +29,7 @@ internal static class Listener
             }
             catch (RaftKvException) when (at < places.Length - 1)
             {
-                // Another replica on this machine has that one.
+                // Another replica on this machine uses that address, so try the next.
             }
         }
 
@@ -57,7 +57,7 @@ internal static class Listener
         }
     }
 
-    /// <summary>Why a node cannot listen at a place, or on the socket that it was given.</summary>
+    /// <summary>Creates the error for a failure to listen on an address, or on a socket that the application provided.</summary>
     public static RaftKvException Failure(IPEndPoint? place, SocketException met)
     {
         string reason = met.SocketErrorCode == SocketError.AddressAlreadyInUse ? "it is in use" : met.Message;

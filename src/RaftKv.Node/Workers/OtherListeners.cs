@@ -4,10 +4,10 @@ using RaftKv.Node.Transport;
 
 namespace RaftKv.Node.Workers;
 
-/// <summary>Opens the sockets that a node listens on beside its first: those that the options name, and the other family of "any address".</summary>
+/// <summary>Opens a node's additional listening sockets: those in the options, and the wildcard address of the other address family.</summary>
 internal static class OtherListeners
 {
-    /// <exception cref="RaftKvException">An address that the options name is taken or cannot be bound.</exception>
+    /// <exception cref="RaftKvException">A configured address is in use or cannot be bound.</exception>
     public static List<Socket> Open(Socket? first, RaftNodeOptions options)
     {
         List<Socket> others = [];
@@ -21,7 +21,7 @@ internal static class OtherListeners
             others.ForEach(socket => socket.Dispose());
             throw Listener.Failure(options.AlsoListen[others.Count], e);
         }
-        // A socket that was given stays as its owner made it.
+        // A socket that the application provided is used as it is, without a second address family.
         Socket[] opened = first is null || first == options.ListenSocket ? [.. others] : [first, .. others];
         foreach (IPEndPoint place in opened.Select(OtherFamily).OfType<IPEndPoint>())
         {
@@ -31,7 +31,7 @@ internal static class OtherListeners
             }
             catch (SocketException)
             {
-                // The machine lacks that family, or the port is in use there, perhaps by this node. What was asked for is served.
+                // The machine lacks that family, or the port is in use there, perhaps by this node. The configured addresses still work.
             }
         }
         return others;

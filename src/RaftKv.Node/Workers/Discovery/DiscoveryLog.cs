@@ -3,7 +3,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Workers;
 
-/// <summary>What discovery writes to the log. Event ids are shared with the node's and never reused.</summary>
+/// <summary>Discovery's log messages. Event IDs share a range with the node's and are never reused.</summary>
 internal static partial class DiscoveryLog
 {
     [LoggerMessage(130, LogLevel.Information, "Node {Node}: {Decision}")]

@@ -11,7 +11,7 @@ using RaftKv.Storage.Disk;
 
 namespace RaftKv.Node.Workers;
 
-/// <summary>Runs a node's <see cref="PeerFinder"/> with real sockets, names, files and time. For any thread.</summary>
+/// <summary>Runs a node's <see cref="PeerFinder"/> with real sockets, DNS, files and time. Thread-safe.</summary>
 internal sealed class DiscoveryWorker : IPeerPort, IProbeReceiver
 {
     private readonly Lock _lock = new();
@@ -22,15 +22,15 @@ internal sealed class DiscoveryWorker : IPeerPort, IProbeReceiver
     private readonly PeerLookUp _lookUp;
     private readonly PeerReport? _bound;
 
-    // Probes and look-ups wait, each on a thread that ends with it.
+    // Probes and lookups block, so each runs on a thread that exits afterwards.
     private readonly WorkerPool _threads;
     private DiscoveredNode? _node;
 
-    // Null before the start and after the end.
+    // Null before Start and after Stop.
     private volatile PeerFinder? _finder;
     private int _isTicking;
 
-    /// <exception cref="Storage.StorageCorruptException">The node's binding to a founding is damaged.</exception>
+    /// <exception cref="Storage.StorageCorruptException">The node's binding file is damaged.</exception>
     public DiscoveryWorker(RaftNodeOptions options, IStorageDirectory directory, Socket? listener, HostServices host, ClusterConflicts conflicts)
     {
         (_options, _directory, _host, _conflicts) = (options, directory, host, conflicts);
@@ -78,7 +78,7 @@ internal sealed class DiscoveryWorker : IPeerPort, IProbeReceiver
         Use(static finder => finder.Work());
     }
 
-    /// <summary>Called by the timer, whose thread must not wait.</summary>
+    /// <summary>Called on the timer's thread, which must not block.</summary>
     public void Tick()
     {
         if (_finder is not null && Interlocked.Exchange(ref _isTicking, 1) == 0)
@@ -94,7 +94,7 @@ internal sealed class DiscoveryWorker : IPeerPort, IProbeReceiver
     /// <inheritdoc cref="PeerFinder.Stop"/>
     public void BeginStop() => Use(static finder => finder.Stop());
 
-    /// <summary>On return nothing is written or asked any more. A look-up that hangs is left to its thread.</summary>
+    /// <summary>After this returns, no file is written and no probe is started. A hung lookup is abandoned on its thread.</summary>
     public void Stop()
     {
         lock (_lock)
@@ -138,7 +138,7 @@ internal sealed class DiscoveryWorker : IPeerPort, IProbeReceiver
 
     void IPeerPort.Change(MembershipChange change) => _ = _host.WorkThreads.RunAsync(async () =>
     {
-        // Whoever is not added asks again, and an address that is not on record is seen again.
+        // A failure is safe to ignore: a replica that was not added asks again, and an unrecorded address is discovered again.
         Task changed = Group.ChangeAsync(change);
         await changed.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
         Use(finder => finder.ChangeEnded(changed.IsCompletedSuccessfully));
@@ -162,7 +162,7 @@ internal sealed class DiscoveryWorker : IPeerPort, IProbeReceiver
     private static EndPoint EndPointOf(string address) =>
         MemberEndPoint.TryParse(address, out EndPoint? parsed) ? parsed : throw new FormatException($"'{address}' is not a valid member address.");
 
-    // A binding that could not be written, or a bug: the node stops, the process lives.
+    // An exception means that the binding could not be written, or a bug. It stops the node but not the process.
     private void Use(Action<PeerFinder> act)
     {
         lock (_lock)

@@ -3,20 +3,20 @@ using System.Net.Sockets;
 
 namespace RaftKv.Node.Workers;
 
-/// <summary>Asks a source of peers, and DNS for the names among them, on a thread that may wait.</summary>
-/// <param name="source">The source.</param>
-/// <param name="family">The one family of addresses in which this node listens; null for both.</param>
+/// <summary>Queries a peer source and resolves its host names. Blocks the calling thread.</summary>
+/// <param name="source">The peer source.</param>
+/// <param name="family">The only address family that this node listens on, or null for both.</param>
 /// <param name="time">The clock.</param>
 internal sealed class PeerLookUp(IPeerSource source, AddressFamily? family, TimeProvider time)
 {
     private const int FailureLengthMax = 500;
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
 
-    // A call that does not end when it is told to is waited for again, so that a source that hangs costs one call and not one for each look.
+    // A call that ignores cancellation is awaited again, so a hung source leaks one call instead of one per lookup.
     private Task<IReadOnlyList<EndPoint>>? _asked;
 
-    /// <summary>Never throws.</summary>
-    /// <returns>The addresses; and why they may not be all, in words, empty when nothing failed.</returns>
+    /// <summary>Looks up the peers' addresses. Never throws.</summary>
+    /// <returns>The addresses, and a description of any failure that may have left the list incomplete (empty if none).</returns>
     public (IReadOnlyList<string> Addresses, string Failure) Find(CancellationToken stopping)
     {
         using CancellationTokenSource patience = new(Patience, time);
@@ -39,7 +39,7 @@ internal sealed class PeerLookUp(IPeerSource source, AddressFamily? family, Time
         }
         catch (Exception e)
         {
-            // The source is the application's code.
+            // The source is application code, so it may throw anything.
             string reason = e is OperationCanceledException ? "it did not respond in time" : e.GetBaseException().Message;
             failure = $"PeerSource failed ({reason})";
         }
@@ -54,7 +54,7 @@ internal sealed class PeerLookUp(IPeerSource source, AddressFamily? family, Time
         return asked.Result;
     }
 
-    // A name of both families stands for the same replicas twice, and one that listens in one family is reached in no other.
+    // Prefers one family. A name with both would list each replica twice, and a replica that listens on one is unreachable on the other.
     private IEnumerable<IPEndPoint> Resolve(EndPoint entry)
     {
         if (entry is not DnsEndPoint name)

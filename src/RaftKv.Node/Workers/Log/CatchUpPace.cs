@@ -3,12 +3,12 @@ using RaftKv.Node.Threads;
 namespace RaftKv.Node.Workers;
 
 /// <summary>
-/// Spreads over time what a leader reads back for members that are behind, so that live writes keep most of the processors and of the
-/// disk: at least some bytes per second, and always several times what is being written, so that whoever is behind arrives.
+/// Throttles a leader's log reads for lagging members, so that live writes keep most of the CPU and the disk. The rate has a configured minimum, and
+/// is always several times the write rate, so that a lagging member does catch up.
 /// </summary>
 internal sealed class CatchUpPace(long bytesPerSecondMin, TimeProvider time)
 {
-    /// <summary>How many times the rate of live writes may be read back.</summary>
+    /// <summary>The allowed read rate, as a multiple of the live write rate.</summary>
     public const int LiveFactor = 8;
 
     private static readonly TimeSpan Window = TimeSpan.FromSeconds(0.5);
@@ -18,17 +18,17 @@ internal sealed class CatchUpPace(long bytesPerSecondMin, TimeProvider time)
     private long _written;
     private double _writtenPerSecond;
 
-    // When all that was granted so far is paid for; a timestamp of the time provider.
+    // The timestamp at which all bytes granted so far are within the rate.
     private long _freeAt = time.GetTimestamp();
 
-    /// <summary>The log has written entries, of whatever group.</summary>
+    /// <summary>Records bytes that the log has written for any group.</summary>
     public void Wrote(long bytes)
     {
         lock (_lock)
             _written += bytes;
     }
 
-    /// <summary>How long the entries that were read must be kept back.</summary>
+    /// <summary>Accounts for bytes that were read, and returns how long to delay sending them.</summary>
     public TimeSpan Pay(long bytes)
     {
         if (bytesPerSecondMin == 0)
@@ -43,7 +43,7 @@ internal sealed class CatchUpPace(long bytesPerSecondMin, TimeProvider time)
         }
     }
 
-    /// <summary>Keeps entries that were read back for as long as <see cref="Pay"/> says.</summary>
+    /// <summary>Waits for the delay that <see cref="Pay"/> returns.</summary>
     public ValueTask PayAsync(long bytes)
     {
         TimeSpan wait = Pay(bytes);

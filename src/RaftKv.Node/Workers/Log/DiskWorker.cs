@@ -10,21 +10,21 @@ using RaftKv.Storage.Wal;
 namespace RaftKv.Node.Workers;
 
 /// <summary>
-/// Writes the log of all groups on its own thread. Whatever has queued up while the last flush ran is written with the next one:
-/// group commit without a timer. Promises leave from here, right after the flush that makes them true.
+/// Writes the log of all groups on a dedicated thread. Everything that queues up during one flush goes into the next, which is group commit without a
+/// timer. Votes and acknowledgements are sent from here, right after the flush that makes them durable.
 /// </summary>
 /// <remarks>
-/// The queue holds Readys, whose bytes the host's <see cref="EntryMemory"/> bounds, and of each group at most one release and one
-/// installation of state. A write that fails ends the queue: nothing after it is ever acknowledged, and the host faults. A write for which
-/// there was no room has changed nothing: it is made again until there is, and the cores see a disk that hangs.
+/// The queue holds Readys, whose size the host's <see cref="EntryMemory"/> bounds, and at most one release and one snapshot installation per group. A
+/// failed write ends the queue: nothing after it is acknowledged, and the host faults. A write that finds the disk full has changed nothing, so it is
+/// retried until there is space. To the cores, that looks like a hung disk.
 /// </remarks>
 [SuppressMessage("Design", "CA1001", Justification = "The cancellation source has neither a timer nor a handle to release.")]
 internal sealed class DiskWorker
 {
-    // A write is cut here: it takes a copy of what it writes.
+    // Limits one write, because a write copies its data.
     private const long WriteBytesMax = 8 * 1024 * 1024;
 
-    // A write that found no room is made again this often.
+    // The interval between retries of a write that found the disk full.
     private static readonly TimeSpan RetryPause = TimeSpan.FromSeconds(0.5);
 
     private readonly ITransport _transport;
@@ -69,13 +69,13 @@ internal sealed class DiskWorker
         _jobs = new WorkQueue<LogJob>(thread, WriteAsync, failed);
     }
 
-    /// <summary>How fast members that are behind are served.</summary>
+    /// <summary>Throttles reads for lagging members.</summary>
     public CatchUpPace Pace { get; }
 
     /// <summary>How many jobs wait.</summary>
     public int Waiting => _jobs.Waiting;
 
-    /// <summary>Whether a write waits for room on the disk.</summary>
+    /// <summary>Whether a write is waiting for disk space.</summary>
     public bool IsFull => _filled.Task.IsCompleted;
 
     public Task StopAsync()
@@ -84,12 +84,12 @@ internal sealed class DiskWorker
         return _jobs.StopAsync();
     }
 
-    /// <summary>Takes a Ready to write. The loop calls it, and <see cref="Begin"/> after it.</summary>
+    /// <summary>Queues a Ready for writing. Called by the loop, which then calls <see cref="Begin"/>.</summary>
     public void Persist(GroupLogSink group, Ready ready) => _mustBegin |= _jobs.Enqueue(new LogJob(group, ready, null));
 
     /// <summary>
-    /// Begins to write what <see cref="Persist"/> took. The loop calls it when it has sent what needs not wait for the disk: the woken thread
-    /// may take the loop's processor, and then the others would get their entries only after the leader's own write.
+    /// Starts writing what <see cref="Persist"/> has queued. The loop calls it after sending the messages that do not wait for the disk. The woken
+    /// thread may take the loop's CPU, and followers would otherwise get their entries only after the leader's own write.
     /// </summary>
     public void Begin()
     {
@@ -99,15 +99,15 @@ internal sealed class DiskWorker
         _jobs.Begin();
     }
 
-    /// <summary>Does other work with a group's log, after all that was given before.</summary>
+    /// <summary>Queues other work on a group's log, to run after all earlier jobs.</summary>
     public void Do(GroupLogSink group, Action work) => _jobs.Add(new LogJob(group, null, work));
 
-    /// <summary>Looks for room for the segments to come, when there was none; see <see cref="WriteAheadLog.LookForRoom"/>.</summary>
+    /// <summary>Tries again to reserve space for future segments; see <see cref="WriteAheadLog.LookForRoom"/>.</summary>
     public void LookForRoom() => _jobs.Add(new LogJob(null!, null, _lookForRoom));
 
-    /// <summary>Completes when everything given before is done, or never will be, or waits for room on the disk.</summary>
-    /// <param name="group">Whose.</param>
-    /// <param name="done">Completes when it is done, and only then.</param>
+    /// <summary>Completes when all earlier jobs have finished, the queue has ended, or a write is waiting for disk space.</summary>
+    /// <param name="group">The group.</param>
+    /// <param name="done">Completes only when all earlier jobs have finished.</param>
     public Task DrainAsync(GroupLogSink group, out Task done)
     {
         TaskCompletionSource drained = new();
@@ -116,7 +116,7 @@ internal sealed class DiskWorker
         return Task.WhenAny(done, _jobs.Ended, _filled.Task);
     }
 
-    // Where not even that has room, whoever writes next says so and waits.
+    // A full disk is ignored here, because the next write reports it and waits.
     private static void LookForRoom(WriteAheadLog log)
     {
         try
@@ -153,7 +153,7 @@ internal sealed class DiskWorker
         }
     }
 
-    // Whatever finds no room has done nothing, so it can be done from the start again.
+    // An operation that finds the disk full has had no effect, so it is safe to retry from the start.
     private async ValueTask DoOnceThereIsRoomAsync(Action write)
     {
         while (true)
@@ -196,6 +196,6 @@ internal sealed class DiskWorker
         _touched.Clear();
     }
 
-    // A Ready to write, or other work that comes after the Readys given before it.
+    // A Ready to write, or other work that runs after the Readys queued before it.
     private readonly record struct LogJob(GroupLogSink Group, Ready? Ready, Action? Work);
 }

@@ -10,7 +10,7 @@ using RaftKv.Storage.Wal;
 
 namespace RaftKv.Node.Workers;
 
-/// <summary>One group's door to the log that all groups share. The disk's thread owns what is being written.</summary>
+/// <summary>One group's interface to the shared log. The disk thread owns the Readys that are being written.</summary>
 internal sealed class GroupLogSink(
     DiskWorker disk,
     EntryStore store,
@@ -54,7 +54,7 @@ internal sealed class GroupLogSink(
 
     public void Trust() => disk.Do(this, store.Replacement.Trust);
 
-    // Beside a write the log could change between what is read of it.
+    // Runs on the disk thread, because a concurrent write could change the log between reads.
     public void Serve(NodeId to, RepairAsk ask) => disk.Do(this, () =>
     {
         transport.SendRepair(to, store.Repair.Serve(ask));
@@ -81,8 +81,8 @@ internal sealed class GroupLogSink(
         answer(new RepairDoneInput(store.Repair.Damage));
     });
 
-    // Reading back must not wait behind flushes, so it has threads of its own. The core asks for one range per peer and one to apply, and with
-    // every heartbeat again for what has not come.
+    // Reads use separate threads, so that they do not wait behind flushes. The core requests one range per peer and one to apply, and repeats
+    // outstanding requests with every heartbeat.
     public void Read(LogRange range)
     {
         bool isForPeer = IsForPeer(range);
@@ -92,7 +92,7 @@ internal sealed class GroupLogSink(
         }
     }
 
-    /// <summary>Takes a Ready into the write being formed; true for the first one.</summary>
+    /// <summary>Adds a Ready to the next write. Returns true for the first one.</summary>
     public bool Take(Ready ready)
     {
         _readys.Add(ready);
@@ -101,7 +101,7 @@ internal sealed class GroupLogSink(
 
     public void Stage(WalBatch batch) => store.Stage(_readys, batch);
 
-    /// <summary>Sends what the write promises, now that it is durable.</summary>
+    /// <summary>Sends the votes and acknowledgements that waited for the write to be durable.</summary>
     public void SendPromises(ITransport transport)
     {
         foreach (Ready ready in _readys)
@@ -111,7 +111,7 @@ internal sealed class GroupLogSink(
         }
     }
 
-    /// <summary>The write is durable and its promises have left.</summary>
+    /// <summary>Notifies the driver that the write is durable and its messages have been sent.</summary>
     public void Written()
     {
         long last = _readys[^1].Number;
@@ -119,7 +119,7 @@ internal sealed class GroupLogSink(
         answer(new PersistedInput(last));
     }
 
-    // What cannot be read is this group's alone.
+    // A read error faults only this group.
     private async Task ReadAsync(LogRange range, bool isForPeer)
     {
         await room.EnterAsync(isForPeer).ConfigureAwait(true);
@@ -143,7 +143,7 @@ internal sealed class GroupLogSink(
         }
     }
 
-    // What the own machine has applied is read for others.
+    // A leader reads entries that it has already applied only to send them to peers.
     private bool IsForPeer(LogRange range) => publisher.Status is { Raft.Role: Role.Leader } status && range.First <= status.Applied;
 
     private static long BytesOf(ReadOnlySpan<Entry> entries)

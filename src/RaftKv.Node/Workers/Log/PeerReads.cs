@@ -3,22 +3,22 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Workers;
 
 /// <summary>
-/// What one group reads back for members that are behind, kept back as long as the pace says. What is asked again meanwhile waits for the
-/// answer that is under way: read and paid for with every heartbeat, it would put itself off for ever.
+/// Throttles and deduplicates one group's log reads for lagging members. A repeated request is covered by the read in flight. If each heartbeat
+/// caused a new read, the throttling delay would grow without bound.
 /// </summary>
 internal sealed class PeerReads(CatchUpPace pace)
 {
     private readonly Lock _lock = new();
     private readonly HashSet<LogIndex> _underWay = [];
 
-    /// <summary>Whether a read is to be made; false when one from the same entry on is under way.</summary>
+    /// <summary>Returns false if a read from the same index is already in flight.</summary>
     public bool TryBegin(LogIndex first)
     {
         lock (_lock)
             return _underWay.Add(first);
     }
 
-    /// <summary>Completes when what was read may leave.</summary>
+    /// <summary>Completes when the throttle allows the entries to be sent.</summary>
     public async ValueTask EndAsync(LogIndex first, long bytes)
     {
         await pace.PayAsync(bytes).ConfigureAwait(true);

@@ -4,8 +4,8 @@ using RaftKv.Node.Threads;
 namespace RaftKv.Node.Workers;
 
 /// <summary>
-/// Room for entries that are read back from the log, of all groups together: a few reads at a time, one half for machines, one for peers, which
-/// keep theirs for as long as the pace says. The others wait for their turn.
+/// Limits the memory of log reads across all groups, by allowing only a few at a time. Half is for state machines, and half for peers, whose reads
+/// keep their slots while they are throttled. Further reads wait.
 /// </summary>
 internal sealed class ReadBudget
 {
@@ -13,14 +13,14 @@ internal sealed class ReadBudget
 
     private readonly MemoryShare _memory;
 
-    // Never disposed of: reads may end after everything else, and nobody waits for a handle of theirs.
+    // Never disposed of, because reads may outlive the host. The wait handles are not used, so nothing leaks.
     private readonly SemaphoreSlim _forMachines;
     private readonly SemaphoreSlim _forPeers;
 
-    /// <summary>Divides a share among reads.</summary>
+    /// <summary>Divides a share of the memory budget among reads.</summary>
     /// <param name="memory">The share.</param>
-    /// <param name="payloadBytesMax">The longest entry, which one read may have to take as a whole.</param>
-    /// <param name="threads">Where entries are read.</param>
+    /// <param name="payloadBytesMax">The size of the largest entry, which one read may have to hold whole.</param>
+    /// <param name="threads">The threads that read entries.</param>
     /// <param name="processors">How many reads can run in parallel.</param>
     public ReadBudget(MemoryShare memory, int payloadBytesMax, Executor threads, int processors)
     {
@@ -30,19 +30,19 @@ internal sealed class ReadBudget
         (_forMachines, _forPeers) = (new SemaphoreSlim(each), new SemaphoreSlim(each));
     }
 
-    /// <summary>Where entries are read.</summary>
+    /// <summary>The threads that read entries.</summary>
     public Executor Threads { get; }
 
-    /// <summary>How many bytes one read may take; one entry in any case.</summary>
+    /// <summary>The byte limit of one read. A read always returns at least one entry.</summary>
     public long PageBytes { get; }
 
     /// <summary>Completes when a read may begin.</summary>
     public Task EnterAsync(bool isForPeer) => Of(isForPeer).WaitAsync();
 
-    /// <summary>A read that may go on holds so many bytes now.</summary>
+    /// <summary>Accounts for the bytes that an admitted read holds.</summary>
     public void Hold(long bytes) => _memory.Take(bytes);
 
-    /// <summary>What was read is not held any more.</summary>
+    /// <summary>Releases a read's bytes and its slot.</summary>
     public void Leave(bool isForPeer, long bytes)
     {
         _memory.Give(bytes);

@@ -5,26 +5,26 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Workers;
 
-/// <summary>One group on the loop: its driver, what the world sees of it, and how it ends. Only the loop calls it.</summary>
-/// <param name="open">Makes a driver of what the log holds: at first, and once more when a damaged log was mended, or the state replaced.</param>
+/// <summary>Runs one group on the loop: feeds its driver, publishes its status and signals its end. Only the loop calls it.</summary>
+/// <param name="open">Creates a driver from the log: at startup, and again after a repair or rebuild.</param>
 /// <param name="beginApply">See <see cref="GroupMachine.BeginApply"/>.</param>
-/// <param name="publisher">What the world sees.</param>
+/// <param name="publisher">Publishes the group's status.</param>
 /// <param name="proposals">Bounds the proposals.</param>
-/// <param name="lease">Counts time for lease reads; null without them.</param>
-/// <param name="entries">Shares out what the cores may hold.</param>
+/// <param name="lease">The clock for lease reads, or null if they are disabled.</param>
+/// <param name="entries">Divides the memory for entries among the cores.</param>
 /// <param name="probe">Null outside a simulation.</param>
 internal sealed class GroupRunner(
     Func<NodeDriver> open, Func<bool, IQuickWork?> beginApply, StatusPublisher publisher, RequestLimit proposals, LeaseClock? lease,
     EntryMemory entries, INodeProbe? probe = null)
 {
-    // A group in which nothing moves is described anew this often, for what is known of its peers. Not in step with the usual election
-    // timeout, at which a leader begins to count anew who is active.
+    // An idle group republishes its status this often, to refresh the state of its peers. The interval is deliberately out of step with the usual
+    // election timeout, at which a leader resets its peers' activity flags.
     private const int QuietTicksMax = 7;
 
     private const long DueTicksMax = 20_000;
 
-    // A group at rest hears of time in portions: nothing follows from a tick there, and to look at each of thousands of groups with every
-    // tick costs more than anything else they do.
+    // A quiesced group gets its ticks in batches. They cause no work there, and visiting thousands of groups on every tick would cost more than
+    // everything else that they do.
     private const int RestTicksMax = 16;
 
     private readonly Recovery _recovery = new();
@@ -34,12 +34,12 @@ internal sealed class GroupRunner(
     private DrainInput? _drain;
     private int _ticksSincePublished;
 
-    // Whether nothing was handed in since the last pump found the group at rest.
+    // Whether the last pump found the group quiesced, and no input has been handled since.
     private bool _isAtRest;
     private int _ticksOwed;
     private bool _mustPublish;
 
-    // Whether anything but ticks came since the last time.
+    // Whether any input other than a tick has arrived since the status was last published.
     private bool _wasDisturbed;
 
     private GroupEntries _own;
@@ -48,19 +48,19 @@ internal sealed class GroupRunner(
     /// <summary>The current driver. Only the loop may use it.</summary>
     public NodeDriver Driver => _driver;
 
-    /// <summary>Whether something was handed in since the last <see cref="Pump"/>.</summary>
+    /// <summary>Whether an input has been handled since the last <see cref="Pump"/>.</summary>
     public bool HasWork { get; private set; }
 
-    /// <summary>Whether entries wait for room that other groups have.</summary>
+    /// <summary>Whether the group's entries are waiting for memory that other groups hold.</summary>
     public bool WaitsForRoom => entries.IsCut(in _told) && _driver is { IsHeldBack: true, StopReason: null };
 
-    /// <summary>Whether it stands in the line of those who wait for room.</summary>
+    /// <summary>Whether the group is in the loop's queue of groups that wait for memory.</summary>
     public bool IsInLine { get; set; }
 
-    /// <summary>Why the driver stopped; null while it works.</summary>
+    /// <summary>Why the driver stopped, or null while it runs.</summary>
     public RaftKvException? StopReason => _driver.StopReason;
 
-    /// <summary>Completes when the driver has stopped; what is handed in later is refused by it.</summary>
+    /// <summary>Completes when the driver has stopped. It rejects later inputs.</summary>
     public Task Stopped => _stopped.Task;
 
     /// <summary>Completes when a draining member has handed over what it can, or the driver has stopped.</summary>
@@ -83,12 +83,13 @@ internal sealed class GroupRunner(
         Give(input);
     }
 
-    /// <summary>Hands on what follows from the inputs.</summary>
-    /// <returns>A quick command that the caller must have applied.</returns>
+    /// <summary>Dispatches the work that results from the inputs.</summary>
+    /// <returns>A quick command that the caller must apply or schedule, or null.</returns>
     public IQuickWork? Pump()
     {
         HasWork = false;
-        // Before the first message of a new leader leaves: what the others promise in answer runs from then at the latest.
+        // Restart the clock before a new leader sends its first message, so that its lease never starts later than the followers' promises not to
+        // vote.
         if (_driver.Role != Role.Leader)
             lease?.Restart();
         try
@@ -171,14 +172,14 @@ internal sealed class GroupRunner(
         Report();
     }
 
-    // Before each input, for what other groups have taken since counts too.
+    // Called before each input, because other groups may have taken memory since.
     private void Limit()
     {
         _told = entries.LimitsFor(in _own);
         _driver.Limit(probe?.Intercept(in _told) ?? _told);
     }
 
-    // A driver that has stopped is about to go, with what its core holds.
+    // A stopped driver reports zero, because it is about to be discarded along with its core's entries.
     private void Report() =>
         entries.Report(ref _own, _driver.StopReason is null ? new GroupEntries(_driver.HeldBytes, _driver.UnwrittenBytes) : default);
 
@@ -191,10 +192,10 @@ internal sealed class GroupRunner(
         _driver.Pump();
     }
 
-    // The clock says how many ticks have passed, not the timer.
+    // For a lease, the number of ticks comes from the clock and not from the timer.
     private void HandleInLease(NodeInput input, LeaseClock clock)
     {
-        // Further ones would change nothing: after an election timeout without answers it leads no more.
+        // More ticks would change nothing, because a leader steps down after an election timeout without responses.
         long due = Math.Min(clock.TakeDue(), DueTicksMax);
         for (long i = 0; i < due; i++)
             _driver.Handle(TickInput.Instance);
@@ -202,13 +203,13 @@ internal sealed class GroupRunner(
             _driver.Handle(input);
     }
 
-    // Time alone changes whom a leader takes for active, and at some point puts it to rest; then nothing moves any more.
+    // On a leader, time alone changes which peers count as active, until the group quiesces.
     private bool MayHaveMoved(RaftNodeStatus last) => _wasDisturbed || (_driver.Role == Role.Leader && !last.Raft.IsQuiesced);
 
     private bool IsNews(RaftNodeStatus last) =>
         last.Raft.Term != _driver.Term || last.Raft.Commit != _driver.Commit || last.Applied != _driver.Applied
         || last.PendingProposals != _driver.PendingProposals || last.PendingReads != _driver.PendingReads;
 
-    // A bug: the group stops, the process lives.
+    // An exception here is a bug. It stops the group but not the process.
     private void Fault(Exception met) => _driver.Stop(StopReasons.From(met));
 }

@@ -1,18 +1,18 @@
 namespace RaftKv.Node.Workers;
 
 /// <summary>
-/// The time that a leader's lease is counted in. A process that pauses misses ticks of its timer, while the others' promises run out;
-/// a leader therefore takes every tick that the clock says is due, before it looks at its lease. The loop owns it.
+/// Measures a leader's lease in real time. A paused process misses timer ticks while its followers' promises not to vote expire. The leader therefore
+/// takes all ticks that are due by the clock before it checks its lease. Owned by the loop.
 /// </summary>
 internal sealed class LeaseClock(TimeProvider time, TimeSpan tick)
 {
     private long _since = time.GetTimestamp();
     private long _taken;
 
-    /// <summary>Leadership has not begun: what passed before is nobody's lease.</summary>
+    /// <summary>Resets the clock while this member is not the leader, because that time is not part of any lease.</summary>
     public void Restart() => (_since, _taken) = (time.GetTimestamp(), 0);
 
-    /// <summary>Takes the ticks that are due.</summary>
+    /// <summary>Returns the number of ticks that have become due since the last call.</summary>
     public long TakeDue()
     {
         long passed = time.GetElapsedTime(_since).Ticks / tick.Ticks;

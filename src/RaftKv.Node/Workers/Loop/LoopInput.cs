@@ -2,5 +2,5 @@ using RaftKv.Node.Driver;
 
 namespace RaftKv.Node.Workers;
 
-/// <summary>An input on its way to a group; to every group, or for messages to the groups they name, when none is given.</summary>
+/// <summary>An input for a group. Without a group, messages go to the groups that they name, and other inputs go to every group.</summary>
 internal readonly record struct LoopInput(GroupRunner? Group, NodeInput Input);

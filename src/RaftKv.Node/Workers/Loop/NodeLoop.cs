@@ -10,27 +10,25 @@ using RaftKv.Raft.Messages;
 namespace RaftKv.Node.Workers;
 
 /// <summary>
-/// Runs the drivers of all groups: takes what has happened, hands it in, lets the drivers hand on what follows, and lets the transport
-/// send it all at once. Any thread posts; one at a time runs the loop.
+/// The event loop for the drivers of all groups. It passes queued inputs to the drivers, pumps them, and flushes the transport once for all. Any
+/// thread may post, and one thread at a time runs the loop.
 /// </summary>
 /// <remarks>
-/// A worker or a connection that posts while nobody runs the loop runs it there and then, which saves a change of threads in each
-/// leg of a write. What applications post, ticks, and what is left after a few rounds goes to the loop's own thread: requests gather into
-/// batches meanwhile, and nobody's thread is used for long.
-/// <para>
-/// What waits is bounded by its sources: requests by the groups' limits on pending ones, answers of the workers by the work given to
-/// them, ticks by one, and messages by the host's share of memory, at which the connections that bring them wait.
-/// </para>
+/// A worker or connection that posts while the loop is idle runs it inline, which saves a thread switch in each stage of a write. Application
+/// requests, ticks, and work left after a few rounds go to the loop's own thread. That lets requests form batches, and keeps a borrowed thread only
+/// briefly.
+/// <para>Each source bounds its share of the queue: requests by the groups' limits, worker results by the work submitted, ticks to one, and messages
+/// by the host's memory budget, which makes connections wait.</para>
 /// </remarks>
 internal sealed class NodeLoop : IPoolWork
 {
-    // What a message takes beside what it says.
+    // The memory that a message uses in addition to its encoded size.
     private const int MessageOverheadBytes = 256;
 
-    // Work is handed on after this many inputs at most, so that a long queue does not delay the first of its consequences.
+    // Pump after at most this many inputs, so that a long queue does not delay the first results.
     private const int InputsPerPumpMax = 1024;
 
-    // Whoever runs the loop inside another job goes back to it after this many rounds; the loop's thread goes on.
+    // A thread that runs the loop inline returns after this many rounds, and the loop's own thread continues.
     private const int RoundsInlineMax = 4;
 
     private readonly Lock _lock = new();
@@ -39,13 +37,13 @@ internal sealed class NodeLoop : IPoolWork
     private readonly ConcurrentDictionary<GroupId, GroupRunner> _groups = new();
     private readonly List<GroupRunner> _withWork = [];
 
-    // Used again for each delivery: a driver keeps messages, never the list they came in.
+    // Reused for each delivery. A driver may retain messages, but never their list.
     private readonly List<Message> _neighbours = [];
     private readonly MessagesInput _delivery;
     private readonly MemoryShare _received;
     private readonly EntryMemory _entries;
 
-    // Groups whose entries wait for the pages of others; each is there once.
+    // Groups that wait for other groups to free entry memory. Each is queued at most once.
     private readonly Queue<GroupRunner> _heldBack = new();
     private List<LoopInput> _inputs = [];
     private List<LoopInput> _spare = [];
@@ -54,13 +52,13 @@ internal sealed class NodeLoop : IPoolWork
     private ITransport _transport = null!;
     private DiskWorker _disk = null!;
 
-    // Of the messages among the inputs that wait, and of those that are handled.
+    // The sizes of the queued messages and of the messages being handled.
     private long _waitingBytes;
     private long _takenBytes;
     private bool _tickQueued;
     private bool _running = true;
 
-    /// <summary>Makes a loop; nothing runs before <see cref="Start"/>.</summary>
+    /// <summary>Creates a loop. Nothing runs before <see cref="Start"/>.</summary>
     public NodeLoop(Executor thread, Scheduler scheduler, MemoryShare received, EntryMemory entries)
     {
         (_thread, _scheduler, _received, _entries) = (thread, scheduler, received, entries);
@@ -77,22 +75,22 @@ internal sealed class NodeLoop : IPoolWork
         }
     }
 
-    /// <summary>Begins to handle what is posted, and what was posted before.</summary>
+    /// <summary>Starts handling inputs, including those that were posted earlier.</summary>
     public void Start(ITransport transport, DiskWorker disk)
     {
         (_transport, _disk) = (transport, disk);
         _thread.Add(this);
     }
 
-    /// <summary>From now on the group hears ticks and messages.</summary>
+    /// <summary>Starts delivering ticks and messages to a group.</summary>
     public void Join(GroupId id, GroupRunner group) => _groups[id] = group;
 
     public void Leave(GroupId id, GroupRunner group) => _groups.TryRemove(KeyValuePair.Create(id, group));
 
     /// <summary>Posts a request of the application.</summary>
-    /// <param name="group">Whom it is for.</param>
+    /// <param name="group">The target group.</param>
     /// <param name="request">The request.</param>
-    /// <param name="isAlone">Whether no other request is under way, so that nothing could be gathered by waiting.</param>
+    /// <param name="isAlone">Whether no other request is in flight, so that waiting for a batch would gain nothing.</param>
     public void Post(GroupRunner group, RequestInput request, bool isAlone)
     {
         if (!Add(new LoopInput(group, request)))
@@ -103,20 +101,20 @@ internal sealed class NodeLoop : IPoolWork
             _thread.Add(this);
     }
 
-    /// <summary>Posts what a worker or a connection has to tell a group.</summary>
+    /// <summary>Posts an input from a worker or a connection.</summary>
     public void Post(GroupRunner group, NodeInput input) => Post(new LoopInput(group, input));
 
-    /// <summary>Posts what a connection has to tell a group, which may not be here.</summary>
+    /// <summary>Posts an input from a connection. It is dropped if the group does not run here.</summary>
     public void Post(GroupId id, NodeInput input)
     {
         if (_groups.TryGetValue(id, out GroupRunner? group))
             Post(group, input);
     }
 
-    /// <summary>Posts what all groups must know.</summary>
+    /// <summary>Posts an input to every group.</summary>
     public void PostToAll(NodeInput input) => Post(new LoopInput(null, input));
 
-    /// <summary>Posts a tick unless one waits already: time in which the loop could not run is not made up in a burst.</summary>
+    /// <summary>Posts a tick unless one is already queued, so that a stalled loop does not get a burst of ticks.</summary>
     public void PostTick()
     {
         lock (_lock)
@@ -129,11 +127,11 @@ internal sealed class NodeLoop : IPoolWork
             _thread.Add(this);
     }
 
-    /// <summary>Posts messages for whichever groups they name, as soon as there is room for them.</summary>
+    /// <summary>Posts messages to the groups that they name, as soon as the memory budget allows.</summary>
     public ValueTask PostAsync(IReadOnlyList<Message> messages)
     {
         long bytes = 0;
-        // Not by an enumerator, which would be an object for each arrival.
+        // A foreach would allocate an enumerator for each delivery.
         for (int i = 0; i < messages.Count; i++)
             bytes += MessageOverheadBytes + MessageCodec.Measure(messages[i]);
         return TryPost(messages, bytes, out Task? room) ? ValueTask.CompletedTask : PostWithRoomAsync(messages, bytes, room);
@@ -148,7 +146,7 @@ internal sealed class NodeLoop : IPoolWork
         while (!TryPost(messages, bytes, out room!));
     }
 
-    // More than there may be in all finds room when there is nothing else.
+    // A delivery larger than the whole budget is admitted when nothing else is queued.
     private bool TryPost(IReadOnlyList<Message> messages, long bytes, [NotNullWhen(false)] out Task? room)
     {
         bool mustRun;
@@ -167,8 +165,8 @@ internal sealed class NodeLoop : IPoolWork
             mustRun = !_running;
             _running = true;
         }
-        // After the loop was released, so that a slow disk could hold up only this connection. Not on the log's thread: a machine that
-        // waits for disk space needs that thread to free some.
+        // A quick command is applied here after the loop is released, so a slow disk can delay only this connection. The log's thread must never do
+        // this, because a state machine that waits for disk space needs that thread to free some.
         if (mustRun)
             Run(RoundsInlineMax, appliesHere: true);
         room = null;
@@ -181,7 +179,7 @@ internal sealed class NodeLoop : IPoolWork
             Run(RoundsInlineMax);
     }
 
-    // True when nobody runs the loop; the caller then has to.
+    // Returns true if the loop is idle. The caller must then run it.
     private bool Add(LoopInput input)
     {
         lock (_lock)
@@ -193,7 +191,8 @@ internal sealed class NodeLoop : IPoolWork
         }
     }
 
-    // The thread may be the application's or a transport's. A caller whose code continued here would block the loop, or wait for it for ever.
+    // The thread may belong to the application or a transport. Application continuations must not run on it, because they could block the loop or
+    // deadlock on it.
     private void Run(int roundsMax, bool appliesHere = false)
     {
         using OwnThread.Stay stay = _scheduler.Enter();
@@ -221,7 +220,7 @@ internal sealed class NodeLoop : IPoolWork
         return null;
     }
 
-    // What was taken before is done with. Takes everything; when there is nothing, the loop runs no longer and the next to post runs it.
+    // Releases the previous inputs and takes all queued ones. If there are none, the loop becomes idle, and the next thread to post runs it.
     private List<LoopInput>? Take()
     {
         TaskCompletionSource? room = null;
@@ -274,7 +273,7 @@ internal sealed class NodeLoop : IPoolWork
         }
     }
 
-    // Neighbours that are for one group are handed in together. A group that is not here will hear of it again when it is.
+    // Consecutive messages for one group are delivered together. Messages for a group that does not run here are dropped, and their senders retry.
     private void Deliver(IReadOnlyList<Message> messages)
     {
         for (int next = 0; next < messages.Count;)
@@ -311,7 +310,7 @@ internal sealed class NodeLoop : IPoolWork
         _disk.Begin();
     }
 
-    // The machines of other groups give the room back that a group waits for, so it cannot be the one that tells.
+    // Other groups free the memory that this group waits for, so it gets no input of its own then. The loop queues it and pumps it again.
     private void Pump(GroupRunner group)
     {
         if (group.Pump() is { } quick)
@@ -333,7 +332,7 @@ internal sealed class NodeLoop : IPoolWork
         }
         catch (Exception e)
         {
-            // A bug: without its connections no group goes on, but the process lives.
+            // An exception here is a bug. No group can continue without the transport, but the process survives.
             PostToAll(new FaultInput(StopReasons.From(e)));
         }
     }

@@ -4,15 +4,15 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Workers;
 
 /// <summary>
-/// Follows a member after its start until its machine has what was known here to be committed before; a sole voter's whole log is. Only the
-/// loop feeds it.
+/// Tracks a member after startup until it has applied all entries that were known to be committed. For a sole voter, that is the whole log. Only the
+/// loop updates it.
 /// </summary>
 internal sealed class Recovery
 {
     private readonly TaskCompletionSource _over = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private LogIndex? _target;
 
-    /// <summary>Completes also when the member stops, or has to be mended with the help of others first.</summary>
+    /// <summary>Also completes if the member stops, or first needs other members for a repair or rebuild.</summary>
     public Task Over => _over.Task;
 
     public void Follow(NodeDriver driver)

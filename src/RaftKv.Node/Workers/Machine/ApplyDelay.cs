@@ -1,22 +1,22 @@
 namespace RaftKv.Node.Workers;
 
 /// <summary>
-/// Lets committed entries gather on a follower while they arrive in close succession and nobody there uses the state. Applied one by one, each would
-/// wake a thread, and copy the same pages again.
+/// Batches committed entries on a follower while they arrive in quick succession and the state is not in use. Applying them one by one would wake a
+/// thread and copy the same pages each time.
 /// </summary>
 /// <remarks>
-/// Nothing is reordered. A request or a change of role ends the delay at once. After a read, and while a watch is open, there is no delay. So only
-/// the first serializable read or watch event after a quiet time can be later, by at most <see cref="DelayMax"/>.
+/// Nothing is reordered. A request or a role change ends the delay immediately. There is no delay after a read or while a watch is open. So only the
+/// first serializable read or watch event after a quiet period can be late, by at most <see cref="DelayMax"/>.
 /// </remarks>
 internal sealed class ApplyDelay : IDisposable
 {
-    /// <summary>How long an entry waits at most.</summary>
+    /// <summary>The longest time that an entry waits.</summary>
     public static readonly TimeSpan DelayMax = TimeSpan.FromMilliseconds(20);
 
-    /// <summary>How long after a read nothing is delayed.</summary>
+    /// <summary>How long after a read entries are applied without delay.</summary>
     public static readonly TimeSpan QuietTime = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>From this size on, a batch gains nothing by growing.</summary>
+    /// <summary>The batch size beyond which waiting gains nothing.</summary>
     public const int BytesMax = 64 * 1024;
 
     private static readonly TimeSpan Close = DelayMax / 4;
@@ -26,7 +26,7 @@ internal sealed class ApplyDelay : IDisposable
     private readonly Action _begin;
     private readonly ITimer _timer;
 
-    // 1 while the queue has work and no thread. Whoever resets it finds one.
+    // 1 while the queue has work but no thread. The caller that resets it must schedule the queue.
     private int _isHeld;
 
     // Owned by the loop.
@@ -36,17 +36,17 @@ internal sealed class ApplyDelay : IDisposable
     private bool _isNew;
     private bool _mayWait;
 
-    /// <summary>Makes one for a group's queue.</summary>
+    /// <summary>Creates the delay for a group's apply queue.</summary>
     /// <param name="time">The clock.</param>
-    /// <param name="machine">Null for a machine that may be in use at any time; its entries never wait.</param>
-    /// <param name="begin">Finds a thread for the queue when the delay ends.</param>
+    /// <param name="machine">Null for a state machine that may be in use at any time. Its entries are never delayed.</param>
+    /// <param name="begin">Schedules the queue when the delay ends.</param>
     public ApplyDelay(TimeProvider time, IApplyHints? machine, Action begin)
     {
         (_time, _machine, _begin) = (time, machine, begin);
         _timer = time.CreateTimer(static delay => ((ApplyDelay)delay!).End(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
-    /// <summary>Notes entries that the loop has queued. It calls <see cref="TakeDue"/> afterwards.</summary>
+    /// <summary>Records entries that the loop has queued. The loop then calls <see cref="TakeDue"/>.</summary>
     /// <param name="bytes">Their size.</param>
     /// <param name="needsThread">Whether the queue was idle.</param>
     public void Queued(long bytes, bool needsThread)
@@ -63,7 +63,7 @@ internal sealed class ApplyDelay : IDisposable
         (_queuedAt, _bytes) = (now, _bytes + bytes);
     }
 
-    /// <summary>Whether queued entries are due now. The caller must then find a thread for them. The loop calls it after each round.</summary>
+    /// <summary>Whether the queued entries are due. If so, the caller must schedule the queue. The loop calls it after each round.</summary>
     /// <param name="isAwaited">Whether the member itself needs them applied.</param>
     public bool TakeDue(bool isAwaited)
     {
@@ -74,7 +74,7 @@ internal sealed class ApplyDelay : IDisposable
         return isDue && Interlocked.Exchange(ref _isHeld, 0) == 1;
     }
 
-    /// <summary>Has whatever waits applied now. From any thread.</summary>
+    /// <summary>Ends the delay, so that waiting entries are applied now. Thread-safe.</summary>
     public void End()
     {
         if (Interlocked.Exchange(ref _isHeld, 0) == 1)

@@ -10,20 +10,20 @@ using RaftKv.Storage;
 namespace RaftKv.Node.Workers;
 
 /// <summary>
-/// Feeds one group's machine: everything committed while the last batch was applied makes the next one. Checkpoints run between
-/// batches, or beside them on other threads when the machine allows it.
+/// Applies entries to one group's state machine. Everything committed during one batch forms the next. Checkpoints run between batches, or in
+/// parallel on other threads if the state machine allows that.
 /// </summary>
-/// <remarks>The queue holds pages whose bytes the core bounds until they are reported applied.</remarks>
+/// <remarks>The core bounds the size of the queued pages until they are reported as applied.</remarks>
 [SuppressMessage("Design", "CA1001", Justification = "StopAsync disposes of the delay.")]
 internal sealed class ApplyQueue : IApplySink
 {
-    // A batch is cut here so that the first results of a long queue do not wait for the last.
+    // Limits a batch, so that the first results of a long queue do not wait for the last.
     private const int BatchPagesMax = 64;
 
     // Copying more takes longer than waking a thread.
     private const int QuickBytesMax = 8 * 1024;
 
-    // A checkpoint that found no room is not tried again before.
+    // The minimum wait before a checkpoint that found the disk full is retried.
     private static readonly TimeSpan CheckpointPause = TimeSpan.FromSeconds(1);
 
     private readonly HostServices _host;
@@ -38,11 +38,11 @@ internal sealed class ApplyQueue : IApplySink
     private readonly SliceWorker? _slices;
     private readonly MachineDiskSpace? _room;
 
-    // With whoever waits for the checkpoint.
+    // Each item is a caller that waits for the checkpoint, or null.
     private readonly WorkQueue<TaskCompletionSource?>? _checkpoints;
 
-    // Held while a checkpoint is made and reported, and while another's state takes the place of the machine's: a report about the state
-    // before never comes after that.
+    // Held while a checkpoint is written and reported, and while a snapshot is installed, so that a checkpoint of the old state is never reported
+    // after the installation.
     private readonly Lock _moving = new();
     private IMachineReceiver? _receiver;
     private bool _idles;
@@ -50,7 +50,7 @@ internal sealed class ApplyQueue : IApplySink
     private int _checkpointQueued;
     private long _putOffAt;
 
-    // Whether all that the present round has queued is one quick command. Owned by the loop.
+    // Whether the current round has queued exactly one quick command. Owned by the loop.
     private bool _isQuick;
 
     public ApplyQueue(
@@ -71,7 +71,7 @@ internal sealed class ApplyQueue : IApplySink
         (_slices, _room) = (slices, room);
         _answer = answer;
         _jobs = new WorkQueue<ApplyJob>(host.ApplyThreads, WorkAsync, failed);
-        // Not by the host's clock: an application's test may never advance it.
+        // Does not use the host's clock, because an application's test may never advance it.
         _delay = new ApplyDelay(host.Scheduler, machine as IApplyHints, _jobs.Begin);
         if (machine.CheckpointsBesideApply)
             _checkpoints = new WorkQueue<TaskCompletionSource?>(host.CheckpointThreads, Checkpoint, failed);
@@ -96,7 +96,7 @@ internal sealed class ApplyQueue : IApplySink
         _receiver?.Dispose();
     }
 
-    /// <summary>Opens the machine's state between two batches; null when the machine gives none.</summary>
+    /// <summary>Opens a snapshot, between batches if necessary. Returns null if the state machine does not support snapshots.</summary>
     public Task<IMachineSnapshot?> OpenSnapshotAsync()
     {
         if (_machine is not ISnapshotMachine machine)
@@ -116,13 +116,13 @@ internal sealed class ApplyQueue : IApplySink
             }
             catch (Exception e)
             {
-                // Only the member that asked goes without; if the machine is broken, its next batch will tell.
+                // Only the requesting member is affected. If the state machine is broken, its next batch fails too.
                 opened.SetException(e);
             }
         }
     }
 
-    /// <summary>Makes a checkpoint, whether one is due or not; a full disk still puts it off.</summary>
+    /// <summary>Writes a checkpoint even if none is due. A full disk still postpones it.</summary>
     public Task CheckpointAsync()
     {
         TaskCompletionSource done = new();
@@ -133,24 +133,24 @@ internal sealed class ApplyQueue : IApplySink
         return done.Task;
     }
 
-    /// <summary>Has a checkpoint made soon, unless one found no room a moment ago.</summary>
+    /// <summary>Schedules a checkpoint, unless one has just failed on a full disk.</summary>
     public void RequestCheckpoint()
     {
         if (IsPutOff || Interlocked.Exchange(ref _checkpointQueued, 1) != 0)
             return;
-        // It may take long: in no case is it left to the process's pool.
+        // A checkpoint may take long, so it never runs on the .NET thread pool.
         if (_checkpoints is null)
             Add(new ApplyJob(default, Checkpoint));
         else
             _checkpoints.Add(null);
     }
 
-    /// <summary>Does something between two batches.</summary>
+    /// <summary>Runs an action between two batches.</summary>
     public void DoBetween(Action work) => Add(new ApplyJob(default, work));
 
     /// <summary>Begins to apply what was committed, unless it can wait. The loop calls it after each round.</summary>
     /// <param name="isAwaited">Whether the member itself needs the entries applied.</param>
-    /// <param name="hasRoom">Whether the disk has room. Without it, even a quick command may wait for long.</param>
+    /// <param name="hasRoom">Whether the disk has space. Without it, even a quick command may block for a long time.</param>
     /// <returns>The work, not yet begun, if it is a single quick command.</returns>
     public IQuickWork? Begin(bool isAwaited, bool hasRoom)
     {
@@ -274,7 +274,7 @@ internal sealed class ApplyQueue : IApplySink
         }
         _metrics.Applied(_pages.Sum(page => page.Length), start);
         _pages.Clear();
-        // Before the results leave: their receiver may stop the node, and a stopping queue takes no more work.
+        // Check before posting the results: their receiver may stop the node, and a stopping queue accepts no more work.
         if (_machine.CheckpointDue)
             RequestCheckpoint();
         _answer(applied);
@@ -299,7 +299,7 @@ internal sealed class ApplyQueue : IApplySink
         }
         catch (StorageFullException e)
         {
-            // What was there before is untouched: the log, which has it all, is kept for longer.
+            // The previous checkpoint is intact. The log still has all later entries, and is retained for longer.
             Volatile.Write(ref _putOffAt, _host.Time.GetTimestamp());
             NodeLog.CheckpointPutOff(_host.Logger, e.Message);
         }
@@ -308,6 +308,6 @@ internal sealed class ApplyQueue : IApplySink
 
     private bool IsPutOff => Volatile.Read(ref _putOffAt) is not 0 and var at && _host.Time.GetElapsedTime(at) < CheckpointPause;
 
-    // A page of entries, or other work that comes after the pages given before it.
+    // A page of entries, or other work that runs after the pages queued before it.
     private readonly record struct ApplyJob(ReadOnlyMemory<Entry> Page, Action? Work);
 }

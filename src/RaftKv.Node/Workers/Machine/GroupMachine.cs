@@ -8,7 +8,7 @@ using RaftKv.Storage;
 
 namespace RaftKv.Node.Workers;
 
-/// <summary>One group's machine with all that works on it: batches, checkpoints, digests of its state, and its state for other members.</summary>
+/// <summary>One group's state machine and its workers, which apply batches, write checkpoints, compute digests and serve snapshots.</summary>
 internal sealed class GroupMachine
 {
     private readonly IStateMachine _machine;
@@ -19,14 +19,14 @@ internal sealed class GroupMachine
     private readonly SliceWorker? _slices;
     private readonly ApplyQueue _queue;
 
-    /// <summary>Puts the parts together; nothing of them runs yet.</summary>
-    /// <param name="machine">The machine.</param>
-    /// <param name="options">How the node is set up.</param>
-    /// <param name="host">Lends the threads.</param>
-    /// <param name="log">Notes when the machine's state is not to be trusted.</param>
-    /// <param name="publisher">Tells how far the machine is, and who the members are.</param>
-    /// <param name="timer">Hears what is committed.</param>
-    /// <param name="post">Takes what the driver must know.</param>
+    /// <summary>Assembles the parts without starting them.</summary>
+    /// <param name="machine">The state machine.</param>
+    /// <param name="options">The node's options.</param>
+    /// <param name="host">Provides the threads.</param>
+    /// <param name="log">Records that the state is untrusted.</param>
+    /// <param name="publisher">Provides the applied index and the members.</param>
+    /// <param name="timer">Is notified of committed entries.</param>
+    /// <param name="post">Posts an input to the driver.</param>
     public GroupMachine(
         IStateMachine machine, RaftNodeOptions options, HostServices host, ILogSink log, StatusPublisher publisher, CommitTimer timer,
         Action<NodeInput> post)
@@ -49,7 +49,7 @@ internal sealed class GroupMachine
     /// <summary>Whether the members' states can be compared.</summary>
     public bool IsAttested => _slices is not null;
 
-    /// <summary>Whether it gives its state to other members.</summary>
+    /// <summary>Whether the state machine supports snapshots.</summary>
     public bool GivesState => _machine is ISnapshotMachine;
 
     /// <inheritdoc cref="IDamageAwareMachine.Damage"/>
@@ -58,13 +58,13 @@ internal sealed class GroupMachine
     /// <inheritdoc cref="ApplyQueue.IsHalted"/>
     public bool IsHalted => _queue.IsHalted;
 
-    /// <summary>Applies the commands; each driver begins with it.</summary>
+    /// <summary>Applies the commands. It is reset for each new driver.</summary>
     public CommandApplier Applier { get; }
 
-    /// <summary>Takes the driver's work.</summary>
+    /// <summary>Accepts the driver's work.</summary>
     public IApplySink Sink => _queue;
 
-    /// <summary>Looks after room on the disk; null for a machine that knows nothing of that.</summary>
+    /// <summary>Manages disk space, or null if the state machine is not space-aware.</summary>
     public MachineDiskSpace? Room { get; }
 
     /// <summary>Pages of committed entries that wait for the machine.</summary>
@@ -73,7 +73,7 @@ internal sealed class GroupMachine
     /// <inheritdoc cref="ApplyQueue.Begin"/>
     public IQuickWork? BeginApply(bool isAwaited) => _queue.Begin(isAwaited, hasRoom: Room is not { IsShort: true });
 
-    /// <summary>Has the machine take less of the disk, and need less of the log.</summary>
+    /// <summary>Asks the state machine to free disk space and to checkpoint, so that more of the log can be released.</summary>
     public void MakeRoom()
     {
         if (Room is null)
@@ -98,7 +98,7 @@ internal sealed class GroupMachine
         return await served.Admitted.ConfigureAwait(true);
     }
 
-    /// <summary>Ends all work. The machine's own code runs in it: when it throws, the rest is stopped all the same.</summary>
+    /// <summary>Stops all workers. They run the state machine's code, so one may throw; the rest are still stopped.</summary>
     public async Task StopAsync()
     {
         Room?.Dispose();
@@ -113,7 +113,7 @@ internal sealed class GroupMachine
         }
     }
 
-    // A member whose state is rebuilt may have given up more of its log than the last checkpoint here reaches to.
+    // A member that rebuilds its state may have released its log beyond this member's last checkpoint, so it needs a newer one.
     private async Task<IMachineSnapshot?> OpenNewerAsync(LogPosition atLeast)
     {
         if (_publisher.Status.Applied < atLeast.Index)
@@ -132,7 +132,7 @@ internal sealed class GroupMachine
     private bool IsRepairable(Exception met) => met.GetBaseException() is StorageCorruptException && Damage is not null
         && RepairCoordinator.CanRebuild(_publisher.Status.Raft.Configuration, _publisher.Status.NodeId);
 
-    // The next start gets the state from another member, if there is one that keeps any.
+    // Marks a damaged state as untrusted, so that the next start fetches a snapshot, provided that another member stores data.
     private void FailMachine(Exception met)
     {
         Configuration members = _publisher.Status.Raft.Configuration;

@@ -4,7 +4,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Workers;
 
-/// <summary>Opens the state of whichever group a member asks for.</summary>
+/// <summary>Opens a snapshot of the group that another member requests.</summary>
 internal sealed class HostSnapshots(Executor threads, Func<GroupId, ICarriedGroup?> find) : ISnapshotSource
 {
     // Opening waits for the batch that is being applied, and for the loop.

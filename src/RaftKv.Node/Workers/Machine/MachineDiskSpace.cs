@@ -4,13 +4,13 @@ using RaftKv.Storage;
 namespace RaftKv.Node.Workers;
 
 /// <summary>
-/// Applies to a machine whose disk may be full: a batch that finds no room waits for some, and while little is left nothing new is taken that
-/// needs any. Meanwhile checkpoints are asked for, as they free what only the one before needs.
+/// Wraps a state machine whose disk may fill up. A batch that finds the disk full waits for space. While space is short, commands that need more are
+/// rejected, and checkpoints are requested, because each frees the space that only the previous one needs.
 /// </summary>
-/// <param name="machine">The machine.</param>
+/// <param name="machine">The state machine.</param>
 /// <param name="host">Provides the clock and the apply threads, and logs a shortage.</param>
-/// <param name="betweenBatches">Has work done between two batches.</param>
-/// <param name="checkpoint">Asks for a checkpoint.</param>
+/// <param name="betweenBatches">Runs an action between two batches.</param>
+/// <param name="checkpoint">Requests a checkpoint.</param>
 internal sealed class MachineDiskSpace(ISpaceAwareMachine machine, HostServices host, Action<Action> betweenBatches, Action checkpoint)
     : IStateMachine, IDisposable
 {
@@ -20,13 +20,13 @@ internal sealed class MachineDiskSpace(ISpaceAwareMachine machine, HostServices 
     private readonly CancellationTokenSource _stopping = new();
     private ITimer? _timer;
     private int _isAsked;
-    private bool _isWaiting;     // the batch in hand found no room
+    private bool _isWaiting; // the current batch found the disk full
     private volatile bool _isShort;
 
-    /// <summary>Whether only commands are to be taken that make room.</summary>
+    /// <summary>Whether space is short, so that only commands that free space are accepted.</summary>
     public bool IsShort => _isShort;
 
-    /// <summary>Whether a batch that finds no room fails instead of waiting.</summary>
+    /// <summary>Whether a batch that finds the disk full fails instead of waiting.</summary>
     public bool IsStopping => _stopping.IsCancellationRequested;
 
     public LogPosition Applied => machine.Applied;
@@ -41,13 +41,13 @@ internal sealed class MachineDiskSpace(ISpaceAwareMachine machine, HostServices 
     public void Apply(ReadOnlySpan<Command> commands, ICommandResults results)
     {
         machine.Apply(commands, results);
-        // While there is little room the timer looks: to ask the device with every batch would take long.
+        // While space is short, the timer checks instead, because querying the device for every batch would be slow.
         if (!_isShort || _isWaiting)
             Look();
         _isWaiting = false;
     }
 
-    /// <summary>Reports that a batch has found no room. Completes on an apply thread when it is time to try the batch again.</summary>
+    /// <summary>Reports that a batch has found the disk full. Completes on an apply thread when it is time to retry the batch.</summary>
     public ValueTask WaitForRoomAsync(StorageFullException full)
     {
         Tell(full.Message);
@@ -59,16 +59,16 @@ internal sealed class MachineDiskSpace(ISpaceAwareMachine machine, HostServices 
     public void Checkpoint() => machine.Checkpoint();
 
     /// <summary>
-    /// Has the machine give back soon what it can, and make a checkpoint, which frees more and lets the log give up what came before it.
+    /// Asks the state machine to free what it can and then to checkpoint, which frees more and allows the log before it to be released.
     /// </summary>
     public void MakeRoom()
     {
-        // A batch may be waiting for room: then this waits behind it, once.
+        // A batch may be waiting for space, so queue at most one of these behind it.
         if (Interlocked.Exchange(ref _isAsked, 1) == 0)
             betweenBatches(MakeRoomNow);
     }
 
-    /// <summary>Ends the waiting: a batch that finds no room fails from now on.</summary>
+    /// <summary>Stops waiting for space. From now on, a batch that finds the disk full fails.</summary>
     public void Dispose()
     {
         _stopping.Cancel();

@@ -6,8 +6,8 @@ using RaftKv.Storage;
 namespace RaftKv.Node.Workers;
 
 /// <summary>
-/// Works out digests of slices of a group's state, on the threads of the checkpoints, beside what is applied. One slice waits at most: a
-/// member that catches up has no use for the older ones.
+/// Computes digests of state slices on the checkpoint threads, in parallel with applying. At most one slice is queued, because a member that is
+/// catching up has no use for older ones.
 /// </summary>
 internal sealed class SliceWorker
 {
@@ -17,7 +17,7 @@ internal sealed class SliceWorker
     private readonly Lock _lock = new();
     private OpenedSlice? _waiting;
 
-    // How often another's state took the place of the machine's: what was opened before is void.
+    // Counts snapshot installations. A slice that was opened before the latest one is discarded.
     private int _states;
 
     public SliceWorker(HostServices host, IAttestedMachine machine, Action<NodeInput> answer, Action<Exception> failed)
@@ -27,7 +27,7 @@ internal sealed class SliceWorker
         _jobs = new WorkQueue<bool>(host.CheckpointThreads, _ => Work(), failed);
     }
 
-    /// <summary>Opens a slice as of an entry; called between two batches.</summary>
+    /// <summary>Opens a slice as of an entry. Called between two batches.</summary>
     public void Open(LogPosition position, ReadOnlyMemory<byte> from, int format)
     {
         OpenedSlice opened = new(position, from, _machine.OpenSlice(from, format), _states);
@@ -43,7 +43,7 @@ internal sealed class SliceWorker
         Interlocked.Exchange(ref _waiting, null)?.Slice.Dispose();
     }
 
-    /// <summary>Lets go of what waits; nothing is opened any more.</summary>
+    /// <summary>Disposes of any queued slice. No slice may be opened afterwards.</summary>
     public async Task StopAsync()
     {
         await _jobs.StopAsync().ConfigureAwait(true);

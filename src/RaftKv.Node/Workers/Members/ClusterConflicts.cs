@@ -6,22 +6,22 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Workers;
 
-/// <summary>Reports a second cluster or a duplicate member (<see cref="Belonging"/>), in the log and the status. For any thread.</summary>
+/// <summary>Reports a second cluster or a duplicate member (<see cref="Belonging"/>) in the log and the status. Thread-safe.</summary>
 /// <remarks>A finding has the same text whether a handshake or a probe made it. Only the released event ids differ.</remarks>
-/// <param name="self">This member.</param>
+/// <param name="self">This member's ID.</param>
 /// <param name="clusterId">The cluster's name.</param>
-/// <param name="logger">Its log.</param>
-/// <param name="time">Its clock.</param>
-/// <param name="own">Tells of its own data; null while that is being opened, when a revision would be too low.</param>
+/// <param name="logger">The logger.</param>
+/// <param name="time">The clock.</param>
+/// <param name="own">Describes this member's data. Returns null while the data is being opened, when its revision would be too low.</param>
 internal sealed class ClusterConflicts(NodeId self, string clusterId, ILogger logger, TimeProvider time, Func<MemberHistory?> own)
 {
     private const string Advice =
         "back up both, decide which cluster holds the data that you need, and start the members of the other one with empty directories";
 
-    // Whoever pretends to be many nodes makes reports begin anew, and takes no memory.
+    // Bounds the memory that a sender with many node IDs can use. The cache of reports is cleared at this size.
     private const int ReportsMax = 64;
 
-    // A report stays as it is for so long: the other side connects every second, and revisions that move would make each refusal news.
+    // How long a report is reused. The other side reconnects every second, and changing revisions would otherwise log each rejection as new.
     private static readonly TimeSpan ReportTime = TimeSpan.FromMinutes(10);
 
     // A refused member connects again every second, so a conflict that was not seen for this long is over.
@@ -31,16 +31,16 @@ internal sealed class ClusterConflicts(NodeId self, string clusterId, ILogger lo
     private readonly Dictionary<(string Finding, bool IsProbed, bool IsWhole), (long MadeAt, string Report)> _reports = [];
     private volatile Sighting? _last;
 
-    /// <summary>The report about a conflict that lasts; null when there is none.</summary>
+    /// <summary>The report of an ongoing conflict, or null.</summary>
     public string? Present => _last is { } last && time.GetElapsedTime(last.At) < SeenTime ? last.Report : null;
 
-    /// <summary>What this member says of its own data.</summary>
+    /// <summary>The age and revision of this member's data.</summary>
     public MemberHistory? Own => own();
 
-    /// <summary>A handshake has shown a second cluster. Returns the whole report.</summary>
-    /// <param name="member">Who belongs to the other cluster.</param>
-    /// <param name="finding">What shows it.</param>
-    /// <param name="other">What that member says of its data; null when its build says nothing.</param>
+    /// <summary>Reports a second cluster that a handshake has revealed, and returns the full report.</summary>
+    /// <param name="member">The member of the other cluster.</param>
+    /// <param name="finding">The evidence.</param>
+    /// <param name="other">The age and revision of that member's data, or null if its build does not send them.</param>
     public string ReportClusters(NodeId member, string finding, MemberHistory? other)
     {
         if (Own is not { } history)
@@ -56,7 +56,7 @@ internal sealed class ClusterConflicts(NodeId self, string clusterId, ILogger lo
         Publish((finding, IsProbed: true, IsWhole: true), Compare(finding, Describe(one), Describe(other)), NodeLog.Conflict);
     }
 
-    /// <summary>Another process uses this member's number.</summary>
+    /// <summary>Reports that another process uses this member's ID.</summary>
     /// <param name="where">What is known about the other process, as part of a sentence.</param>
     /// <param name="isProbed">Whether a probe found it.</param>
     public void ReportDuplicate(string where, bool isProbed) => Publish(
@@ -65,7 +65,7 @@ internal sealed class ClusterConflicts(NodeId self, string clusterId, ILogger lo
         + Belonging.DuplicateAdvice,
         isProbed ? NodeLog.Conflict : NodeLog.SameNodeId);
 
-    // The same on both sides.
+    // The members are sorted, so that both sides report the same text.
     private static string Compare(string finding, params string[] members) =>
         $"{finding}: {string.Join(", ", members.Order(StringComparer.Ordinal))}; {Advice}";
 
@@ -79,7 +79,7 @@ internal sealed class ClusterConflicts(NodeId self, string clusterId, ILogger lo
                 _reports.Clear();
             _reports[key] = (time.GetTimestamp(), report);
         }
-        // The status comes first, so that whoever reacts to the log entry finds the conflict there.
+        // Update the status first, so that a caller that reacts to the log entry finds the conflict there.
         Seen(report);
         log(logger, self, report);
         return report;

@@ -4,7 +4,7 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Workers;
 
-/// <summary>Hands changes of membership that others ask for to the group they are for.</summary>
+/// <summary>Routes membership requests from other nodes to the target group.</summary>
 internal sealed class HostMembership(Func<GroupId, ICarriedGroup?> find) : IMembershipDesk
 {
     public async Task<MembershipAnswer> ChangeAsync(MembershipRequest request)

@@ -6,8 +6,8 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Workers;
 
 /// <summary>
-/// Asks to be added to a cluster that exists, of which one member is known, until it is so: that member names the leader, and the leader
-/// adds this node as it adds any other. Asking again for what is done changes nothing, so the next start mends a crash at any moment.
+/// Asks to join an existing cluster through one known member, until it succeeds. That member returns the leader, which adds this node as usual. The
+/// request is idempotent, so the next start recovers from a crash at any point.
 /// </summary>
 internal sealed class Joining(
     ICarriedGroup group, ITransport transport, HostServices host, RaftNodeOptions options, EndPoint own)
@@ -18,7 +18,7 @@ internal sealed class Joining(
     private EndPoint _address = options.JoinThrough!;
     private string _told = "";
 
-    /// <summary>Completes when this node belongs to the cluster, or is cancelled; never throws.</summary>
+    /// <summary>Completes when this node belongs to the cluster or the token is cancelled. Never throws.</summary>
     public async Task RunAsync(CancellationToken stopping)
     {
         while (!stopping.IsCancellationRequested && !group.Status.Raft.Configuration.IsMember(options.NodeId))
@@ -42,13 +42,13 @@ internal sealed class Joining(
 
     private async Task<MembershipReply> AskAsync(CancellationToken stopping)
     {
-        // The leader answers within a request's time of its own, which may be longer than this node's.
+        // The leader responds within its own request timeout, which may be longer than this node's.
         using CancellationTokenSource patience = new(2 * options.RequestTimeout, host.Time);
         using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(patience.Token, stopping);
         return await ((TcpTransport)transport).AskMembershipAsync(_leader, _address, _request, either.Token).ConfigureAwait(true);
     }
 
-    // Only one step from the member that is known: whoever leads no longer is not believed about who does.
+    // Follows only one redirect from the known member, because a deposed leader's hint is unreliable.
     private bool IsSentOn(MembershipAnswer? answer)
     {
         if (_leader != NodeId.None || answer is not { Verdict: MembershipVerdict.NotLeader } || answer.Leader == NodeId.None

@@ -4,11 +4,11 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Workers;
 
-/// <summary>To which clusters this process's directory belongs, by what its groups have committed.</summary>
+/// <summary>Tracks which clusters this process's data directory belongs to, based on its groups' committed configurations.</summary>
 /// <remarks>
-/// Two members with different identities of one group belong to two clusters. One that knows of no identity but holds something committed is
-/// let in only by whom the configuration has on record with that very disk: an identity is not drawn before every member is
-/// (<see cref="RaftOptions.GroupIdentity"/>). One that holds nothing may be new, or have lost its disk.
+/// Two members with different identities for one group belong to different clusters. A member that has committed data but no identity is accepted
+/// only if the configuration records it with the same incarnation, because an identity is generated only after all members are recorded
+/// (<see cref="RaftOptions.GroupIdentity"/>). A member without data may be new, or may have lost its disk.
 /// </remarks>
 internal sealed class MemberRegister(NodeId self, string clusterId, long run, ClusterConflicts? conflicts = null) : IMemberRegister
 {
@@ -19,13 +19,13 @@ internal sealed class MemberRegister(NodeId self, string clusterId, long run, Cl
     private readonly Lock _lock = new();
     private readonly SortedList<GroupId, Entry> _groups = [];
 
-    // Of members that are none any more too: they have to be told.
+    // Includes removed members, because they must be able to connect to learn of their removal.
     private readonly HashSet<(GroupId Group, MemberIncarnation Disk)> _disks = [];
 
-    // Members that have answered that they have a group, until its driver takes them.
+    // Members that have reported that they have a group's data, until the group's driver collects them.
     private readonly Dictionary<GroupId, HashSet<NodeId>> _holders = [];
 
-    // Initial members whose process is there and has not said yet whether it has a group.
+    // Initial members that accept connections but have not yet reported whether they have a group's data.
     private readonly HashSet<NodeId> _due = [];
 
     public string? Holding
@@ -39,7 +39,7 @@ internal sealed class MemberRegister(NodeId self, string clusterId, long run, Cl
 
     public Action Changed { private get; set; } = static () => { };
 
-    /// <summary>Another configuration is in effect in a group, committed or not.</summary>
+    /// <summary>Called when a new configuration takes effect in a group, committed or not.</summary>
     public void Follow(GroupId group, Configuration present)
     {
         lock (_lock)
@@ -50,10 +50,10 @@ internal sealed class MemberRegister(NodeId self, string clusterId, long run, Cl
         }
     }
 
-    /// <summary>A configuration of a group is known to be committed.</summary>
+    /// <summary>Called when a group's configuration is known to be committed.</summary>
     /// <param name="group">The group.</param>
     /// <param name="committed">The configuration.</param>
-    /// <param name="disk">The disk identity that this member states in it.</param>
+    /// <param name="disk">This member's incarnation in the group.</param>
     public void Commit(GroupId group, Configuration committed, long disk)
     {
         Entry former;
@@ -73,7 +73,7 @@ internal sealed class MemberRegister(NodeId self, string clusterId, long run, Cl
             return _groups.GetValueOrDefault(group).Identity != 0;
     }
 
-    /// <summary>A group is not carried here any more.</summary>
+    /// <summary>Called when a group no longer runs on this host.</summary>
     public void Leave(GroupId group)
     {
         lock (_lock)
@@ -83,7 +83,7 @@ internal sealed class MemberRegister(NodeId self, string clusterId, long run, Cl
         }
     }
 
-    /// <summary>Who has answered since the last call that it has a group.</summary>
+    /// <summary>Returns the members that have reported since the last call that they have a group's data.</summary>
     public IReadOnlyCollection<NodeId> TakeHolders(GroupId group)
     {
         lock (_lock)
@@ -96,7 +96,7 @@ internal sealed class MemberRegister(NodeId self, string clusterId, long run, Cl
         {
             foreach (GroupId group in holdsCluster ? _groups.Keys : statement?.Groups.Select(stated => stated.Group) ?? [])
             {
-                // Only founders ask, and only until they hold something.
+                // Only initial members need this, and only until they have committed data.
                 if (!_groups.TryGetValue(group, out Entry own) || own.Disk != 0 || !own.Has(member))
                     continue;
                 if (!_holders.TryGetValue(group, out HashSet<NodeId>? holders))
@@ -136,7 +136,7 @@ internal sealed class MemberRegister(NodeId self, string clusterId, long run, Cl
                 .. _groups.Where(pair => pair.Value.Disk != 0).OrderBy(pair => !pair.Value.Has(to)).Take(MemberStatement.GroupsMax - history.Length)
                     .Select(pair => new GroupStatement(pair.Key, pair.Value.Identity, pair.Value.Disk)),
             ];
-            // A statement without rows says that the directory is empty.
+            // A statement without rows means that the directory is empty.
             return new MemberStatement(run, groups.Length == 0 ? [] : [.. groups, .. history]);
         }
     }
@@ -154,7 +154,7 @@ internal sealed class MemberRegister(NodeId self, string clusterId, long run, Cl
             {
                 if (!_groups.TryGetValue(stated.Group, out Entry own) || own.Identity == 0)
                     continue;
-                // One group that both have in common shows that the directories belong together, whatever became of another.
+                // One shared identity proves that the directories belong to the same cluster, whatever happened to other groups.
                 if (stated.Identity == own.Identity)
                     return null;
                 if (Belonging.AreTwoClusters(stated.Identity, own.Identity))
@@ -166,12 +166,12 @@ internal sealed class MemberRegister(NodeId self, string clusterId, long run, Cl
         return foreign is null || conflicts is null ? foreign : conflicts.ReportClusters(member, foreign, MemberHistory.Of(statement));
     }
 
-    // Whoever is about to be added is on record without a disk.
+    // A member that is being added is recorded without an incarnation.
     private bool IsOnRecord(Entry own, NodeId member, GroupStatement stated) =>
         (own.Has(member) && own.Present!.IncarnationOf(member) == 0)
         || _disks.Contains((stated.Group, new MemberIncarnation(member, stated.Disk)));
 
-    // Before there is an identity nobody can tell a founder that is late from one of another cluster.
+    // Before an identity exists, a late initial member cannot be told apart from a member of another cluster.
     private bool IsWelcomeWithNothing(NodeId member)
     {
         bool isIdentified = false;
@@ -191,7 +191,7 @@ internal sealed class MemberRegister(NodeId self, string clusterId, long run, Cl
     private string Unknown(NodeId member, GroupId group) =>
         $"the data directory of member {member} holds a history of group {group} that is not known in the cluster {clusterId} of member {self}";
 
-    // The configuration in effect, and what is known to be committed: without that there is no disk.
+    // The current configuration, and the committed identity and incarnation. Disk is 0 until a configuration is committed.
     private readonly record struct Entry(Configuration? Present, long Identity, long Disk)
     {
         public bool Has(NodeId member) => Present?.IsMember(member) == true;

@@ -5,11 +5,11 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Workers;
 
-/// <summary>Takes changes of membership to whoever leads: to the own driver while that leads, else to the leader's.</summary>
+/// <summary>Routes membership changes to the leader: to the local driver if this member leads, and otherwise over the network.</summary>
 internal sealed class MembershipRoute(ICarriedGroup group, ITransport transport, TimeProvider time, RaftNodeOptions options)
 {
     /// <summary>Completes when the change is committed.</summary>
-    /// <exception cref="RaftKvException">It is not, or not known to be; the outcome says which.</exception>
+    /// <exception cref="RaftKvException">The change failed or its outcome is unknown. The exception's outcome says which.</exception>
     public async Task ChangeAsync(MembershipChange change, CancellationToken cancellationToken)
     {
         using CancellationTokenSource deadline = new(options.RequestTimeout, time);
@@ -26,7 +26,7 @@ internal sealed class MembershipRoute(ICarriedGroup group, ITransport transport,
                 return;
             }
             cancellationToken.ThrowIfCancellationRequested();
-            // A change names what is to be, so it can be asked for again: a leader that removes itself often ends before its answer is out.
+            // Changes are idempotent, so a retry is safe. It is needed because a leader that removes itself often stops before it responds.
             mayHaveChanged |= failure.Outcome == WriteOutcome.Unknown;
             if (mayHaveChanged && failure.Outcome != WriteOutcome.Unknown)
                 failure = Failure(failure.Error, failure.Message, WriteOutcome.Unknown, failure.LeaderHint);
@@ -40,8 +40,8 @@ internal sealed class MembershipRoute(ICarriedGroup group, ITransport transport,
         }
     }
 
-    // The change is done. Whoever asks this member next who belongs to the cluster sees it, unless the member is behind by more than a moment. Others
-    // may have changed the members again by then.
+    // Waits briefly for the committed change to appear in the local status, so that the caller's next query sees it. Another change may have
+    // superseded it by then.
     private async Task ShowAsync(MembershipChange change, LogIndex before, CancellationToken token)
     {
         using CancellationTokenSource moment = new(options.ElectionTicks * options.TickInterval, time);
@@ -52,7 +52,7 @@ internal sealed class MembershipRoute(ICarriedGroup group, ITransport transport,
         }
         catch (OperationCanceledException)
         {
-            // It is done all the same.
+            // The change is committed regardless.
         }
 
         bool IsShown(RaftNodeStatus status) => status.StopReason is not null || (change.IsHandOver
@@ -61,7 +61,7 @@ internal sealed class MembershipRoute(ICarriedGroup group, ITransport transport,
                 || (status.Raft.ConfigurationIndex > before && !status.Raft.Configuration.IsJoint));
     }
 
-    // Null when it is done. That nobody who leads was found is the one failure that another attempt may mend.
+    // Returns null on success. A retry can help only if no leader was reached in time.
     private async Task<RaftKvException?> TryAsync(MembershipChange change, CancellationToken token)
     {
         try

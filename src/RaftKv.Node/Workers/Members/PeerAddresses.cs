@@ -3,22 +3,22 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Workers;
 
-/// <summary>Where nodes are reached by the word of many groups: a word counts until it is taken back. Not thread-safe.</summary>
+/// <summary>Reference-counts the addresses that the groups' configurations give for each node. Not thread-safe.</summary>
 /// <remarks>
-/// A group's word costs the same however many groups there are. While groups differ, the address that was heard of last holds: a
-/// node moves in one group after the other.
+/// The cost of an update does not depend on the number of groups. While groups disagree, the newest address wins, because a node's move is applied
+/// one group at a time.
 /// </remarks>
 internal sealed class PeerAddresses
 {
-    // Of each node: its addresses, the one heard of last at the end.
+    // Each node's addresses, with the newest last.
     private readonly Dictionary<NodeId, List<Word>> _words = [];
 
     public bool Contains(NodeId node) => _words.ContainsKey(node);
 
-    /// <summary>All nodes with the addresses that hold.</summary>
+    /// <summary>Returns each node's current address.</summary>
     public Dictionary<NodeId, EndPoint> ToDictionary() => _words.ToDictionary(pair => pair.Key, pair => pair.Value[^1].Address);
 
-    /// <summary>A group has a node at an address. True when the node, or this address of it, is news.</summary>
+    /// <summary>Records that a group has a node at an address. Returns true if the node or the address is new.</summary>
     public bool Add(NodeId node, EndPoint address)
     {
         if (!_words.TryGetValue(node, out List<Word>? words))
@@ -31,11 +31,11 @@ internal sealed class PeerAddresses
         return known is null;
     }
 
-    /// <summary>Takes back what <see cref="Add"/> was told.</summary>
+    /// <summary>Undoes one call to <see cref="Add"/>.</summary>
     /// <param name="node">The node.</param>
     /// <param name="address">The address.</param>
-    /// <param name="last">The address, when no group has the node any more; else null.</param>
-    /// <returns>Whether another address holds now, or none.</returns>
+    /// <param name="last">The address if no group has the node any more; otherwise null.</param>
+    /// <returns>Whether the node's current address has changed or is gone.</returns>
     public bool Remove(NodeId node, EndPoint address, out EndPoint? last)
     {
         last = null;
@@ -56,7 +56,7 @@ internal sealed class PeerAddresses
     {
         public EndPoint Address { get; } = address;
 
-        /// <summary>How many groups have the node there.</summary>
+        /// <summary>How many groups have the node at this address.</summary>
         public int Groups { get; set; }
     }
 }

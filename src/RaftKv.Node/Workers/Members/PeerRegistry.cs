@@ -5,15 +5,14 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Workers;
 
-/// <summary>Whom this process is connected with: the members of all its groups, and for a while some who are none.</summary>
+/// <summary>Tracks the transport's peers: the members of all groups in this process, and temporarily some non-members.</summary>
 /// <remarks>
-/// A node that knocks and is no member may belong to a newer configuration than this node knows, as its leader, or have left with an
-/// older one; either way it must be answered. A member that leaves must be answered too: a leader that leaves counts the answers to
-/// its own removal. Such guests stay until others take their places.
+/// A non-member that connects may be the leader of a newer configuration, or a removed member with an older one. Both need a response. So does a
+/// departing member, because a departing leader counts the acknowledgements of its own removal. Such guests stay until newer guests evict them.
 /// </remarks>
 internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndPoint> given)
 {
-    // Whoever pretends to be many nodes displaces guests, not members.
+    // A sender with many node IDs can evict only guests, never members.
     private const int GuestsMax = 16;
 
     private readonly Lock _lock = new();
@@ -22,7 +21,7 @@ internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndP
     private readonly LinkedList<KeyValuePair<NodeId, EndPoint>> _guests = [];
     private ITransport? _transport;
 
-    /// <summary>Keeps a transport's peers from now on.</summary>
+    /// <summary>Starts keeping a transport's peers up to date.</summary>
     public void Serve(ITransport transport)
     {
         lock (_lock)
@@ -32,12 +31,12 @@ internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndP
         }
     }
 
-    /// <summary>Another configuration is in effect in a group.</summary>
+    /// <summary>Called when a new configuration takes effect in a group.</summary>
     public void Update(GroupId group, Configuration configuration)
     {
         lock (_lock)
         {
-            // On a host with many groups most have the same members, and one more of them changes nothing.
+            // On a host with many groups, most have the same members, so another group usually changes nothing.
             bool isNews = _groups.Count == 0;
             foreach (NodeId member in configuration.Members())
             {
@@ -54,7 +53,7 @@ internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndP
         }
     }
 
-    /// <summary>A group is not carried here any more.</summary>
+    /// <summary>Called when a group no longer runs on this host.</summary>
     public void Leave(GroupId group)
     {
         lock (_lock)
@@ -67,7 +66,7 @@ internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndP
         }
     }
 
-    /// <summary>A node that is no peer introduced itself.</summary>
+    /// <summary>Called when a node that is not a peer has connected.</summary>
     public void Knocked(NodeId node, EndPoint address)
     {
         lock (_lock)
@@ -79,7 +78,7 @@ internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndP
         }
     }
 
-    // True when that changes whom this process is connected with, or where.
+    // Returns true if the peers or their addresses have changed.
     private bool Forget(Configuration configuration)
     {
         bool isNews = false;

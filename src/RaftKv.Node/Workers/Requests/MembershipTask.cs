@@ -3,7 +3,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Workers;
 
-/// <summary>A change of membership that somebody awaits.</summary>
+/// <summary>An awaitable membership change.</summary>
 internal sealed class MembershipTask(MembershipChange change) : MembershipInput(change)
 {
     private readonly TaskCompletionSource _over = new();
@@ -14,7 +14,7 @@ internal sealed class MembershipTask(MembershipChange change) : MembershipInput(
 
     protected internal override void Fail(RaftKvException reason) => _over.SetException(reason);
 
-    /// <summary>Asks the own driver for a change, or for a hand-over.</summary>
+    /// <summary>Submits a membership change or a leadership transfer to the local driver.</summary>
     public static Task RunAsync(MembershipChange change, RaftStatus status, Action<RequestInput> post)
     {
         if (change.IsHandOver)

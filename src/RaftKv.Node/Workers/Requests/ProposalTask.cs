@@ -5,7 +5,7 @@ using RaftKv.Node.Threads;
 
 namespace RaftKv.Node.Workers;
 
-/// <summary>A proposal that somebody awaits. The object becomes another one's when its result was taken.</summary>
+/// <summary>An awaitable proposal. The object is pooled, and is reused after its result has been taken.</summary>
 internal sealed class ProposalTask : ProposalInput
 {
     private readonly Awaited<CommandResult> _awaited;
@@ -15,7 +15,7 @@ internal sealed class ProposalTask : ProposalInput
     private long _start;
     private bool _endsCommitted;
 
-    /// <summary>Makes one for <see cref="Begin"/>.</summary>
+    /// <summary>Creates an instance for <see cref="Begin"/>.</summary>
     public ProposalTask() => _awaited = new Awaited<CommandResult>(Release);
 
     public ValueTask<CommandResult> Task => _awaited.Task;
@@ -24,10 +24,10 @@ internal sealed class ProposalTask : ProposalInput
 
     /// <summary>Begins a proposal.</summary>
     /// <param name="payload">The command, which is copied.</param>
-    /// <param name="limit">Where its room is given back to.</param>
-    /// <param name="metrics">Counts it.</param>
-    /// <param name="pool">Where the copy's memory comes from; null for memory of its own.</param>
-    /// <param name="endsCommitted">Whether nobody wants the answer.</param>
+    /// <param name="limit">The limit that is released when the proposal ends.</param>
+    /// <param name="metrics">Records the outcome and the latency.</param>
+    /// <param name="pool">The pool for the copy's buffer, or null to allocate one.</param>
+    /// <param name="endsCommitted">Whether the caller needs no result, so that the proposal may complete on commit.</param>
     public static ProposalTask Begin(
         ReadOnlySpan<byte> payload, RequestLimit limit, NodeMetrics metrics, EnvelopePool? pool, bool endsCommitted)
     {
@@ -38,7 +38,7 @@ internal sealed class ProposalTask : ProposalInput
         return begun;
     }
 
-    /// <summary>Lets a token end the wait. The proposal itself goes on, and so does its place in the limits.</summary>
+    /// <summary>Lets a token cancel the wait. The proposal itself continues, and still counts against the limit.</summary>
     public void CancelWith(CancellationToken token) => _awaited.CancelWith(token);
 
     protected internal override void Succeed(CommandResult result)
@@ -57,7 +57,7 @@ internal sealed class ProposalTask : ProposalInput
 
     private void Release()
     {
-        // The driver keeps a second list of these, from which it takes them later.
+        // Not pooled, because the driver's queue of uncommitted proposals may still refer to it.
         if (_endsCommitted)
             return;
         Forget();

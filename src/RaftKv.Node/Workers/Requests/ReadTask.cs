@@ -5,7 +5,7 @@ using RaftKv.Node.Threads;
 
 namespace RaftKv.Node.Workers;
 
-/// <summary>A read that somebody awaits. The object becomes another one's when the wait is over.</summary>
+/// <summary>An awaitable read. The object is pooled, and is reused after the wait has ended.</summary>
 internal sealed class ReadTask : ReadInput
 {
     private readonly Awaited<bool> _awaited;
@@ -13,14 +13,14 @@ internal sealed class ReadTask : ReadInput
     private NodeMetrics _metrics = null!;
     private long _start;
 
-    /// <summary>Makes one for <see cref="Begin"/>.</summary>
+    /// <summary>Creates an instance for <see cref="Begin"/>.</summary>
     public ReadTask() => _awaited = new Awaited<bool>(Release);
 
     public ValueTask Task => _awaited.End;
 
     /// <summary>Begins a read.</summary>
-    /// <param name="limit">Where its room is given back to.</param>
-    /// <param name="metrics">Counts it.</param>
+    /// <param name="limit">The limit that is released when the read ends.</param>
+    /// <param name="metrics">Records the outcome and the latency.</param>
     public static ReadTask Begin(RequestLimit limit, NodeMetrics metrics)
     {
         ReadTask begun = Spares<ReadTask>.Take();
@@ -29,7 +29,7 @@ internal sealed class ReadTask : ReadInput
         return begun;
     }
 
-    /// <summary>Lets a token end the wait.</summary>
+    /// <summary>Lets a token cancel the wait.</summary>
     public void CancelWith(CancellationToken token) => _awaited.CancelWith(token);
 
     protected internal override void Succeed()

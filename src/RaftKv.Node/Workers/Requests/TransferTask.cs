@@ -3,7 +3,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Workers;
 
-/// <summary>A hand-over of leadership that somebody awaits.</summary>
+/// <summary>An awaitable leadership transfer.</summary>
 internal sealed class TransferTask(NodeId? target) : TransferInput(target)
 {
     private readonly TaskCompletionSource<NodeId> _over = new();

@@ -2,14 +2,14 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Workers;
 
-/// <summary>Tells who leads, and why it is another one than before. The loop writes it, anybody waits for what comes next.</summary>
+/// <summary>Tracks leader changes and their reasons. The loop writes it, and any thread can wait for the next change.</summary>
 internal sealed class LeaderChanges
 {
     private readonly Lock _lock = new();
     private TaskCompletionSource _next = new();
     private LeaderChange _last = new() { Leader = null, Term = default, Reason = LeaderChangeReason.Started };
 
-    // Of the events since the leader changed.
+    // The cause, derived from the events since the last leader change.
     private LeaderChangeReason? _cause;
     private bool _isDiskStuck;
     private Term _term;
@@ -24,7 +24,7 @@ internal sealed class LeaderChanges
         }
     }
 
-    /// <summary>Completes with the newest change once it is another one than the caller knows.</summary>
+    /// <summary>Returns the newest change as soon as it differs from the one that the caller knows.</summary>
     public async Task<LeaderChange> AfterAsync(LeaderChange? known, CancellationToken cancellationToken)
     {
         while (true)
@@ -40,7 +40,7 @@ internal sealed class LeaderChanges
         }
     }
 
-    /// <summary>Takes what happened in the core, in order: a change of role comes before the change of leader that it brings.</summary>
+    /// <summary>Handles the core's events in order. A role change precedes the leader change that it causes.</summary>
     public void Happened(RaftEvent happening)
     {
         switch (happening)
@@ -62,7 +62,7 @@ internal sealed class LeaderChanges
         }
     }
 
-    /// <summary>The member has stopped: nothing comes after this.</summary>
+    /// <summary>Publishes the final change, after the member has stopped.</summary>
     public void Stopped() => Tell(new LeaderChange { Leader = null, Term = Last.Term, Reason = LeaderChangeReason.MemberStopped });
 
     private LeaderChangeReason? CauseOf(RoleChanged role)
@@ -79,10 +79,10 @@ internal sealed class LeaderChanges
     {
         LeaderChange last = Last;
         bool isLost = changed.Leader == NodeId.None;
-        // A follower that does not campaign gives its leader up without a change of role.
+        // A follower that does not campaign drops its leader without a role change.
         if (isLost && changed.Term == last.Term)
             _cause ??= LeaderChangeReason.LeaderSilent;
-        // The cause of the loss holds until somebody else leads.
+        // Keep the cause of the loss until there is a new leader.
         LeaderChangeReason reason = _cause ?? (last.Leader is null ? last.Reason : LeaderChangeReason.HandedOver);
         if (!isLost)
             _cause = null;

@@ -7,7 +7,7 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Workers;
 
-/// <summary>What the world sees of a node: its last published state, who waits for a leader, how it ended. The loop writes it.</summary>
+/// <summary>A node's externally visible state: its latest status, its leader, and how it stopped. Written by the loop.</summary>
 internal sealed class StatusPublisher(ILogger logger, NodeMetrics metrics, NodeId self, GroupId group) : INodeObserver
 {
     private readonly TaskCompletionSource<RaftKvException?> _stopped = new();
@@ -16,10 +16,10 @@ internal sealed class StatusPublisher(ILogger logger, NodeMetrics metrics, NodeI
     private RaftNodeStatus? _status;
     private TaskCompletionSource? _published;
 
-    /// <summary>Who leads, and why.</summary>
+    /// <summary>The leader changes and their reasons.</summary>
     public LeaderChanges Leaders { get; } = new();
 
-    /// <summary>Whether others belong to the group than the last published state says. Only the loop asks.</summary>
+    /// <summary>Whether the membership has changed since the last published status. Read only by the loop.</summary>
     public bool IsOutdated { get; private set; }
 
     public RaftNodeStatus Status => Volatile.Read(ref _status)!;
@@ -41,14 +41,14 @@ internal sealed class StatusPublisher(ILogger logger, NodeMetrics metrics, NodeI
         Interlocked.Exchange(ref _published, null)?.SetResult();
     }
 
-    /// <summary>Completes when a state is published for which the condition holds, at once if it does for the last one.</summary>
+    /// <summary>Completes when the published status satisfies a condition, immediately if it already does.</summary>
     public async Task ShowsAsync(Func<RaftNodeStatus, bool> condition, CancellationToken cancellationToken)
     {
         while (true)
         {
             TaskCompletionSource fresh = new();
             Task next = (Interlocked.CompareExchange(ref _published, fresh, null) ?? fresh).Task;
-            // Looked at after the wait began, so that what is published in between is not missed.
+            // Check after subscribing, so that a status published in between is not missed.
             if (condition(Status))
                 return;
             await next.WaitAsync(cancellationToken).InPlace();
@@ -72,11 +72,11 @@ internal sealed class StatusPublisher(ILogger logger, NodeMetrics metrics, NodeI
         }
     }
 
-    /// <summary>What is known of why there is no leader, in sentences.</summary>
-    /// <param name="outages">Which members cannot be reached.</param>
+    /// <summary>Describes what is known about why there is no leader.</summary>
+    /// <param name="outages">A description of the unreachable members.</param>
     public string Explain(string outages) => $"{Status.Impasse} {outages}".Trim();
 
-    /// <summary>The node has ended and released everything.</summary>
+    /// <summary>Called when the node has stopped and released all resources.</summary>
     public void Ended(RaftKvException reason) => _stopped.TrySetResult(reason.Error == RaftKvError.Stopped ? null : reason);
 
     void INodeObserver.Happened(RaftEvent happening)
@@ -172,10 +172,10 @@ internal sealed class StatusPublisher(ILogger logger, NodeMetrics metrics, NodeI
         NodeLog.StateRebuilt(logger, self, group, position);
     }
 
-    /// <summary>Entries that damage took were put back.</summary>
+    /// <summary>Counts entries that a log repair has restored.</summary>
     public void Mended(int entries) => metrics.Mended(entries);
 
-    /// <summary>The damaged log was given up.</summary>
+    /// <summary>Logs that the damaged log was discarded.</summary>
     public void BegunAnew(string lost, IReadOnlyList<string> copies) =>
         NodeLog.LogGivenUp(logger, self, group, lost, copies.Count > 0 ? string.Join(", ", copies) : "none");
 
