@@ -4,13 +4,13 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Persistence;
 
 /// <summary>
-/// What precedes a command in its log entry: who proposed it, in which run of that node, under which number. The node that
-/// applies an entry of its own hands the result to whoever waits.
+/// The header of a command in its log entry: the proposing node, its session and the request ID. A node that applies one of its own entries uses the
+/// header to return the result to the caller.
 /// </summary>
 /// <remarks>
-/// <code>version: 1 byte (1), origin: 8 bytes, session: 8 bytes, request id: 8 bytes, the command. Little-endian.</code>
-/// What the library writes itself has another version, and is written once format <see cref="LibraryFormat.Attestations"/> is active:
-/// <code>version: 1 byte (2), where the slice begins of which every member works out a digest as of this entry.</code>
+/// <code>version: 1 byte (1), origin: 8 bytes, session: 8 bytes, request id: 8 bytes, the command. Little-endian.</code> The library's own entries
+/// have another version, and are written only once format <see cref="LibraryFormat.Attestations"/> is active: <code>version: 1 byte (2), the start of
+/// the slice that every member hashes as of this entry.</code>
 /// </remarks>
 internal static class CommandEnvelope
 {
@@ -19,7 +19,7 @@ internal static class CommandEnvelope
     private const byte Version = 1;
     private const byte AttestationVersion = 2;
 
-    /// <summary>Leaves room for the header and puts a copy of the command after it; returns as much of the memory as that takes.</summary>
+    /// <summary>Copies a command into a buffer after space for the header, and returns the used part of the buffer.</summary>
     public static Memory<byte> Copy(ReadOnlySpan<byte> payload, byte[] memory)
     {
         payload.CopyTo(memory.AsSpan(HeaderBytes));
@@ -34,7 +34,7 @@ internal static class CommandEnvelope
         BinaryPrimitives.WriteInt64LittleEndian(envelope[17..], requestId);
     }
 
-    /// <summary>Reads a header; false when the bytes are no envelope of a version known here.</summary>
+    /// <summary>Reads a header. Returns false if the bytes are not an envelope of a known version.</summary>
     public static bool TryOpen(ReadOnlySpan<byte> envelope, out NodeId origin, out long session, out long requestId)
     {
         (origin, session, requestId) = (NodeId.None, 0, 0);
@@ -46,10 +46,10 @@ internal static class CommandEnvelope
         return true;
     }
 
-    /// <summary>Makes the payload of an entry that names a slice of the state.</summary>
+    /// <summary>Creates the payload of an attestation entry, which specifies a slice of the state.</summary>
     public static byte[] Attestation(ReadOnlySpan<byte> from) => [AttestationVersion, .. from];
 
-    /// <summary>Reads such a payload; false when the bytes are something else.</summary>
+    /// <summary>Reads the payload of an attestation entry. Returns false for any other payload.</summary>
     public static bool TryOpenAttestation(ReadOnlyMemory<byte> payload, out ReadOnlyMemory<byte> from)
     {
         bool isOne = payload.Length is >= 1 and <= SliceDigest.NextBytesMax + 1 && payload.Span[0] == AttestationVersion;

@@ -6,19 +6,18 @@ using RaftKv.Storage.Wal;
 namespace RaftKv.Node.Persistence;
 
 /// <summary>
-/// Writes down what damage leaves in doubt as soon as the log is opened: what is written after it would make the doubt unseen at the
-/// next start.
+/// Records, as soon as the log is opened, which groups may have lost data to damage. Later writes would hide the evidence from the next start.
 /// </summary>
 internal static class DamageNotes
 {
-    // Its state is a number, 8 bytes, and 1 byte that is 1 when everything before it was set aside.
+    // The state of this pseudo-group is an 8-byte number, and 1 byte that is 1 if the previous log was set aside.
     private const long NoteGroup = long.MaxValue;
     private const int NoteBytes = 9;
 
-    /// <summary>Notes in the log which of its groups are doubtful, and that one may be lost whole.</summary>
+    /// <summary>Marks the doubtful groups in the log, and records whether a whole group may have been lost.</summary>
     /// <param name="log">The log, just opened.</param>
-    /// <param name="number">A number drawn for this opening.</param>
-    /// <param name="hasSetAside">Whether files of the log were set aside and are still there.</param>
+    /// <param name="number">A random number for this opening of the log.</param>
+    /// <param name="hasSetAside">Whether log files were set aside and still exist.</param>
     /// <exception cref="Storage.StorageException">The log cannot be written.</exception>
     public static void Write(WriteAheadLog log, long number, bool hasSetAside)
     {
@@ -44,10 +43,10 @@ internal static class DamageNotes
         log.Append(batch);
     }
 
-    /// <summary>Whether a log before this one was set aside, so that a group of which nothing is here may have been in it.</summary>
+    /// <summary>Whether an earlier log was set aside, so that it may have held a group that is missing here.</summary>
     internal static bool IsLost(WriteAheadLog log) => log.State(NoteGroup) is { Length: NoteBytes } note && note.Span[^1] == 1;
 
-    /// <summary>The epoch of a group of which the log has nothing: another one after each damage that may have taken a whole group.</summary>
+    /// <summary>Returns the epoch for a group that is not in the log. It changes after any damage that may have destroyed a whole group.</summary>
     internal static long FreshEpoch(WriteAheadLog log)
     {
         ReadOnlyMemory<byte> note = log.State(NoteGroup);

@@ -6,11 +6,11 @@ using RaftKv.Storage.Wal;
 
 namespace RaftKv.Node.Persistence;
 
-/// <summary>Gets a group's damaged log back, or gives it up. Called from one thread at a time, the one that writes.</summary>
+/// <summary>Repairs or discards a group's damaged log. Call it only from the thread that writes the log.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class EntryRepair
 {
-    // What one answer to a member with a damaged log holds.
+    // The size limit of one repair response.
     private const long BytesMax = 1024 * 1024;
 
     private readonly GroupLog _group;
@@ -19,17 +19,17 @@ public sealed class EntryRepair
 
     internal EntryRepair(GroupLog group, StateReplacement replacement) => (_group, _replacement) = (group, replacement);
 
-    /// <summary>What damage took; nothing else can be done with the store before it is mended.</summary>
+    /// <summary>The group's damage. The store cannot be used otherwise until it is repaired.</summary>
     public GroupDamage Damage => _group.Damage;
 
     /// <summary>
-    /// Looks whether what damage took can be got back. What a crash interrupted is settled first, and a member that is alone, or
-    /// whose log cannot be repaired, gives up what its machine has.
+    /// Checks whether the damage can be repaired. First resolves any installation that a crash interrupted. A sole member, or one whose log does not
+    /// support repair, tries to release the entries that its state machine already has.
     /// </summary>
-    /// <param name="self">The member.</param>
-    /// <param name="machine">The last command the machine holds durably, which is the last one it holds.</param>
-    /// <returns>What is missing and has to be got from other members before <see cref="EntryStore.Restore"/>.</returns>
-    /// <exception cref="RaftKvException">Something is missing, and no other member could help.</exception>
+    /// <param name="self">This member's ID.</param>
+    /// <param name="machine">The last command in the state machine, all of which is durable.</param>
+    /// <returns>The damage that must be repaired from other members before <see cref="EntryStore.Restore"/>.</returns>
+    /// <exception cref="RaftKvException">Data is missing, and no other member could provide it.</exception>
     public GroupDamage Examine(NodeId self, LogPosition machine)
     {
         _replacement.SettleDistrust(machine);
@@ -41,13 +41,13 @@ public sealed class EntryRepair
         if ((isAlone || !canRepair) && TryRelease(machine))
             return Damage;
         bool canHelp = !isAlone && ((canRepair && !Damage.IsDoubtful) || CanSpare(configuration, [self]));
-        // A log that takes no entries back is given up like one that lost its end.
+        // A log that does not support repair is discarded, like one that lost its tail.
         if (canHelp && !canRepair && !Damage.IsDoubtful)
             Doubt();
         return Damage.IsNone || canHelp ? Damage : throw StopReasons.Irreparable(Damage.Places);
     }
 
-    /// <summary>Whether the group can decide without some of its members.</summary>
+    /// <summary>Whether the group still has a quorum without the given members.</summary>
     internal static bool CanSpare(Configuration configuration, IReadOnlyCollection<NodeId> spared)
     {
         return CanSpare(configuration.Voters) && CanSpare(configuration.VotersOutgoing);
@@ -62,10 +62,10 @@ public sealed class EntryRepair
     }
 
     /// <summary>
-    /// What a core is shown that only waits for the log to be mended: the machine's position with nothing behind it, and the newest
-    /// configuration that can be read, with no identity but one that is known to be committed.
+    /// Returns a placeholder state for a core that only waits for the repair. It has the state machine's position, no entries, and the newest
+    /// readable configuration, with an identity only if that is known to be committed.
     /// </summary>
-    /// <param name="machineApplied">The last command the machine holds.</param>
+    /// <param name="machineApplied">The last command that the state machine has applied.</param>
     public RaftRestore RestoreMeanwhile(LogPosition machineApplied)
     {
         LogPosition start = machineApplied.Index > _group.State.Base.Index ? machineApplied : _group.State.Base;
@@ -80,7 +80,8 @@ public sealed class EntryRepair
         };
     }
 
-    // The core takes it for committed. An identity that a deposed leader alone has appended would make it a stranger to those who are to help it.
+    // The core treats this configuration as committed. With an identity that only a deposed leader appended, the members that should help would take
+    // it for another cluster's.
     private Configuration NewestWithIdentityAt(LogIndex committed)
     {
         Configuration newest = _group.NewestReadable(_group.LastConfiguration);
@@ -92,19 +93,19 @@ public sealed class EntryRepair
     }
 
     /// <summary>
-    /// Whether what is left of a damaged log tells that this member was removed: then it needs no entries, and nobody might give it any.
+    /// Whether the readable part of a damaged log shows that this member was removed. It then needs no entries, and might get none.
     /// </summary>
-    /// <param name="self">The member.</param>
-    /// <param name="machineApplied">The last command the machine holds, which was committed.</param>
+    /// <param name="self">This member's ID.</param>
+    /// <param name="machineApplied">The last command that the state machine has applied, which is therefore committed.</param>
     public bool IsRemoved(NodeId self, LogPosition machineApplied) =>
         !Damage.IsNone && _group.IsRemoved(self, LogIndex.Max(_group.State.HardState.Commit, machineApplied.Index));
 
     /// <summary>
-    /// Gives up the log through the machine's durable state, if that includes all that is missing. For a member that nobody could be
-    /// behind.
+    /// Releases the log through the state machine's durable position, if that covers all missing entries. Use it only if no other member could need
+    /// those entries from this one.
     /// </summary>
-    /// <param name="machineDurable">The last command the machine holds durably.</param>
-    /// <returns>Whether nothing is missing any more.</returns>
+    /// <param name="machineDurable">The last command that is durable in the state machine.</param>
+    /// <returns>Whether the damage is gone.</returns>
     public bool TryRelease(LogPosition machineDurable)
     {
         long through = machineDurable.Index.Value;
@@ -116,15 +117,15 @@ public sealed class EntryRepair
         }
         catch (Storage.StorageCorruptException)
         {
-            // The configuration as of there is among what is missing.
+            // The configuration at that position is among the missing entries.
             return false;
         }
         _group.LookForDamage();
         return Damage.IsNone;
     }
 
-    /// <summary>Entries for a member whose log is damaged; none when they are not here. Called where nothing is written beside.</summary>
-    /// <param name="ask">What it lacks.</param>
+    /// <summary>Returns entries for a member with a damaged log, or none if this log lacks them. Must not run concurrently with a write.</summary>
+    /// <param name="ask">The entries that the member lacks.</param>
     public RepairAnswer Serve(RepairAsk ask)
     {
         ArgumentNullException.ThrowIfNull(ask);
@@ -140,13 +141,13 @@ public sealed class EntryRepair
         }
         catch (Storage.StorageCorruptException)
         {
-            // What comes before the damage here is as good as anybody's.
+            // This log is damaged too, but the entries read before the damage are valid.
         }
         return new RepairAnswer(ask.Group, ask.Hole, StoredEntries.Of(stored));
     }
 
-    /// <summary>Puts entries back that were missing.</summary>
-    /// <param name="entries">Of holes; from a log that has their anchors.</param>
+    /// <summary>Writes missing entries back into the log.</summary>
+    /// <param name="entries">Entries of the holes, from a log that contains the holes' anchors.</param>
     /// <exception cref="Storage.StorageException">They could not be written.</exception>
     public void Mend(ReadOnlySpan<Entry> entries)
     {
@@ -157,7 +158,7 @@ public sealed class EntryRepair
         _group.LookForDamage();
     }
 
-    /// <summary>Notes that the log holds less than it once did: nothing but another admission makes it whole.</summary>
+    /// <summary>Records that the log has lost entries, so that the member must be readmitted.</summary>
     public void Doubt()
     {
         _group.Write(_group.State with { IsDoubtful = true });
@@ -165,11 +166,11 @@ public sealed class EntryRepair
     }
 
     /// <summary>
-    /// Gives the damaged log up, of which copies stay beside it: the group goes on from the machine's state under another disk identity,
-    /// as a member that nobody knows yet.
+    /// Discards the damaged log and keeps copies of its files. The group continues from the state machine's state under a new incarnation, which the
+    /// other members have yet to admit.
     /// </summary>
-    /// <param name="epoch">A number drawn for it, not 0.</param>
-    /// <param name="machineApplied">The last command the machine holds.</param>
+    /// <param name="epoch">A random, nonzero number for the new incarnation.</param>
+    /// <param name="machineApplied">The last command that the state machine has applied.</param>
     /// <returns>The names of the copies.</returns>
     /// <exception cref="Storage.StorageException">There is no room for the copies, or the log cannot be written.</exception>
     public IReadOnlyList<string> BeginAnew(long epoch, LogPosition machineApplied)
@@ -178,8 +179,8 @@ public sealed class EntryRepair
         HardState promised = _group.State.HardState;
         Term term = promised.Term > machineApplied.Term ? promised.Term : machineApplied.Term;
         NodeId vote = term == promised.Term ? promised.VotedFor : NodeId.None;
-        // The machine is told the format that it was told last, until the log that follows names another one. Where damage took that with it, what
-        // follows would be misread: then another member's state comes first.
+        // Keep the format that was active at the state machine's position, until the new log specifies another. If damage has destroyed that
+        // information, later entries would be misread, so the state must first be replaced by a snapshot.
         LogFormat? format = _group.FormatAt(machineApplied);
         Configuration nobody = format is { } known ? new Configuration([], format: known) : Configuration.Empty;
         NodeState anew = new(new HardState(term, vote, machineApplied.Index), machineApplied, nobody)

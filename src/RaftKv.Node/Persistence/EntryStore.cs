@@ -5,12 +5,10 @@ using RaftKv.Storage.Wal;
 
 namespace RaftKv.Node.Persistence;
 
-/// <summary>
-/// One group's entries and hard state in a write-ahead log: the only place where the protocol's types meet the disk's.
-/// </summary>
+/// <summary>Stores one group's entries and hard state in a write-ahead log. This is the only place that maps Raft types to storage types.</summary>
 /// <remarks>
-/// <see cref="Write"/>, <see cref="Stage"/>, <see cref="Release"/>, <see cref="Repair"/> and <see cref="Replacement"/> are used from one thread
-/// at a time; <see cref="Read"/> may run beside them.
+/// Use <see cref="Write"/>, <see cref="Stage"/>, <see cref="Release"/>, <see cref="Repair"/> and <see cref="Replacement"/> from one thread at a time.
+/// <see cref="Read"/> may run concurrently with them.
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class EntryStore
@@ -20,11 +18,11 @@ public sealed class EntryStore
     private readonly GroupLog _group;
     private readonly WalBatch _batch = new();
 
-    /// <summary>Takes over a group of an open log.</summary>
-    /// <param name="log">The log; the caller keeps it.</param>
+    /// <summary>Opens a group in an open log.</summary>
+    /// <param name="log">The log. The caller retains ownership.</param>
     /// <param name="group">The group within it.</param>
-    /// <param name="founding">The configuration of a group that has nothing stored yet.</param>
-    /// <exception cref="RaftKvException">What is stored was written by a later version.</exception>
+    /// <param name="founding">The initial configuration, used if nothing is stored for the group.</param>
+    /// <exception cref="RaftKvException">The stored state was written by a later version.</exception>
     public EntryStore(WriteAheadLog log, GroupId group, Configuration founding)
     {
         ArgumentNullException.ThrowIfNull(log);
@@ -37,51 +35,53 @@ public sealed class EntryStore
     /// <summary>Whether nothing has ever been stored for the group.</summary>
     public bool IsFresh => _group.IsFresh;
 
-    /// <summary>What damage took, and how it is got back.</summary>
+    /// <summary>Detects and repairs damage in the group's log.</summary>
     public EntryRepair Repair { get; }
 
-    /// <summary>How another member's state takes the place of the machine's.</summary>
+    /// <summary>Records snapshot installations and untrusted state.</summary>
     public StateReplacement Replacement { get; }
 
-    /// <summary>Who belongs to the group; null when nobody is on record, or damage left that in doubt.</summary>
+    /// <summary>The group's members, or null if none are recorded or the log is damaged.</summary>
     internal MembersOnRecord? MembersOnRecord => IsFresh || !Repair.Damage.IsNone ? null : _group.MembersOnRecord();
 
-    /// <summary>How the group goes on in another cluster, or begins in one.</summary>
+    /// <summary>Starts the group in a new cluster, or moves it to another one.</summary>
     internal NewStart NewStart { get; }
 
     /// <summary>
-    /// The disk identity that the group's messages state: another one than the process's when the group's log was lost since that was
-    /// drawn.
+    /// Returns the incarnation that the group's messages carry. It differs from the process's if the group's log has been lost since that was
+    /// generated.
     /// </summary>
-    /// <param name="host">The process's.</param>
+    /// <param name="host">The process's incarnation.</param>
     public long Incarnation(long host)
     {
         long own = host ^ _group.State.Epoch;
         return own == 0 ? host : own;
     }
 
-    /// <summary>The configuration as of the log's beginning.</summary>
+    /// <summary>The configuration at the log's base.</summary>
     public Configuration Configuration => _group.State.Configuration;
 
-    /// <summary>The last entry that the log does not hold any more; the log's own, without asking the machine.</summary>
+    /// <summary>The last entry that the log no longer holds, regardless of the state machine's position.</summary>
     public LogPosition Base => _group.State.Base;
 
-    /// <summary>What the core starts from. An installation that a crash interrupted is ended or forgotten first.</summary>
-    /// <param name="self">The member.</param>
-    /// <param name="machineApplied">The last command the machine holds.</param>
-    /// <exception cref="RaftKvException">The machine holds more than the log, or the log has given up what the machine needs.</exception>
+    /// <summary>Returns the state that the core starts from. First completes or abandons any installation that a crash interrupted.</summary>
+    /// <param name="self">This member's ID.</param>
+    /// <param name="machineApplied">The last command that the state machine has applied.</param>
+    /// <exception cref="RaftKvException">
+    /// The state machine is ahead of the log, or the log has released entries that the state machine needs.
+    /// </exception>
     public RaftRestore Restore(NodeId self, LogPosition machineApplied)
     {
         Replacement.Settle(machineApplied);
         (WriteAheadLog log, long number) = (_group.Log, _group.Number);
         LogPosition start = _group.State.Base;
-        // A crash may have lost that the log's beginning was given up.
+        // A crash may have interrupted the release of the log's prefix.
         if (log.FirstIndex(number) <= start.Index.Value)
             log.Release(number, start.Index.Value);
         LogIndex last = LogIndex.Max(start.Index, new LogIndex(log.LastIndex(number)));
         if (machineApplied.Index > last)
             throw GroupLog.Damaged($"The state machine has applied entry {machineApplied}, but the log ends at {last}.");
-        // A witness has no data and lacks none.
+        // A witness has no state, so it needs no entries.
         bool isWitness = _group.State.Configuration.IsWitness(self);
         if (machineApplied.Index < start.Index && !isWitness)
             throw GroupLog.Damaged($"The state machine needs the entries after {machineApplied}, but the log begins after {start}.");
@@ -100,15 +100,15 @@ public sealed class EntryStore
         };
     }
 
-    /// <summary>
-    /// The entry of the last committed configuration that has a member, as far as those that are left can be read; null when there is none.
-    /// </summary>
+    /// <summary>Returns the index of the last readable, committed configuration that includes a member, or null if there is none.</summary>
     /// <param name="self">The member.</param>
     public LogIndex? AdmittedAt(NodeId self) => _group.AdmittedAt(self);
 
     /// <summary>Makes the batches of some Readys durable, with one write and one flush.</summary>
     /// <param name="readys">In the order of their numbers.</param>
-    /// <exception cref="Storage.StorageException">Nothing of it may be acknowledged; the log accepts nothing further.</exception>
+    /// <exception cref="Storage.StorageException">
+    /// The write failed. Nothing in it may be acknowledged, and the log accepts no further writes.
+    /// </exception>
     public void Write(IReadOnlyList<Ready> readys)
     {
         _batch.Clear();
@@ -116,9 +116,9 @@ public sealed class EntryStore
         _group.Log.Append(_batch);
     }
 
-    /// <summary>Adds the batches of some Readys to one that other groups may share; the caller appends it to the log.</summary>
+    /// <summary>Adds the batches of some Readys to a WAL batch that other groups may share. The caller appends it to the log.</summary>
     /// <param name="readys">In the order of their numbers.</param>
-    /// <param name="batch">Taken for durable by every later call; when appending it fails, the group is not used any further.</param>
+    /// <param name="batch">Every later call assumes that this batch is durable. If appending it fails, the group must not be used again.</param>
     public void Stage(IReadOnlyList<Ready> readys, WalBatch batch)
     {
         ArgumentNullException.ThrowIfNull(readys);
@@ -140,7 +140,7 @@ public sealed class EntryStore
         _group.State = state;
     }
 
-    /// <summary>Reads entries back, as many as fit a bound but at least one; fewer, also none, when the log was cut meanwhile.</summary>
+    /// <summary>Reads entries up to a size limit, but at least one. Returns fewer, or none, if the log was truncated in the meantime.</summary>
     public ReadOnlyMemory<Entry> Read(LogRange range)
     {
         List<WalEntry> stored = [];
@@ -153,14 +153,14 @@ public sealed class EntryStore
         }
         catch (ArgumentOutOfRangeException)
         {
-            // A write cut the log or a release shortened it since the range was looked at: the core asks anew for what is there.
+            // A truncation or release has changed the log since the range was checked. The core requests the remaining entries again.
             return default;
         }
         return StoredEntries.Of(stored);
     }
 
-    /// <summary>Gives up the log's beginning. That it begins later is durable before anything is lost.</summary>
-    /// <param name="through">The last entry given up; stored, committed and applied.</param>
+    /// <summary>Releases the log's prefix. The new base is durable before any entry is removed.</summary>
+    /// <param name="through">The last entry to release. It must be stored, committed and applied.</param>
     /// <returns>The position after which the log now begins.</returns>
     public LogPosition Release(LogIndex through)
     {
@@ -176,7 +176,7 @@ public sealed class EntryStore
             return runs;
         foreach ((long firstIndex, long tag) in _group.Log.TagRuns(_group.Number))
         {
-            // The log may still hold some of what was given up: the run that reaches over the base begins after it.
+            // The log may still hold released entries, so a run that spans the base is clipped to start after it.
             LogPosition run = new(new Term(tag), LogIndex.Max(new LogIndex(firstIndex), start.Next));
             if (runs.Count > 0 && runs[^1].Index == run.Index)
                 runs[^1] = run;

@@ -5,7 +5,7 @@ using RaftKv.Storage.Wal;
 
 namespace RaftKv.Node.Persistence;
 
-/// <summary>What damage took from one group's log, as far as it matters still.</summary>
+/// <summary>The damage in one group's log that still needs repair.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class GroupDamage
 {
@@ -14,28 +14,28 @@ public sealed class GroupDamage
     private GroupDamage(IReadOnlyList<LogHole> holes, bool isDoubtful, LogIndex configurationsThrough, string places) =>
         (Holes, IsDoubtful, ConfigurationsThrough, Places) = (holes, isDoubtful, configurationsThrough, places);
 
-    /// <summary>Nothing.</summary>
+    /// <summary>No damage.</summary>
     public static GroupDamage None { get; } = new([], false, LogIndex.Zero, "");
 
-    /// <summary>The entries that are missing, in order; each can be fetched from whoever has its anchor.</summary>
+    /// <summary>The ranges of missing entries, in order. Each can be fetched from any member that has its anchor.</summary>
     public IReadOnlyList<LogHole> Holes { get; }
 
     /// <summary>
-    /// Whether more may be lost than can be told: the last state with term and vote, or the last entries. Then nothing but a new
-    /// admission by the group makes the member whole.
+    /// Whether the extent of the loss is unknown: the latest term and vote, or the last entries, may be gone. The member must then be readmitted by
+    /// the group.
     /// </summary>
     public bool IsDoubtful { get; }
 
     /// <summary>Whether nothing is missing.</summary>
     public bool IsNone => Holes.Count == 0 && !IsDoubtful;
 
-    /// <summary>The last entry up to which the log is known to carry configurations, whether they can be read or not.</summary>
+    /// <summary>The index of the last entry that is known to carry a configuration, whether or not it is readable.</summary>
     public LogIndex ConfigurationsThrough { get; }
 
-    /// <summary>Where the log is damaged and what is missing, in words.</summary>
+    /// <summary>A description of where the log is damaged and what is missing.</summary>
     public string Places { get; }
 
-    /// <summary>Looks for what a group lacks of an open log.</summary>
+    /// <summary>Determines a group's damage in an open log.</summary>
     internal static GroupDamage Of(WriteAheadLog log, long group, NodeState state)
     {
         if (log.Recovery.Damage.Count == 0 && !state.IsDoubtful)
@@ -70,7 +70,7 @@ public sealed class GroupDamage
         return null;
     }
 
-    // What was found damaged may have been released, replaced or repaired since.
+    // Damaged entries may have been released, overwritten or repaired since they were found.
     private static List<(long First, long Last)> Missing(WriteAheadLog log, long group, long first, long last)
     {
         SortedSet<long> indexes = [];

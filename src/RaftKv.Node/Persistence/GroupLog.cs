@@ -4,7 +4,7 @@ using RaftKv.Storage.Wal;
 
 namespace RaftKv.Node.Persistence;
 
-/// <summary>One group's place in a write-ahead log: the number it has there, what is stored about it, and its configurations.</summary>
+/// <summary>One group's part of a write-ahead log: its number in the log, its stored state, and its configurations.</summary>
 internal sealed class GroupLog
 {
     private const long ReadBytesMax = 1024 * 1024;
@@ -31,19 +31,19 @@ internal sealed class GroupLog
 
     public WriteAheadLog Log { get; }
 
-    /// <summary>The group's own number.</summary>
+    /// <summary>The group's ID.</summary>
     public long Named { get; }
 
-    /// <summary>The number under which the log holds the group: its own, until it was given up there.</summary>
+    /// <summary>The number under which the log stores the group. It equals the group's ID until the group's log is discarded.</summary>
     public long Number { get; private set; }
 
-    /// <summary>What is stored, or about to be.</summary>
+    /// <summary>The state that is stored or about to be stored.</summary>
     public NodeState State { get; set; }
 
-    /// <summary>Whether nothing was stored when this was made.</summary>
+    /// <summary>Whether nothing was stored for the group when it was opened.</summary>
     public bool IsFresh { get; }
 
-    /// <summary>What damage took, as of the last look.</summary>
+    /// <summary>The damage found by the last check.</summary>
     public GroupDamage Damage { get; private set; }
 
     public void LookForDamage() => Damage = GroupDamage.Of(Log, Number, State);
@@ -56,7 +56,7 @@ internal sealed class GroupLog
         State = state;
     }
 
-    /// <summary>The group begins afresh under another number, to which its own leads from now on.</summary>
+    /// <summary>Restarts the group under a new number, and stores a redirect to it under the group's ID.</summary>
     public void MoveTo(long number, NodeState state)
     {
         long former = Number;
@@ -71,7 +71,7 @@ internal sealed class GroupLog
     /// <summary>The last entry that is known to carry a configuration, or the base.</summary>
     public LogIndex LastConfiguration => State.ConfigurationEntries.Length == 0 ? State.Base.Index : State.ConfigurationEntries[^1];
 
-    /// <summary>Gives up the log's beginning. That it begins later is durable before anything is lost.</summary>
+    /// <summary>Releases the log's prefix. The new base is durable before any entry is removed.</summary>
     public void Release(LogIndex through, LogPosition start)
     {
         Write(State with
@@ -83,7 +83,7 @@ internal sealed class GroupLog
         Log.Release(Number, through.Value);
     }
 
-    /// <summary>Every configuration behind the base.</summary>
+    /// <summary>Reads every configuration after the base.</summary>
     public List<ConfigurationEntry> ReadConfigurations(LogIndex last)
     {
         List<ConfigurationEntry> configurations = [];
@@ -96,7 +96,7 @@ internal sealed class GroupLog
         return configurations;
     }
 
-    /// <summary>The newest configuration through an entry that can be read: while entries are missing some that carry any may be.</summary>
+    /// <summary>Returns the newest readable configuration up to an index. In a damaged log, configuration entries may be missing.</summary>
     public Configuration NewestReadable(LogIndex through)
     {
         for (int i = State.ConfigurationEntries.Length - 1; i >= 0; i--)
@@ -107,8 +107,8 @@ internal sealed class GroupLog
         return State.Configuration;
     }
 
-    /// <summary>The format that was active at an entry; null when damage took what told it.</summary>
-    /// <param name="position">The entry's; it was committed.</param>
+    /// <summary>Returns the format that was active at an entry, or null if damage has made that unknown.</summary>
+    /// <param name="position">The position of a committed entry.</param>
     public LogFormat? FormatAt(LogPosition position)
     {
         LogIndex index = position.Index;
@@ -116,11 +116,11 @@ internal sealed class GroupLog
             return LogFormat.First;
         if (index < State.Base.Index || index.Value > Math.Max(State.Base.Index.Value, Log.LastIndex(Number)))
             return null;
-        // If the last state is lost, the one that is left may be older than an entry that raised the format. Then the entries themselves tell.
+        // If the latest stored state is lost, the surviving one may predate an entry that raised the format, so scan the entries.
         return Damage.IsDoubtful && index > State.Base.Index ? ReadFormatAt(position) : TryConfigurationAt(index)?.Format;
     }
 
-    /// <summary>Who belongs to the group by the last configuration, committed or not; null when nobody does.</summary>
+    /// <summary>Returns the members of the last configuration, committed or not, or null if it has none.</summary>
     public MembersOnRecord? MembersOnRecord()
     {
         Configuration[] all = [State.Configuration, .. State.ConfigurationEntries.Select(ReadConfiguration)];
@@ -131,14 +131,12 @@ internal sealed class GroupLog
         bool areFounders = present.Identity != 0
             ? !present.HasChanged
             : areKept && Array.TrueForAll(all, configuration => configuration.Members().AsSpan().SequenceEqual(members));
-        // Whoever had others once had an address to be reached at.
+        // A member that ever had peers has an address on record.
         bool wasAlwaysAlone = members.Length == 1 && present.AddressOf(first) is null;
         return new MembersOnRecord(all, areFounders || wasAlwaysAlone);
     }
 
-    /// <summary>
-    /// The entry of the last committed configuration that has a member, as far as those that are left can be read; null when there is none.
-    /// </summary>
+    /// <summary>Returns the index of the last readable, committed configuration that includes a member, or null if there is none.</summary>
     public LogIndex? AdmittedAt(NodeId member)
     {
         for (int i = State.ConfigurationEntries.Length - 1; i >= 0; i--)
@@ -147,14 +145,13 @@ internal sealed class GroupLog
             if (index <= State.HardState.Commit && TryConfigurationAt(index)?.IsMember(member) == true)
                 return index;
         }
-        // Whoever was only named as a founder, and was never given an entry, may never have belonged to the group.
+        // An initial member that has never received an entry may never have belonged to the group.
         bool hasTakenPart = State.Base.Index > LogIndex.Zero || Log.LastIndex(Number) > 0;
         return hasTakenPart && State.Configuration.IsMember(member) ? State.Base.Index : null;
     }
 
     /// <summary>
-    /// Whether a committed configuration has no place for a member that belonged to one before, and none behind it has; false when that cannot be
-    /// read.
+    /// Whether a committed configuration excludes a former member, and no later one includes it. False if a configuration is unreadable.
     /// </summary>
     public bool IsRemoved(NodeId member, LogIndex committed)
     {
@@ -177,7 +174,7 @@ internal sealed class GroupLog
     private static NodeState Decode(ReadOnlyMemory<byte> stored) => NodeState.Decode(stored.Span)
         ?? throw Damaged("The state in the log was written by an unsupported version.");
 
-    // A doubt about where the group went is one about the group.
+    // If the redirect is doubtful, so is the group.
     private void FollowTo(long number)
     {
         bool isDoubtful = State.IsDoubtful;

@@ -5,15 +5,15 @@ using RaftKv.Storage.Wal;
 namespace RaftKv.Node.Persistence;
 
 /// <summary>
-/// The numbers under which a log holds groups: a group's own, until its log was given up there; from then on one that the log keeps for
-/// itself, to which the group's own leads (<see cref="NodeState.MovedTo"/>).
+/// Manages the numbers under which a log stores groups. A group uses its ID until its log is discarded. It then gets a reserved number, and its ID
+/// redirects there (<see cref="NodeState.MovedTo"/>).
 /// </summary>
 internal static class GroupNumbers
 {
-    /// <summary>The first number that the log keeps for itself; groups have smaller ones.</summary>
+    /// <summary>The first reserved number. Group IDs are smaller.</summary>
     public const long ReservedFrom = 1L << 62;
 
-    /// <summary>A number under which the log holds nothing yet.</summary>
+    /// <summary>Returns an unused reserved number.</summary>
     public static long Free(WriteAheadLog log)
     {
         IReadOnlyList<long> taken = log.Groups;
@@ -23,19 +23,19 @@ internal static class GroupNumbers
         return number;
     }
 
-    /// <summary>The groups of which a log holds more than that they were forgotten, ascending.</summary>
+    /// <summary>Returns the groups in a log, except forgotten ones, in ascending order.</summary>
     public static IReadOnlyList<GroupId> Stored(WriteAheadLog log) =>
     [
         .. log.Groups.Where(number => number < ReservedFrom && !log.State(number).IsEmpty && !IsForgotten(log, number))
             .Select(number => new GroupId(number)),
     ];
 
-    /// <summary>Forgets a group that does not run: the log gives back what it holds of it, and keeps that it was here.</summary>
+    /// <summary>Forgets a group that is not running. The log releases its entries and keeps a tombstone.</summary>
     /// <param name="log">The log.</param>
-    /// <param name="group">The group; one of which the log holds nothing stays so.</param>
+    /// <param name="group">The group. Nothing is written if the log does not have it.</param>
     /// <param name="epoch">
-    /// A number drawn for it, not 0: should the group run here again, it states another disk identity and counts for nothing until the
-    /// others have admitted it. What it voted for is kept.
+    /// A random, nonzero number. If the group runs here again, it has a new incarnation, and is not part of the quorum until the others readmit it.
+    /// Its vote is kept.
     /// </param>
     /// <exception cref="Storage.StorageException">The log cannot be written.</exception>
     public static void Forget(WriteAheadLog log, GroupId group, long epoch)
@@ -45,11 +45,11 @@ internal static class GroupNumbers
     }
 
     /// <summary>
-    /// Gives back entries under numbers that no group has any more: a crash may have come between the note of that and the release.
+    /// Releases entries under numbers that no group uses any more. A crash may have come between recording a move and releasing them.
     /// </summary>
     public static void ReleaseAbandoned(WriteAheadLog log)
     {
-        // What is not known for certain to be of no use stays.
+        // In a damaged log it is not certain which numbers are unused, so keep everything.
         if (log.Recovery.Damage.Count > 0)
             return;
         HashSet<long> used = [];

@@ -2,11 +2,9 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Persistence;
 
-/// <summary>Who belongs to a group by what its log holds when it is opened.</summary>
-/// <param name="All">Every configuration that the log holds, the last one at the end.</param>
-/// <param name="AreFounders">
-/// Whether they are those who founded the group, and nobody was added or removed since; false also when that is not known.
-/// </param>
+/// <summary>A group's members according to its log at the time of opening.</summary>
+/// <param name="All">Every configuration in the log, oldest first.</param>
+/// <param name="AreFounders">Whether the members are still exactly the initial members. False if that is unknown.</param>
 internal sealed record MembersOnRecord(IReadOnlyList<Configuration> All, bool AreFounders)
 {
     /// <summary>The last configuration, committed or not.</summary>

@@ -4,11 +4,11 @@ using RaftKv.Storage.Wal;
 
 namespace RaftKv.Node.Persistence;
 
-/// <summary>What is written about a group by those who give its directory to another cluster, or make one.</summary>
+/// <summary>The log writes that move a group's directory to another cluster, or start a new cluster from it.</summary>
 internal sealed class NewStart(GroupLog group)
 {
-    /// <summary>Writes down how an installation that a crash interrupted has ended, so that no later start has to find it out.</summary>
-    /// <param name="restored">What <see cref="EntryStore.Restore"/> made of it.</param>
+    /// <summary>Persists the outcome of an installation that a crash interrupted, so that later starts need not determine it again.</summary>
+    /// <param name="restored">The result of <see cref="EntryStore.Restore"/>.</param>
     public void Settle(RaftRestore restored)
     {
         group.Write(group.State);
@@ -16,12 +16,11 @@ internal sealed class NewStart(GroupLog group)
     }
 
     /// <summary>
-    /// Makes a member the only one by an entry after all that the log holds, in a later term. All of the log is committed thereby: the
-    /// only voter has it.
+    /// Stages a configuration entry, in a later term, that makes a member the only one. This commits the whole log, because the only voter has it.
     /// </summary>
     /// <param name="self">The member.</param>
-    /// <param name="restored">What <see cref="EntryStore.Restore"/> returned.</param>
-    /// <param name="batch">Takes the entry and the state; nothing is durable before the caller has appended it.</param>
+    /// <param name="restored">The result of <see cref="EntryStore.Restore"/>.</param>
+    /// <param name="batch">Receives the entry and the state. Nothing is durable until the caller appends it.</param>
     public void StageSoleMember(NodeId self, RaftRestore restored, WalBatch batch)
     {
         Configuration present = restored.ConfigurationAt(restored.Last);
@@ -34,7 +33,7 @@ internal sealed class NewStart(GroupLog group)
         LogPosition position = new(new Term(Math.Max(restored.HardState.Term.Value, lastTerm.Value) + 1), restored.Last.Next);
         Entry entry = new(position, EntryKind.Configuration, ConfigurationCodec.Encode(sole));
         batch.AddEntry(group.Number, entry.Index.Value, entry.Term.Value, (byte)entry.Kind, entry.Payload.Span);
-        // Nobody else is left whose state could be trusted more.
+        // Clear the distrust, because no other member is left that could provide a better state.
         group.State = group.State.After([entry]) with
         {
             HardState = new HardState(position.Term, self, position.Index),
@@ -44,16 +43,16 @@ internal sealed class NewStart(GroupLog group)
         batch.SetState(group.Number, group.State.Encode());
     }
 
-    /// <summary>Lets an empty group begin after a position: the machine holds everything up to it.</summary>
-    /// <param name="position">The last entry that the machine includes.</param>
+    /// <summary>Starts an empty group's log after a position that the state machine has already reached.</summary>
+    /// <param name="position">The last entry that the state machine includes.</param>
     public void BeginAfter(LogPosition position)
     {
         group.Write(group.State with { HardState = new HardState(position.Term, NodeId.None, position.Index), Base = position });
         group.Log.Release(group.Number, position.Index.Value);
     }
 
-    /// <summary>Lets a group that was just begun go on with the end of a log that was kept elsewhere.</summary>
-    /// <param name="former">What follows the position after which the group begins.</param>
+    /// <summary>Appends the tail of a log from another system to a group that has just been started.</summary>
+    /// <param name="former">The entries that follow the group's base.</param>
     public void GoOn(FormerLog former)
     {
         WalBatch batch = new();

@@ -5,8 +5,8 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Node.Persistence;
 
 /// <summary>
-/// What the log's state blob holds for a group: the hard state, where its log begins, and which of its entries carry configurations,
-/// so that a start reads those alone.
+/// A group's state blob in the log: the hard state, the log's base, and the indexes of the configuration entries, so that startup needs to read only
+/// those.
 /// </summary>
 /// <remarks>
 /// <code>
@@ -29,38 +29,33 @@ internal sealed record NodeState(HardState HardState, LogPosition Base, Configur
     private const int RebuildsShift = 2;
     private const byte FlagsMax = DoubtfulFlag | DistrustedFlag | (RebuildsMax << RebuildsShift);
 
-    /// <summary>As far as rebuilds are counted.</summary>
+    /// <summary>The count of rebuilds saturates at this value.</summary>
     public const int RebuildsMax = 3;
 
     /// <summary>The entries after the base that carry configurations, ascending.</summary>
     public LogIndex[] ConfigurationEntries { get; init; } = [];
 
     /// <summary>
-    /// Whether damage may have taken more than is known: newer states, or last entries. Until the group has admitted it anew the member
-    /// keeps silent.
+    /// Whether damage may have destroyed newer states or the last entries. The member takes no part in Raft until it is readmitted.
     /// </summary>
     public bool IsDoubtful { get; init; }
 
-    /// <summary>
-    /// Whether the machine's state is not to be trusted: the member keeps silent until another's has taken its place.
-    /// </summary>
+    /// <summary>Whether the state machine's state is untrusted. The member takes no part in Raft until a snapshot has replaced it.</summary>
     public bool IsDistrusted { get; init; }
 
-    /// <summary>How often the machine's state was rebuilt since the whole of it was last found sound; counted up to a bound.</summary>
+    /// <summary>The number of rebuilds since the whole state last matched the majority's. It saturates at a limit.</summary>
     public int Rebuilds { get; init; }
 
     /// <summary>
-    /// Tells this group's log apart from one that the same disk held before and lost: it is part of the disk identity that the group's
-    /// messages state. 0 while nothing was lost.
+    /// Distinguishes this log from an earlier one that was lost on the same disk. It is part of the incarnation that the group's messages carry. 0 if
+    /// nothing was ever lost.
     /// </summary>
     public long Epoch { get; init; }
 
-    /// <summary>
-    /// The number under which the log holds the group since it was given up here, so that it begins afresh; 0 while it is here.
-    /// </summary>
+    /// <summary>The number under which the group was restarted after its log was discarded, or 0 if it has not moved.</summary>
     public long MovedTo { get; init; }
 
-    /// <summary>The state that is about to take the place of machine and log; null when none is.</summary>
+    /// <summary>The snapshot that is being installed, or null.</summary>
     public PendingInstall? Installing { get; init; }
 
     public byte[] Encode()
@@ -89,7 +84,7 @@ internal sealed record NodeState(HardState HardState, LogPosition Base, Configur
         return bytes;
     }
 
-    /// <summary>Reads a blob back; null when it is none of a version known here.</summary>
+    /// <summary>Returns null if the bytes are not a state blob of a known version.</summary>
     public static NodeState? Decode(ReadOnlySpan<byte> bytes)
     {
         if (bytes.Length < FixedBytes - DamageBytes || bytes[0] is < 1 or > Version)
@@ -125,7 +120,7 @@ internal sealed record NodeState(HardState HardState, LogPosition Base, Configur
         };
     }
 
-    /// <summary>The state once entries are appended, which replace what stood from the first of them on.</summary>
+    /// <summary>Returns the state after appending entries, which overwrite the log from their first index on.</summary>
     public NodeState After(ReadOnlySpan<Entry> appended)
     {
         if (appended.IsEmpty)

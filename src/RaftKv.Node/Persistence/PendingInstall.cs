@@ -5,8 +5,8 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Node.Persistence;
 
 /// <summary>
-/// State from another member that is about to take the place of the machine's, noted in the log before the machine is touched: a start
-/// sees from the machine's position whether that happened, and then ends it or forgets it.
+/// A snapshot installation that is recorded in the log before the state machine is touched. After a crash, the state machine's position shows whether
+/// it took place, and startup then completes or abandons it.
 /// </summary>
 internal sealed record PendingInstall(LogPosition Position, Configuration Configuration)
 {
@@ -22,7 +22,7 @@ internal sealed record PendingInstall(LogPosition Position, Configuration Config
         return bytes;
     }
 
-    /// <summary>Takes a length and as many bytes off the front; null for the length 0.</summary>
+    /// <summary>Consumes a length-prefixed record from the start of the span. A length of 0 yields null.</summary>
     public static bool TryRead(ref ReadOnlySpan<byte> rest, out PendingInstall? pending)
     {
         pending = null;

@@ -1,18 +1,18 @@
-// Beside the storage, which has no streams, files and directories are made here alone, so that none gets wider rights.
+// Outside the storage layer, which has no streams, only this class creates files and directories, so that none gets wider permissions.
 #pragma warning disable RS0030
 
 using System.Runtime.InteropServices;
 
 namespace RaftKv;
 
-/// <summary>Makes files and directories that only their owner can read (0600 and 0700), and makes them durable.</summary>
-/// <remarks>What exists keeps its rights. On Windows they are those of the directory above.</remarks>
+/// <summary>Durably creates files and directories that only their owner can read (0600 and 0700).</summary>
+/// <remarks>Existing files and directories keep their permissions. On Windows, new ones inherit those of the parent directory.</remarks>
 internal static class PrivateFiles
 {
     private const int BufferBytes = 1 << 16;
     private const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite;
 
-    /// <summary>Makes a directory and those above it that are missing, durably.</summary>
+    /// <summary>Durably creates a directory and any missing parents.</summary>
     public static void CreateDirectory(string path)
     {
         string full = FullPath(path);
@@ -27,7 +27,7 @@ internal static class PrivateFiles
         FlushDirectory(parent);
     }
 
-    /// <summary>Opens a file as the options say; one that is made by that is private.</summary>
+    /// <summary>Opens a file with the given options. A file that this creates is private.</summary>
     public static FileStream Open(string path, FileStreamOptions options)
     {
         if (!OperatingSystem.IsWindows())
@@ -35,14 +35,14 @@ internal static class PrivateFiles
         return new FileStream(path, options);
     }
 
-    /// <summary>Makes a file to be written, in place of one that is there: that one may have wider rights.</summary>
+    /// <summary>Creates a file for writing. An existing file is deleted first, because it may have wider permissions.</summary>
     public static FileStream Create(string path)
     {
         BusyFiles.Delete(path);
         return Open(path, new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write, BufferSize = BufferBytes });
     }
 
-    /// <summary>Writes a small file whole or not at all, durably.</summary>
+    /// <summary>Writes a small file atomically and durably.</summary>
     public static void Write(string path, ReadOnlySpan<byte> content)
     {
         using (FileStream file = Create(path + ".new"))
@@ -53,7 +53,7 @@ internal static class PrivateFiles
         Move(path + ".new", path);
     }
 
-    /// <summary>Renames a directory, or a file over one that is there, durably.</summary>
+    /// <summary>Durably renames a directory or a file. A file replaces an existing one.</summary>
     public static void Move(string from, string to)
     {
         if (Directory.Exists(from))
@@ -66,16 +66,16 @@ internal static class PrivateFiles
             FlushDirectory(source);
     }
 
-    /// <summary>Makes what was written durable.</summary>
-    /// <exception cref="IOException">What the file holds is unknown.</exception>
+    /// <summary>Flushes a file to disk.</summary>
+    /// <exception cref="IOException">The flush failed, so the file's content on disk is unknown.</exception>
     public static void Flush(FileStream file)
     {
         file.Flush();
         Require(DiskFlush.OfFile(file.SafeFileHandle), file.Name);
     }
 
-    /// <summary>Makes the names in a directory durable.</summary>
-    /// <exception cref="IOException">Which names it holds is unknown.</exception>
+    /// <summary>Flushes a directory's entries to disk.</summary>
+    /// <exception cref="IOException">The flush failed, so the directory's entries on disk are unknown.</exception>
     public static void FlushDirectory(string path) => Require(DiskFlush.OfDirectory(path), path);
 
     private static string FullPath(string path) => Path.TrimEndingDirectorySeparator(Path.GetFullPath(path));

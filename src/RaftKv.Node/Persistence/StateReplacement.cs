@@ -6,8 +6,8 @@ using RaftKv.Storage.Wal;
 namespace RaftKv.Node.Persistence;
 
 /// <summary>
-/// Another member's state in the place of the machine's and of the log, because this member lags or its state is not to be trusted. Called from
-/// one thread at a time, the one that writes.
+/// The log's part in replacing the state and the log with a snapshot, because this member lags or its state is untrusted. Call it only from the
+/// thread that writes the log.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class StateReplacement
@@ -17,17 +17,17 @@ public sealed class StateReplacement
 
     internal StateReplacement(GroupLog group) => _group = group;
 
-    /// <summary>Whether the machine's state is not to be trusted, and another member's has to take its place before it is used.</summary>
+    /// <summary>Whether the state machine's state is untrusted, and must be replaced by a snapshot before it is used.</summary>
     public bool IsDistrusted => _group.State.IsDistrusted;
 
-    /// <summary>How often that happened since the whole state was last found sound; counted up to three.</summary>
+    /// <summary>The number of rebuilds since the whole state last matched the majority's, up to three.</summary>
     public int Rebuilds => _group.State.Rebuilds;
 
-    /// <summary>Whether a crash came while another member's state was being put in the machine's place.</summary>
+    /// <summary>Whether a snapshot installation is recorded as pending, as after a crash during one.</summary>
     internal bool IsUnderWay => _group.State.Installing is not null;
 
-    /// <summary>Whether the machine's state can be got anew: from the log that holds every entry, or from another member that keeps any.</summary>
-    /// <param name="self">The member.</param>
+    /// <summary>Whether the state can be rebuilt, either from a complete log or from another member that stores data.</summary>
+    /// <param name="self">This member's ID.</param>
     public bool IsPossible(NodeId self)
     {
         Configuration members = _group.NewestReadable(_group.LastConfiguration);
@@ -35,26 +35,23 @@ public sealed class StateReplacement
             || members.Members().Any(member => member != self && !members.IsWitness(member));
     }
 
-    /// <summary>Notes that the machine's state is not to be trusted, until <see cref="End"/>.</summary>
+    /// <summary>Marks the state machine's state as untrusted until <see cref="End"/>.</summary>
     public void Distrust()
     {
         if (!_group.State.IsDistrusted)
             _group.Write(_group.State with { IsDistrusted = true, Rebuilds = Math.Min(_group.State.Rebuilds + 1, NodeState.RebuildsMax) });
     }
 
-    /// <summary>Notes that the whole of the machine's state was found sound.</summary>
+    /// <summary>Resets the count of rebuilds, because the whole state has matched the majority's.</summary>
     public void Trust()
     {
         if (_group.State.Rebuilds > 0)
             _group.Write(_group.State with { Rebuilds = 0 });
     }
 
-    /// <summary>
-    /// Notes durably that state up to a position is about to take the place of the machine's. Until <see cref="End"/> nothing
-    /// else is written.
-    /// </summary>
-    /// <param name="position">The last entry that the state includes.</param>
-    /// <param name="configuration">The configuration as of it.</param>
+    /// <summary>Durably records that a snapshot is about to be installed. Nothing else may be written until <see cref="End"/>.</summary>
+    /// <param name="position">The last entry that the snapshot includes.</param>
+    /// <param name="configuration">The configuration at that entry.</param>
     public void Begin(LogPosition position, Configuration configuration)
     {
         ArgumentNullException.ThrowIfNull(configuration);
@@ -62,8 +59,8 @@ public sealed class StateReplacement
     }
 
     /// <summary>
-    /// The machine has the state: the log begins after its position. What follows there stays if the log holds that very position,
-    /// else the log is emptied (Raft 7).
+    /// Restarts the log after the installed snapshot. Later entries are kept if the log contains the snapshot's position; otherwise the log is
+    /// emptied (Raft 7).
     /// </summary>
     public void End()
     {
@@ -74,10 +71,10 @@ public sealed class StateReplacement
             || (index >= log.FirstIndex(number) && index <= log.LastIndex(number) && log.Tag(number, index) == position.Term.Value);
         LogIndex[] following = [.. _group.State.ConfigurationEntries.Where(entry => holds && entry > position.Index)];
         _batch.Clear();
-        // An entry in the place of another takes all that follow with it; what is released then is the whole rest.
+        // Overwriting an entry truncates all later ones, and the release below removes the rest.
         if (!holds && index <= log.LastIndex(number))
             _batch.AddEntry(number, Math.Max(index, log.FirstIndex(number)), position.Term.Value, (byte)EntryKind.Noop, []);
-        // Who did not hear of the term in which the state was made takes it over; it has not voted in it.
+        // Adopt the snapshot's term if it is newer. This member has not voted in that term.
         HardState hardState = position.Term > _group.State.HardState.Term
             ? new HardState(position.Term, NodeId.None, _group.State.HardState.Commit)
             : _group.State.HardState;
@@ -97,7 +94,7 @@ public sealed class StateReplacement
         _group.LookForDamage();
     }
 
-    /// <summary>As <see cref="Settle"/>; and a machine that is empty is rebuilt from the log, if that is whole.</summary>
+    /// <summary>Calls <see cref="Settle"/>, and then lets an empty state machine be rebuilt from the log, if no entry has been released.</summary>
     internal void SettleDistrust(LogPosition machine)
     {
         Settle(machine);
@@ -105,19 +102,19 @@ public sealed class StateReplacement
             _group.Write(_group.State with { IsDistrusted = false });
     }
 
-    /// <summary>Ends or forgets what a crash interrupted: the machine tells by what it holds how far that had come.</summary>
+    /// <summary>Completes or abandons an installation that a crash interrupted. The state machine's position shows how far it got.</summary>
     internal void Settle(LogPosition machineApplied)
     {
         if (_group.State.Installing is not { } pending)
             return;
-        // A state that is not to be trusted may be as new as the one that was to take its place, unless the log ends before that.
+        // An untrusted state may be as new as the snapshot, so its position proves nothing, unless the log ends before the snapshot.
         bool isOld = _group.State.IsDistrusted && pending.Position.Index.Value <= _group.Log.LastIndex(_group.Number);
         bool isThere = machineApplied.Index >= pending.Position.Index;
         if (isThere && !isOld)
             End();
         else
             _group.State = _group.State with { Installing = null };
-        // Neither the old state nor the new one: the disk has lost a part of what was put in place.
+        // Neither the old state nor the new one: the disk has lost part of the installed snapshot.
         bool isBetween = machineApplied.Index < pending.Position.Index && machineApplied.Index > _group.State.Base.Index
             && machineApplied.Index.Value > _group.Log.LastIndex(_group.Number);
         if (isBetween)

@@ -3,7 +3,7 @@ using RaftKv.Storage.Wal;
 
 namespace RaftKv.Node.Persistence;
 
-/// <summary>Entries as the log returns them, and as the protocol knows them.</summary>
+/// <summary>Converts WAL entries to Raft entries.</summary>
 internal static class StoredEntries
 {
     public static Entry[] Of(List<WalEntry> stored)

@@ -1,12 +1,12 @@
 namespace RaftKv.Node.Threads;
 
 /// <summary>
-/// The end of a request that somebody awaits. Who waits on a thread of his own, or by <see cref="InPlaceAwait"/>, goes on at once; everybody
-/// else's code goes on in the process's pool.
+/// The awaitable completion of a request. A caller that blocks, or uses <see cref="InPlaceAwait"/>, continues immediately. Any other continuation
+/// runs on the .NET thread pool.
 /// </summary>
 /// <param name="release">
-/// Called once the result was taken, if the driver had ended the request with success: then it has no reference to it any more, and the request
-/// may become another one. A request that failed or was cancelled may still stand in one of the driver's lists.
+/// Called after the result was taken, if the driver completed the request successfully. The driver then has no reference to it, so it can be reused.
+/// A failed or cancelled request may still be in one of the driver's lists.
 /// </param>
 internal sealed class Awaited<T>(Action release) : Reply<T>
 {
@@ -18,7 +18,7 @@ internal sealed class Awaited<T>(Action release) : Reply<T>
 
     public ValueTask End => new(this, Use);
 
-    /// <summary>Lets a token end the wait; the request itself goes on.</summary>
+    /// <summary>Lets a token cancel the wait. The request itself continues.</summary>
     public void CancelWith(CancellationToken token)
     {
         _canBeCancelled = token.CanBeCanceled;
@@ -29,7 +29,8 @@ internal sealed class Awaited<T>(Action release) : Reply<T>
     /// <summary>Called on a thread that is marked by <see cref="OwnThread"/>.</summary>
     public void Succeed(T result)
     {
-        // A token that was cancelled, or is being cancelled right now, knows the request as well. Else nobody but this call can end the wait.
+        // A cancellation callback that has run or is running also refers to the request, so the request cannot be reused. Otherwise only this call
+        // can end the wait.
         _isFree = !_canBeCancelled || _cancellation.Unregister();
         TrySucceed(result);
     }

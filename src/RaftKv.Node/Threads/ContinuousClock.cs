@@ -22,7 +22,7 @@ public sealed partial class ContinuousClock : TimeProvider
 
     private ContinuousClock()
     {
-        // A system that lacks the clock keeps the platform's own.
+        // If the system lacks this clock, fall back to the runtime's.
         if (_clock is { } clock && GetTime(clock, out _) != 0)
             _clock = null;
     }

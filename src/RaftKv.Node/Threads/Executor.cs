@@ -46,7 +46,9 @@ internal abstract class Executor
         await new Resumption(this);
     }
 
-    /// <summary>Follows a flush. A thread has already waited inside the flush, but a simulated job cannot block, so its time passes here.</summary>
+    /// <summary>
+    /// Called after a flush. A real thread has already blocked in the flush, but a simulated job cannot block, so its time passes here.
+    /// </summary>
     public virtual ValueTask WaitForFlushAsync() => ValueTask.CompletedTask;
 
     /// <summary>Called with every tick, so that the executor can add a thread if all of its threads are blocked.</summary>

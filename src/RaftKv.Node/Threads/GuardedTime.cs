@@ -1,6 +1,6 @@
 namespace RaftKv;
 
-/// <summary>Another clock, whose timers hand what they throw to an owner. Left alone, it would end the host's process.</summary>
+/// <summary>Wraps a clock so that exceptions from its timer callbacks go to a handler. Otherwise they would terminate the host process.</summary>
 internal sealed class GuardedTime(TimeProvider clock, Action<Exception> failed) : TimeProvider
 {
     public TimeProvider Clock => clock;

@@ -3,12 +3,12 @@ using System.Runtime.CompilerServices;
 namespace RaftKv;
 
 /// <summary>
-/// Awaits without the process's thread pool: what follows runs at once, on the thread that completes what is awaited. For the library's own
-/// short steps between a request and its caller, who gets his answer then even while the pool is held up.
+/// Awaits without the .NET thread pool: the continuation runs inline on the completing thread. Use it for the library's short steps between a request
+/// and its caller, so that the caller gets its result even if the pool is starved.
 /// </summary>
 /// <remarks>
-/// The caller's own code never runs there. A thread that completes requests shows a synchronization context of its own, and the runtime
-/// does not continue a plain <c>await</c> on such a thread: it hands it to the pool.
+/// Application code never runs there. A thread that completes requests has its own synchronization context, so the runtime queues a plain
+/// <c>await</c> continuation to the pool instead of inlining it.
 /// </remarks>
 internal static class InPlaceAwait
 {
@@ -20,7 +20,7 @@ internal static class InPlaceAwait
 
     public static Awaitable<T> InPlace<T>(this Task<T> task) => new ValueTask<T>(task).InPlace();
 
-    // The awaiter takes the context that it finds for the one to continue on.
+    // The awaiter captures the current synchronization context, so install one that runs the continuation inline.
     private static void Continue<TAwaiter>(in TAwaiter awaiter, Action continuation)
         where TAwaiter : struct, ICriticalNotifyCompletion
     {
@@ -36,7 +36,7 @@ internal static class InPlaceAwait
         }
     }
 
-    /// <summary>What <c>await</c> asks for.</summary>
+    /// <summary>The awaiter that <c>await</c> uses.</summary>
     internal readonly struct Awaitable(ConfiguredValueTaskAwaitable.ConfiguredValueTaskAwaiter awaiter) : ICriticalNotifyCompletion
     {
         public bool IsCompleted => awaiter.IsCompleted;

@@ -1,9 +1,8 @@
 namespace RaftKv.Node.Threads;
 
 /// <summary>
-/// Marks threads on which requests are completed, so that the code of whoever awaits them never runs there: the runtime continues an
-/// <c>await</c> on the completing thread only where it finds no synchronization context, and hands it to the process's pool elsewhere. Who
-/// waits synchronously goes on at once.
+/// Marks threads that complete requests, so that application continuations never run on them. The runtime inlines an <c>await</c> continuation only
+/// on a thread without a synchronization context, and otherwise queues it to the thread pool. A caller that blocks is still woken immediately.
 /// </summary>
 internal sealed class OwnThread : SynchronizationContext
 {
@@ -13,10 +12,10 @@ internal sealed class OwnThread : SynchronizationContext
 
     public static OwnThread Mark { get; } = new();
 
-    /// <summary>Marks the present thread until the result is disposed of.</summary>
+    /// <summary>Marks the current thread until the result is disposed of.</summary>
     public static Stay Enter() => new(Mark);
 
-    /// <summary>Starts a thread that is marked for all its life.</summary>
+    /// <summary>Starts a thread that is permanently marked.</summary>
     public static void Start(string name, Action run) => new Thread(() =>
     {
         SetSynchronizationContext(Mark);
@@ -24,7 +23,7 @@ internal sealed class OwnThread : SynchronizationContext
     })
     { IsBackground = true, Name = name }.UnsafeStart();
 
-    /// <summary>Does something on a thread of its own, for which the caller need not wait.</summary>
+    /// <summary>Runs a function on a new thread, without blocking the caller.</summary>
     public static Task<T> RunAsync<T>(string name, Func<T> act)
     {
         TaskCompletionSource<T> over = new();
@@ -42,7 +41,7 @@ internal sealed class OwnThread : SynchronizationContext
         return over.Task;
     }
 
-    /// <summary>Takes the mark off again.</summary>
+    /// <summary>Restores the previous context when disposed of.</summary>
     internal readonly ref struct Stay
     {
         private readonly SynchronizationContext? _before;

@@ -3,7 +3,7 @@ namespace RaftKv.Node.Threads;
 /// <summary>Waits for time to pass.</summary>
 internal static class Pause
 {
-    /// <summary>Completes after a time, or at once when it is cancelled; never throws.</summary>
+    /// <summary>Completes after a delay, or immediately on cancellation. Never throws.</summary>
     public static async ValueTask ForAsync(TimeSpan length, TimeProvider time, CancellationToken stopping)
     {
         TaskCompletionSource over = new();
@@ -12,11 +12,11 @@ internal static class Pause
         await over.Task.InPlace();
     }
 
-    /// <summary>As the other one, on a thread that may wait.</summary>
+    /// <summary>The blocking variant, for threads that may block.</summary>
     public static void For(TimeSpan length, TimeProvider time, CancellationToken stopping) =>
         ForAsync(length, time, stopping).AsTask().Wait(CancellationToken.None);
 
-    // Timers of a given time provider fire on any thread, and tokens are cancelled on any.
+    // Mark the thread, because a custom time provider's timers and token cancellations can run on any thread.
     private static void End(object? over)
     {
         using OwnThread.Stay stay = OwnThread.Enter();

@@ -4,13 +4,11 @@ using System.Threading.Tasks.Sources;
 
 namespace RaftKv;
 
-/// <summary>
-/// What one caller awaits once, as a <see cref="ValueTask{TResult}"/>, in an object that serves the next caller afterwards.
-/// </summary>
+/// <summary>A reusable source for a <see cref="ValueTask{TResult}"/> that one caller awaits once.</summary>
 /// <remarks>
-/// It goes on where a task does. Each use has a number of its own, which the caller's value task holds: who awaits it again after the result was
-/// taken gets an <see cref="InvalidOperationException"/>, never another caller's result, for no number comes twice (<see cref="IsWornOut"/>).
-/// Who asks for the result before it is there waits for it, as with a task.
+/// Continuations run where a task's would. Each use has its own token, and tokens never repeat (<see cref="IsWornOut"/>). Awaiting again after the
+/// result was taken therefore throws <see cref="InvalidOperationException"/>, and never returns another caller's result. Requesting the result early
+/// blocks, as with a task.
 /// </remarks>
 internal abstract class Reply<T> : IValueTaskSource<T>, IValueTaskSource
 {
@@ -26,19 +24,19 @@ internal abstract class Reply<T> : IValueTaskSource<T>, IValueTaskSource
     private T? _result;
     private ExceptionDispatchInfo? _failure;
 
-    // How whoever awaits goes on; written before the phase says so.
+    // The caller's continuation and its contexts. Written before the phase becomes Awaited.
     private Action<object?>? _next;
     private object? _state;
     private object? _home;
     private ExecutionContext? _flow;
 
-    /// <summary>Which use of the object this is.</summary>
+    /// <summary>The token of the current use.</summary>
     public short Use { get; private set; }
 
-    /// <summary>Whether there are no numbers left for further uses.</summary>
+    /// <summary>Whether the tokens are exhausted, so that the object must not be reused.</summary>
     protected bool IsWornOut => Use == short.MaxValue;
 
-    /// <summary>Ends the wait with a result, unless it has ended. The object may be anybody else's when this returns.</summary>
+    /// <summary>Completes with a result, unless already completed. The object may already be reused when this returns.</summary>
     protected bool TrySucceed(T result)
     {
         if (!Decide())
@@ -48,7 +46,7 @@ internal abstract class Reply<T> : IValueTaskSource<T>, IValueTaskSource
         return true;
     }
 
-    /// <summary>Ends the wait with an exception, unless it has ended. The object may be anybody else's when this returns.</summary>
+    /// <summary>Completes with an exception, unless already completed. The object may already be reused when this returns.</summary>
     protected bool TryFail(Exception reason)
     {
         if (!Decide())
@@ -58,10 +56,7 @@ internal abstract class Reply<T> : IValueTaskSource<T>, IValueTaskSource
         return true;
     }
 
-    /// <summary>
-    /// Called when the caller has taken the result. Who may hand the object on from then on, because nobody else knows it either, does so
-    /// here.
-    /// </summary>
+    /// <summary>Called when the caller has taken the result. A subclass returns the object to its pool here, if nothing else refers to it.</summary>
     protected abstract void Taken();
 
     public ValueTaskSourceStatus GetStatus(short token)
@@ -115,12 +110,12 @@ internal abstract class Reply<T> : IValueTaskSource<T>, IValueTaskSource
         return TaskScheduler.Current == TaskScheduler.Default ? null : TaskScheduler.Current;
     }
 
-    // A marked thread completes requests, and is not for the code of those who await them: see InPlaceAwait.
+    // Application continuations must not run on a marked thread; see InPlaceAwait.
     private static bool IsForAnybody() => Home() is null && RuntimeHelpers.TryEnsureSufficientExecutionStack();
 
     private bool Decide() => Interlocked.Exchange(ref _isDecided, 1) == 0;
 
-    // From the exchange on the object is the caller's, unless he left word how he goes on.
+    // After the exchange the object belongs to the caller, unless the caller has registered a continuation.
     private void End()
     {
         if (Interlocked.Exchange(ref _phase, Over) == Awaited)
@@ -129,7 +124,7 @@ internal abstract class Reply<T> : IValueTaskSource<T>, IValueTaskSource
 
     private void Schedule(bool isPlaceForAnybody)
     {
-        // Neither is the caller's own code: a thread that waits is woken, and a task goes on by its own rules.
+        // These continuations are not application code: one wakes a blocked thread, and the others complete a task, which schedules its own.
         if (_next == _wake || _next == TaskEnd.OfValue<T>.Action || _next == TaskEnd.Action)
             GoOn();
         else if (_home is SynchronizationContext context)

@@ -3,8 +3,8 @@ using System.Runtime.CompilerServices;
 namespace RaftKv;
 
 /// <summary>
-/// Makes the value task of an <c>async</c> method that awaits, and keeps the method's state in an object that is used again
-/// (<see cref="Reply{T}"/>). For methods that are called for every request.
+/// An <c>async</c> method builder that keeps the state machine in a pooled object (<see cref="Reply{T}"/>). For methods that are called for every
+/// request.
 /// </summary>
 internal struct ReplyBuilder<T>
 {
@@ -22,7 +22,7 @@ internal struct ReplyBuilder<T>
 
     public readonly void SetStateMachine(IAsyncStateMachine method)
     {
-        // Only of use where the state lies in an object from the start.
+        // Needed only by builders that box the state machine up front.
     }
 #pragma warning restore CA1822
 
@@ -48,7 +48,8 @@ internal struct ReplyBuilder<T>
         where TAwaiter : ICriticalNotifyCompletion
         where TMethod : IAsyncStateMachine => awaiter.UnsafeOnCompleted(Keep(ref method));
 
-    // With the first wait the method moves from the stack into the object. This builder, which is a part of it, has to name the object before.
+    // The first await copies the state machine from the stack into the object. This builder is part of that copy, so it must refer to the object
+    // first.
     private Action Keep<TMethod>(ref TMethod method)
         where TMethod : IAsyncStateMachine
     {
@@ -65,7 +66,7 @@ internal struct ReplyBuilder<T>
     {
         protected override void Taken()
         {
-            // An exception costs more than the object.
+            // Not pooled, because an exception costs more than this object.
         }
     }
 
@@ -99,7 +100,7 @@ internal struct ReplyBuilder<T>
     }
 }
 
-/// <summary>The reply of a method.</summary>
+/// <summary>The completion source of an async method.</summary>
 internal abstract class MethodReply<T> : Reply<T>
 {
     public void Succeed(T result) => TrySucceed(result);

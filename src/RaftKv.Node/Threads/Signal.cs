@@ -1,9 +1,9 @@
 namespace RaftKv.Node.Threads;
 
-/// <summary>Wakes the one thread that waits. Setting it before the wait begins is not lost; setting it many times is the same as once.</summary>
+/// <summary>An auto-reset event for one waiting thread. A signal before the wait is not lost, and several signals count as one.</summary>
 /// <remarks>
-/// The runtime's events and monitors wake a thread while they hold a mutex that it needs next. Where it gets the waker's processor, it sleeps
-/// again at once and is woken a second time. So on Linux the kernel is asked directly.
+/// The runtime's events and monitors wake a thread while holding a mutex that it needs next. If the woken thread preempts the waker, it sleeps again
+/// immediately and must be woken twice. On Linux this class therefore uses a futex directly.
 /// </remarks>
 internal sealed class Signal
 {
@@ -26,7 +26,7 @@ internal sealed class Signal
             Monitor.Pulse(_state);
     }
 
-    /// <summary>Returns once the signal is set, and takes it back.</summary>
+    /// <summary>Waits until the signal is set, and resets it.</summary>
     public void Wait()
     {
         while (Interlocked.CompareExchange(ref _state[0], Awaited, Unset) != IsSet)

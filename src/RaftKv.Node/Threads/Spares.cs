@@ -1,19 +1,16 @@
 namespace RaftKv;
 
-/// <summary>
-/// Objects that were used and can be used again, of one kind for the whole process. Thread-safe. Who never gives one back costs an allocation
-/// and nothing else.
-/// </summary>
+/// <summary>A process-wide pool for objects of one type. Thread-safe. An object that is never returned only costs an allocation.</summary>
 internal static class Spares<T>
     where T : class, new()
 {
-    // As many as are usually under way at a time. What comes back beyond that is left to the collector.
+    // About the usual number in flight. Objects returned beyond this are left to the garbage collector.
     private const int KeptMax = 1024;
 
     private static readonly Lock _lock = new();
     private static readonly Stack<T> _kept = new();
 
-    // Who ends one request and makes the next needs no lock.
+    // A thread that completes one request and starts the next needs no lock.
     [ThreadStatic]
     private static T? _near;
 
@@ -32,7 +29,7 @@ internal static class Spares<T>
         return new T();
     }
 
-    /// <summary>Nobody else knows the object any more.</summary>
+    /// <summary>Returns an object to the pool. Nothing else may still refer to it.</summary>
     public static void GiveBack(T used)
     {
         if (_near is null)

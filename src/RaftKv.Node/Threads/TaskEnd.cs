@@ -3,8 +3,8 @@ using System.Threading.Tasks.Sources;
 namespace RaftKv;
 
 /// <summary>
-/// How <see cref="ValueTask.AsTask"/> hears that a source is over: what that calls only ends the task. It is found by asking for such a task; should
-/// the runtime ever use another action each time, it is treated as anybody's code.
+/// Identifies the continuation that <see cref="ValueTask.AsTask"/> registers, which only completes the task. It is found by calling that method on a
+/// probe. If the runtime ever uses a new delegate each time, the continuation is treated as application code.
 /// </summary>
 internal static class TaskEnd
 {

@@ -1,17 +1,17 @@
 namespace RaftKv.Node.Threads;
 
 /// <summary>
-/// The time that nodes go by unless they are given another: it counts the machine's sleep (<see cref="ContinuousClock"/>), and its timers
-/// fire on one thread of their own, for those of <see cref="TimeProvider.System"/> need a thread of the process's pool.
+/// The default clock of nodes. It includes the time that the machine sleeps (<see cref="ContinuousClock"/>). Its timers fire on a dedicated thread,
+/// because those of <see cref="TimeProvider.System"/> depend on the thread pool.
 /// </summary>
-/// <remarks>All nodes of a process share the thread, so what a timer does must be quick: it wakes somebody, or closes a connection.</remarks>
+/// <remarks>All nodes of a process share that thread, so a callback must be quick, such as waking a thread or closing a connection.</remarks>
 internal sealed class ThreadTime : TimeProvider
 {
     private readonly object _gate = new();
     private readonly HashSet<ThreadTimer> _timers = [];
     private readonly List<ThreadTimer> _due = [];
 
-    // When the thread looks at the timers next.
+    // When the thread next checks the timers.
     private long _wakesAt = long.MaxValue;
     private bool _hasThread;
 
@@ -23,7 +23,7 @@ internal sealed class ThreadTime : TimeProvider
 
     public override long TimestampFrequency => ContinuousClock.Instance.TimestampFrequency;
 
-    /// <summary>The time to go by when one is given: that, unless it is the system's.</summary>
+    /// <summary>Returns the given clock, or this one instead of the system clock.</summary>
     public static TimeProvider For(TimeProvider given) => given == System ? Instance : given;
 
     public override long GetTimestamp() => ContinuousClock.Instance.GetTimestamp();
@@ -78,7 +78,7 @@ internal sealed class ThreadTime : TimeProvider
         Monitor.Wait(_gate, (int)Math.Min(left, int.MaxValue));
     }
 
-    // There are a few for each connection: to look at all of them costs less than to keep them in order while they change.
+    // There are only a few timers per connection, and they change often, so scanning them is cheaper than keeping them sorted.
     private bool FindDue()
     {
         long now = GetTimestamp();
@@ -92,7 +92,7 @@ internal sealed class ThreadTime : TimeProvider
         }
         foreach (ThreadTimer timer in _due)
         {
-            // What was missed is not made up for.
+            // Missed periods are skipped.
             long next = timer.DueAt + timer.Period;
             timer.DueAt = next > now ? next : now + timer.Period;
             if (timer.Period == 0)
@@ -110,7 +110,7 @@ internal sealed class ThreadTime : TimeProvider
         /// <summary>0 for a timer that fires once.</summary>
         public long Period { get; set; }
 
-        // The thread serves all nodes of the process.
+        // Catch everything, because the thread serves all nodes of the process.
         public void Fire()
         {
             try

@@ -2,10 +2,12 @@ using System.Diagnostics;
 
 namespace RaftKv;
 
-/// <summary>The last stop of an exception on a thread or timer of the library.</summary>
+/// <summary>The last-resort handler for exceptions on the library's threads and timers.</summary>
 internal static class Unhandled
 {
-    /// <summary>Hands it to the owner. If there is none, or that fails too, for lack of memory or in a logger, it goes to the trace.</summary>
+    /// <summary>
+    /// Passes an exception to its owner. If there is no owner, or the owner throws too (out of memory, or in a logger), writes it to the trace.
+    /// </summary>
     public static void Report(Exception unexpected, Action<Exception>? owner)
     {
         try
@@ -29,7 +31,7 @@ internal static class Unhandled
         }
         catch (OutOfMemoryException)
         {
-            // There is no way left to tell it.
+            // There is no way left to report it.
         }
     }
 }

@@ -1,8 +1,7 @@
 namespace RaftKv.Node.Threads;
 
 /// <summary>
-/// Work in order: one thread of a pool at a time takes everything queued at once and works on it together. Whoever queues bounds how
-/// much can wait.
+/// An ordered queue that is processed in batches: one pool thread at a time takes all queued items. Producers must bound the backlog.
 /// </summary>
 /// <remarks>
 /// The work may pause (<see cref="Executor.PauseAsync"/>); later items wait for it. The first exception ends the queue permanently, and items that
@@ -30,10 +29,10 @@ internal sealed class WorkQueue<T>(Executor pool, Func<List<T>, ValueTask> work,
     {
     }
 
-    /// <summary>Completes when nothing is worked on any more: it was stopped, or it failed.</summary>
+    /// <summary>Completes when the queue has stopped or failed, and no work is running.</summary>
     public Task Ended => _ended.Task;
 
-    /// <summary>How many wait for a thread.</summary>
+    /// <summary>The number of queued items.</summary>
     public int Waiting
     {
         get
@@ -49,7 +48,7 @@ internal sealed class WorkQueue<T>(Executor pool, Func<List<T>, ValueTask> work,
             Begin();
     }
 
-    /// <summary>Queues without looking for a thread; when the result is true, nothing is done before <see cref="Begin"/>.</summary>
+    /// <summary>Queues an item without scheduling a thread. If it returns true, the caller must call <see cref="Begin"/>.</summary>
     public bool Enqueue(T item)
     {
         lock (_lock)
@@ -63,13 +62,13 @@ internal sealed class WorkQueue<T>(Executor pool, Func<List<T>, ValueTask> work,
         }
     }
 
-    /// <summary>Finds a thread for what was queued.</summary>
+    /// <summary>Schedules the queue on its pool.</summary>
     public void Begin() => pool.Add(this);
 
     /// <summary>Works on the only item on the caller's thread. If more have been queued meanwhile, the pool takes them all.</summary>
     public void RunHere() => _ = RunAsync(itemsMax: 1);
 
-    /// <summary>Finishes what is queued and takes nothing more; completes when that is done.</summary>
+    /// <summary>Rejects new items, and completes when the queued ones have been processed.</summary>
     public Task StopAsync()
     {
         lock (_lock)

@@ -1,12 +1,12 @@
 namespace RaftKv.Node.Threads;
 
 /// <summary>
-/// A few threads of their own for work that may block, apart from the process's thread pool. A thread starts when there is work and
-/// none is free; beyond the usual number, when all of them have been stuck for a while.
+/// A small pool of dedicated threads for work that may block, separate from the .NET thread pool. A thread starts when there is work and none is
+/// idle. The pool grows beyond its usual size only when all threads have been stuck for a while.
 /// </summary>
 internal sealed class WorkerPool : Executor
 {
-    // So many pieces of work may be stuck at a time before the others have to wait for them.
+    // How many extra threads may be started for stuck jobs before other jobs have to wait.
     private const int StuckMax = 256;
 
     private readonly string _name;
@@ -15,26 +15,26 @@ internal sealed class WorkerPool : Executor
     private readonly Queue<Job> _ready = new();
     private readonly TaskCompletionSource _ended = new();
 
-    // What the threads that have nothing to do wait for, each for its own. It is set outside of the lock, which the thread takes next.
+    // One signal per idle thread. It is set outside the lock, because the woken thread takes the lock next.
     private readonly Stack<Signal> _idle = new();
     private int _threads;
     private bool _stopping;
 
-    // Whether a thread took work since the last look.
+    // Whether a thread has taken a job since the last call to Relieve.
     private bool _isMoving;
 
-    /// <summary>Makes a pool; its threads start with the first work.</summary>
+    /// <summary>Creates a pool. Its threads start on demand.</summary>
     /// <param name="name">The name of its threads.</param>
     /// <param name="threadsMax">The usual number of threads.</param>
-    /// <param name="isHome">Whether code that begins here and awaits with <c>ConfigureAwait(true)</c> goes on here.</param>
+    /// <param name="isHome">Whether a job that awaits with <c>ConfigureAwait(true)</c> resumes on this pool.</param>
     public WorkerPool(string name, int threadsMax, bool isHome = false)
         : base(isHome) => (_name, _threadsMax) = (name, threadsMax);
 
-    /// <summary>How many threads with nothing to do are kept.</summary>
+    /// <summary>How many idle threads are kept.</summary>
     /// <value>Default all.</value>
     public int IdleMax { get; set; } = int.MaxValue;
 
-    /// <summary>Takes what a piece of work throws; the thread goes on with the next.</summary>
+    /// <summary>Receives exceptions from jobs. The thread then continues with the next job.</summary>
     public Action<Exception>? Failed { get; init; }
 
     public override int Waiting => _ready.Count;
@@ -51,9 +51,7 @@ internal sealed class WorkerPool : Executor
         idle?.Set();
     }
 
-    /// <summary>
-    /// Called now and then: starts one more thread if work waits and none was taken since the last time. It ends when it finds nothing to do.
-    /// </summary>
+    /// <summary>Called periodically. Starts an extra thread if jobs are waiting and none was taken since the last call. It exits when idle.</summary>
     public override void Relieve()
     {
         lock (_lock)
@@ -102,7 +100,7 @@ internal sealed class WorkerPool : Executor
         }
     }
 
-    // Null when the thread is to end.
+    // Returns null if the thread should exit.
     private Job? Take(Signal wake)
     {
         while (true)
