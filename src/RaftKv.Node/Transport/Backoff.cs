@@ -2,7 +2,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>The pause before the next attempt to connect: doubling, with jitter so that members do not knock in step.</summary>
+/// <summary>The delay before the next connection attempt: exponential backoff with jitter, so that members do not retry in lockstep.</summary>
 internal sealed class Backoff(ulong seed)
 {
     private static readonly TimeSpan Shortest = TimeSpan.FromMilliseconds(20);

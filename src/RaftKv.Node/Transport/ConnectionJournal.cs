@@ -5,14 +5,14 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Transport;
 
 /// <summary>
-/// Tells of connections in the log, each line at most once in <see cref="Interval"/>: members and strangers that come back several times a second
-/// would fill it. How many were left out is told at the end of the interval, and of each that follows.
+/// Logs connection events, each distinct line at most once per <see cref="Interval"/>. Members and unknown clients that reconnect several times a
+/// second would otherwise flood the log. The number of suppressed lines is logged at the end of each interval.
 /// </summary>
 internal sealed class ConnectionJournal(ILogger logger, NodeId self, TimeProvider time) : IDisposable
 {
     public static readonly TimeSpan Interval = TimeSpan.FromMinutes(1);
 
-    // Whoever comes from ever new addresses shares one line beyond these.
+    // Beyond this many distinct lines, all others share one, which bounds the memory that clients with changing addresses can use.
     private const int LinesMax = 256;
 
     private const string Others = "it closed connections from many other addresses";
@@ -94,7 +94,7 @@ internal sealed class ConnectionJournal(ILogger logger, NodeId self, TimeProvide
                 return;
             repeated = [.. _lines.Where(line => line.Value.LeftOut > 0)];
             _lines.Clear();
-            // Told just now, by the sum.
+            // The summary below counts as logging the line.
             foreach ((string line, _) in repeated)
                 _lines[line] = (time.GetTimestamp(), 0);
         }
@@ -102,6 +102,6 @@ internal sealed class ConnectionJournal(ILogger logger, NodeId self, TimeProvide
             NodeLog.ConnectionRepeated(logger, self, line, leftOut, (int)Interval.TotalSeconds);
     }
 
-    /// <summary>An address without its port, for each connection comes from another one: texts with ports would never be repetitions.</summary>
+    /// <summary>Strips the port from an address. Each connection uses a new port, so lines with ports would never be recognized as repeats.</summary>
     public static string HostOf(string remote) => IPEndPoint.TryParse(remote, out IPEndPoint? address) ? address.Address.ToString() : remote;
 }

@@ -2,11 +2,11 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>Hands each connection that another node opened to the part of the transport that it is for.</summary>
-/// <param name="options">How the transport is set up.</param>
-/// <param name="receiver">Takes the messages.</param>
-/// <param name="snapshots">Sends state.</param>
-/// <param name="probes">Answers probes.</param>
+/// <summary>Routes each incoming connection to the part of the transport that serves its purpose.</summary>
+/// <param name="options">The transport's options.</param>
+/// <param name="receiver">Receives the messages.</param>
+/// <param name="snapshots">Serves snapshots.</param>
+/// <param name="probes">Responds to probes.</param>
 /// <param name="senderTo">Finds the sender to a node; null if the node is not a peer.</param>
 internal sealed class ConnectionServer(
     TcpTransportOptions options, ITransportReceiver receiver, SnapshotServer snapshots, Probes probes, Func<NodeId, PeerSender?> senderTo)

@@ -2,37 +2,40 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>Knows to which clusters this member's directory belongs, and tells whether another's belongs to the same. For any thread.</summary>
+/// <summary>Tracks which clusters this member's directory belongs to, and checks whether another member's belongs to the same. Thread-safe.</summary>
 internal interface IMemberRegister
 {
-    /// <summary>That this member has a cluster, in words for a node of another name; null while its directory is empty.</summary>
+    /// <summary>
+    /// A text that says that this member has a cluster's data, for a node with another cluster name. Null while the directory is empty.
+    /// </summary>
     string? Holding { get; }
 
-    /// <summary>What this member says of itself.</summary>
-    /// <param name="to">To whom; nobody for whoever is there.</param>
+    /// <summary>Returns this member's statement.</summary>
+    /// <param name="to">The receiver, or no node if it is unknown.</param>
     MemberStatement StatementTo(NodeId to);
 
     /// <summary>
-    /// Why another member's directory is of another cluster, in a sentence that reads the same on both sides; null when nothing speaks for that.
+    /// Returns why another member's directory belongs to a different cluster, in a sentence that is the same on both sides. Returns null if there is
+    /// no evidence of that.
     /// </summary>
-    /// <param name="member">Who it says it is.</param>
-    /// <param name="statement">What it said; null for earlier builds, which say nothing.</param>
-    /// <param name="mayBeNew">Whether it may have an empty directory though it is no member: one that asks to become one.</param>
+    /// <param name="member">The ID that the other member claims.</param>
+    /// <param name="statement">Its statement, or null for earlier builds.</param>
+    /// <param name="mayBeNew">Whether a non-member with an empty directory is acceptable, because it is asking to join.</param>
     string? Judge(NodeId member, MemberStatement? statement, bool mayBeNew = false);
 
-    /// <summary>A member has answered this one's hello, which may show that it has a cluster.</summary>
-    /// <param name="member">Who was asked.</param>
-    /// <param name="statement">What its welcome said; null without one.</param>
+    /// <summary>Records a member's response to this member's hello, which may show that it has a cluster's data.</summary>
+    /// <param name="member">The member that was dialed.</param>
+    /// <param name="statement">The statement in its welcome, or null if there was none.</param>
     /// <param name="holdsCluster">Whether it refused the hello because it has a cluster.</param>
     void Answered(NodeId member, MemberStatement? statement, bool holdsCluster);
 
     /// <summary>Notes whether a process has accepted a connection at a member's address and has not finished the handshake.</summary>
     void SetResponseDue(NodeId member, bool isDue);
 
-    /// <summary>A handshake has shown that another process uses this member's number.</summary>
+    /// <summary>Reports that a handshake has revealed another process with this member's ID.</summary>
     /// <param name="where">What is known about the other process, as part of a sentence.</param>
     void ReportDuplicate(string where);
 
-    /// <summary>Called, on any thread, when what was judged before may be judged otherwise now.</summary>
+    /// <summary>Called, on any thread, when this member's statement has changed, so that peers must be checked again.</summary>
     Action Changed { set; }
 }

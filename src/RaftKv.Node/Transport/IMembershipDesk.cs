@@ -1,8 +1,8 @@
 namespace RaftKv.Node.Transport;
 
-/// <summary>Takes what others ask to be changed about who belongs to a group. Called from several connections at a time.</summary>
+/// <summary>Handles membership requests from other nodes. Called concurrently.</summary>
 internal interface IMembershipDesk
 {
-    /// <summary>Carries it out if this member leads; completes within the time of a request.</summary>
+    /// <summary>Executes the request if this member leads. Completes within the request timeout.</summary>
     Task<MembershipAnswer> ChangeAsync(MembershipRequest request);
 }

@@ -2,10 +2,10 @@ using RaftKv.Node.Discovery;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>Answers probes. Called from several connections at a time.</summary>
+/// <summary>Responds to discovery probes. Called concurrently.</summary>
 internal interface IProbeReceiver
 {
     /// <inheritdoc cref="PeerFinder.Answer"/>
-    /// <returns>The answer; null while the node does not run.</returns>
+    /// <returns>The response, or null while the node is not running.</returns>
     PeerReport? Answer(PeerReport question, string own);
 }

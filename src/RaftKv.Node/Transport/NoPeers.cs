@@ -5,7 +5,7 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>The transport of a member that is alone.</summary>
+/// <summary>The transport of a standalone member.</summary>
 internal sealed class NoPeers : ITransport
 {
     private NoPeers()

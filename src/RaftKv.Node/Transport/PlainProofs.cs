@@ -1,9 +1,9 @@
 namespace RaftKv.Node.Transport;
 
-/// <summary>Decides whether a party that claims to be of an earlier release gets a proof with the unstretched secret. For any thread.</summary>
+/// <summary>Decides whether a peer that claims to be of an earlier release gets a proof with the unstretched secret. Thread-safe.</summary>
 /// <remarks>
-/// The claim is not authenticated, so answering it always would make stretching useless. Members of earlier releases dial too, and prove the
-/// secret first, which shows that they exist.
+/// The claim is not authenticated, so always accepting it would make stretching useless. A real member of an earlier release also dials this one and
+/// proves the secret first, which shows that it exists.
 /// </remarks>
 internal sealed class PlainProofs(TimeProvider time)
 {
@@ -20,8 +20,8 @@ internal sealed class PlainProofs(TimeProvider time)
     /// <summary>A member that stretches the secret has accepted this one as its peer.</summary>
     public void CurrentMemberSeen() => _hasCurrentMember = true;
 
-    /// <summary>Whether to give one on a connection that this side has opened.</summary>
-    /// <remarks>An operator, and a node that asks to be added, dial an address that a person named, and nobody dials them.</remarks>
+    /// <summary>Whether a plain proof may be sent on an outgoing connection.</summary>
+    /// <remarks>Always allowed for operators and membership requests, which dial an address that a person has chosen and are never dialed.</remarks>
     public bool AreAllowed(ConnectionPurpose purpose)
     {
         if (_hasEarlierMember || purpose is ConnectionPurpose.Operator or ConnectionPurpose.Membership)

@@ -20,7 +20,7 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
     private readonly ITransportReceiver _receiver;
     private readonly CancellationTokenSource _stopping = new();
 
-    // Of the same, for who asks something after the end.
+    // A copy of the token, which stays usable after its source is disposed of.
     private readonly CancellationToken _stopped;
     private readonly SnapshotServer _snapshots;
     private readonly SnapshotFetches _fetches;
@@ -29,13 +29,13 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
     private readonly QueueBudget _room;
     private readonly WorkerPool _threads;
 
-    // Held to replace the senders, never to read them: whoever sends takes the list that is there.
+    // Held only to replace the senders. Readers use the current list without locking.
     private readonly Lock _lock = new();
     private volatile SortedList<NodeId, PeerSender> _senders = [];
     private volatile string _ownAddress = "";
     private volatile IReadOnlyDictionary<NodeId, LogFormatRange> _peerFormats = FrozenDictionary<NodeId, LogFormatRange>.Empty;
 
-    // Null for all peers.
+    // The peers with a permanent connection, or null for all.
     private IReadOnlyCollection<NodeId>? _standing;
     private bool _started;
     private bool _disposed;
@@ -71,10 +71,10 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
     /// <summary>The size of the messages that are queued for all peers, in bytes.</summary>
     public long QueuedBytes => _room.Used;
 
-    /// <summary>Asks and answers who is at an address.</summary>
+    /// <summary>Sends and serves discovery probes.</summary>
     internal Probes Probes { get; }
 
-    /// <summary>Which peers cannot be reached and why, in sentences; empty when all can.</summary>
+    /// <summary>Describes which peers are unreachable and why. Empty if all are reachable.</summary>
     internal string Outages() => string.Join(' ', _senders.Where(pair => pair.Value.Outage is not null)
         .Select(pair => $"Member {pair.Key} at {MemberEndPoint.Text(pair.Value.Address)} cannot be reached: "
             + $"{pair.Value.Outage?.TrimEnd('.')}."));
@@ -211,7 +211,7 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
         }
     }
 
-    /// <summary>Asks another member, or whoever is at an address, for a change of membership; says how that ended.</summary>
+    /// <summary>Sends a membership request to a given member, or to any member at an address, and returns the result.</summary>
     internal Task<MembershipReply> AskMembershipAsync(
         NodeId member, EndPoint address, MembershipRequest request, CancellationToken token)
     {
@@ -233,7 +233,7 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
                 return;
             _disposed = true;
         }
-        // Whoever waits for a socket is woken by its closing.
+        // Closing the sockets wakes the threads that are blocked on them.
         _stopping.Cancel();
         foreach (Socket listener in _options.Listeners)
             listener.Dispose();

@@ -31,11 +31,11 @@ public sealed class TcpTransportOptions
     /// <value>Default only 1.1.</value>
     public LogFormatRange Formats { get; init; } = LogFormatRange.First;
 
-    /// <summary>What this member offers beyond the version of the protocol.</summary>
-    /// <value>Default all that the build knows.</value>
+    /// <summary>The optional protocol features that this member offers.</summary>
+    /// <value>Default: all that the build supports.</value>
     internal byte Features { get; init; } = WireFormat.FeaturesKnown;
 
-    /// <summary>Whether this member serves reads under a leader lease. Its peers are told.</summary>
+    /// <summary>Whether this member serves reads under a leader lease. The setting is sent to its peers.</summary>
     internal bool LeaseReads { get; init; }
 
     /// <summary>The certificates for mutual TLS on all connections between members.</summary>
@@ -49,13 +49,13 @@ public sealed class TcpTransportOptions
     /// <inheritdoc cref="RaftNodeOptions.PreviousSharedSecret"/>
     public string? PreviousSharedSecret { get; init; }
 
-    /// <summary>Whether the secret brings TLS where there are no certificates, and connections without it are refused.</summary>
+    /// <summary>Whether the secret enables TLS when there are no certificates. Connections without TLS are then rejected.</summary>
     internal bool EncryptsBySecret { get; init; }
 
-    /// <summary>More sockets that listen already; the transport closes them.</summary>
+    /// <summary>Additional sockets that are already listening. The transport closes them.</summary>
     internal IReadOnlyList<Socket> OtherListeners { get; init; } = [];
 
-    /// <summary>Gives the connections in place of sockets. <see cref="Listener"/> is then null.</summary>
+    /// <summary>Provides the connections instead of sockets. <see cref="Listener"/> is then null.</summary>
     internal IConnectionProvider? Connections { get; init; }
 
     /// <summary>All sockets that the transport listens on.</summary>
@@ -67,30 +67,33 @@ public sealed class TcpTransportOptions
     /// <inheritdoc cref="RaftNodeOptions.AlternativeAddresses"/>
     internal Func<EndPoint, IEnumerable<EndPoint>>? AlternativeAddresses { get; init; }
 
-    /// <summary>How long a connection that is opened on demand stays without a message.</summary>
+    /// <summary>How long an on-demand connection stays open without a message.</summary>
     internal TimeSpan IdleTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>The source of snapshots for members that are far behind.</summary>
     /// <value>Default null: requests for snapshots are rejected.</value>
     public ISnapshotSource? Snapshots { get; init; }
 
-    /// <summary>Who takes changes of membership that others ask for.</summary>
-    /// <value>Default null: whoever asks is refused.</value>
+    /// <summary>Handles membership requests from other nodes.</summary>
+    /// <value>Default null: such requests are rejected.</value>
     internal IMembershipDesk? Membership { get; init; }
 
-    /// <summary>Finds who serves operators at present.</summary>
-    /// <value>Default null: they are refused.</value>
+    /// <summary>Returns the current handler for operators.</summary>
+    /// <value>Default null: operators are rejected.</value>
     internal Func<OperatorHandler?>? Operators { get; init; }
 
-    /// <summary>Who answers probes. Set exactly where membership is automatic; numbers are drawn there, so certificates name none.</summary>
-    /// <value>Default null: whoever probes is refused.</value>
+    /// <summary>
+    /// Responds to discovery probes. Set if and only if membership is automatic. Member IDs are then generated, so certificates need not name a
+    /// specific one.
+    /// </summary>
+    /// <value>Default null: probes are rejected.</value>
     internal IProbeReceiver? Discovery { get; init; }
 
-    /// <summary>Where this node tells probes that it listens; empty for the address that each connection uses.</summary>
+    /// <summary>The address that this node advertises in probes. If empty, each connection's local address is used.</summary>
     internal string Address { get; init; } = "";
 
-    /// <summary>Tells whether other members' directories belong to the cluster of this one's.</summary>
-    /// <value>Default null: nothing is said, and nothing compared.</value>
+    /// <summary>Checks whether other members' directories belong to this member's cluster.</summary>
+    /// <value>Default null: no statement is sent or checked.</value>
     internal IMemberRegister? Register { get; init; }
 
     /// <inheritdoc cref="Transport.PlainProofs"/>
@@ -114,17 +117,17 @@ public sealed class TcpTransportOptions
     /// <value>Default <see cref="TimeProvider.System"/>.</value>
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
-    /// <summary>The time to go by: timers must not wait for the process's pool.</summary>
+    /// <summary>The clock to use. Its timers must not depend on the thread pool.</summary>
     internal TimeProvider Clock => ThreadTime.For(Time);
 
-    /// <summary>Takes what a thread of the transport throws and does not handle.</summary>
+    /// <summary>Receives unhandled exceptions from the transport's threads.</summary>
     internal Action<Exception>? Failed { get; init; }
 
     /// <summary>The logger.</summary>
     /// <value>Default: nothing is logged.</value>
     public ILogger Logger { get; init; } = NullLogger.Instance;
 
-    /// <summary>Where lines about connections go, which are limited.</summary>
+    /// <summary>The rate-limited log of connection events.</summary>
     internal ConnectionJournal Journal => LazyInitializer.EnsureInitialized(ref _journal, () => new ConnectionJournal(Logger, Self, Time));
 
     /// <summary>Seeds the jitter of reconnecting; should differ between members.</summary>

@@ -5,8 +5,8 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Transport;
 
 /// <summary>
-/// The body of <see cref="FrameKind.Attestation"/>: what it is, 1 byte (1 a member's digest, 2 the majority's), group, term and index of the
-/// entry that names the slice and the sender's disk identity, 8 bytes each, and the digest to the end.
+/// The body of <see cref="FrameKind.Attestation"/>: a 1-byte kind (1 for a member's digest, 2 for the majority's); the group, the term and index of
+/// the attestation entry, and the sender's incarnation, 8 bytes each; then the digest.
 /// </summary>
 internal static class AttestationFrame
 {
@@ -29,7 +29,7 @@ internal static class AttestationFrame
         frames.End(FrameKind.Attestation);
     }
 
-    /// <summary>Reads a body back, the digest copied; null when it is not one.</summary>
+    /// <summary>Decodes a body and copies the digest. Returns null if the body is malformed.</summary>
     public static AttestationNotice? Decode(ReadOnlySpan<byte> bytes)
     {
         if (bytes.Length is < HeadBytes or > HeadBytes + SliceDigest.BytesMax)

@@ -1,29 +1,26 @@
 namespace RaftKv.Node.Transport;
 
-/// <summary>What a connection is for. The numbers are the wire's.</summary>
+/// <summary>The purpose of a connection. The numbers are part of the wire format.</summary>
 internal enum ConnectionPurpose : byte
 {
-    /// <summary>Messages and progress, from the side that connected to the other.</summary>
+    /// <summary>Carries messages and progress from the dialer to the acceptor.</summary>
     Messages = 1,
 
-    /// <summary>The state of one group, from the side that accepted to the one that connected.</summary>
+    /// <summary>Carries one group's snapshot from the acceptor to the dialer.</summary>
     Snapshot = 2,
 
-    /// <summary>
-    /// One question about who belongs to a group, and its answer. The side that connects may be no member yet, and may not know whom it
-    /// has reached.
-    /// </summary>
+    /// <summary>Carries one membership request and its response. The dialer may not be a member yet, and may not know the acceptor's ID.</summary>
     Membership = 3,
 
     /// <summary>
-    /// The welcome, for it says which process is there: one at the address that the hello names says that it is the member asked. If it is another
-    /// one, its statement follows. Only to builds that make statements.
+    /// Checks which process is at a member's address, which the welcome reveals. The hello has the address of a process that claims to be that
+    /// member. If the two differ, the claimant's statement follows. Used only with builds that send statements.
     /// </summary>
     Presence = 4,
 
-    /// <summary>A probe: each side says what it is. Neither need be a member, nor know whom it has reached.</summary>
+    /// <summary>A discovery probe, in which each side sends its report. Neither has to be a member or know the other's ID.</summary>
     Discovery = 8,
 
-    /// <summary>Requests of an operator, who is no member and need not know whom he has reached, and their responses.</summary>
+    /// <summary>Carries an operator's requests and their responses. The operator is not a member, and need not know the acceptor's ID.</summary>
     Operator = 9,
 }

@@ -3,10 +3,10 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>The body of <see cref="FrameKind.Datagram"/>: the group, 8 bytes, and what the layer above the node wrote, to the end.</summary>
+/// <summary>The body of <see cref="FrameKind.Datagram"/>: the group (8 bytes), followed by the payload from the layer above the node.</summary>
 internal static class DatagramFrame
 {
-    /// <summary>The longest datagram.</summary>
+    /// <summary>The maximum size of a datagram.</summary>
     public const int DatagramBytesMax = 64 * 1024;
 
     private const int HeadBytes = 8;
@@ -21,7 +21,7 @@ internal static class DatagramFrame
         frames.End(FrameKind.Datagram);
     }
 
-    /// <summary>Reads a body back, the datagram copied; null when it is not one.</summary>
+    /// <summary>Decodes a body and copies the datagram. Returns null if the body is malformed.</summary>
     public static (GroupId Group, byte[] Datagram)? Decode(ReadOnlySpan<byte> bytes)
     {
         if (bytes.Length is < HeadBytes or > HeadBytes + DatagramBytesMax)

@@ -4,8 +4,8 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Transport;
 
 /// <summary>
-/// The formats that a build speaks, as hello and welcome carry them at their end: oldest library, oldest machine, newest library, newest
-/// machine, 2 bytes each, little-endian. Where they are missing the build speaks the first format.
+/// The log formats that a build supports, as carried in the hello and the welcome: oldest library, oldest machine, newest library and newest machine
+/// version, 2 bytes each, little-endian. A build that omits the field supports only the first format.
 /// </summary>
 internal static class FormatsField
 {
@@ -19,7 +19,7 @@ internal static class FormatsField
         BinaryPrimitives.WriteUInt16LittleEndian(destination[6..], (ushort)formats.Max.Machine);
     }
 
-    /// <summary>Reads what stands at the end of a body; null when it is no range.</summary>
+    /// <summary>Reads the field from the rest of a body. Returns null if it is not a valid range.</summary>
     public static LogFormatRange? Read(ReadOnlySpan<byte> rest)
     {
         if (rest.IsEmpty)

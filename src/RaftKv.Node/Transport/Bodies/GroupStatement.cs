@@ -2,8 +2,8 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>What a member says of one group that it holds something committed of.</summary>
+/// <summary>A member's statement about one group for which it has committed data.</summary>
 /// <param name="Group">The group.</param>
-/// <param name="Identity">Its identity; 0 when the member knows of none.</param>
-/// <param name="Disk">The disk identity that the member states in it.</param>
+/// <param name="Identity">The group's identity, or 0 if the member knows none.</param>
+/// <param name="Disk">The member's incarnation in the group.</param>
 internal readonly record struct GroupStatement(GroupId Group, long Identity, long Disk);

@@ -6,8 +6,8 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Transport;
 
 /// <summary>
-/// The first frame on a connection: who connects, whom it wants, in which cluster, and what it speaks. The cluster's whole name
-/// travels here, because the tag in a frame's header is only a checksum of it.
+/// The hello, which is the first frame on a connection: the sender, the intended receiver, the cluster and the supported versions. It carries the
+/// cluster's full name, because the tag in a frame's header is only a checksum of the name.
 /// </summary>
 /// <remarks>
 /// <code>
@@ -37,9 +37,7 @@ internal sealed class Handshake
 
     public required NodeId From { get; init; }
 
-    /// <summary>
-    /// The member that is looked for; nobody for any, which only a probe, an operator and a question about membership may.
-    /// </summary>
+    /// <summary>The intended receiver. Only a probe, an operator or a membership request may leave it unspecified.</summary>
     public required NodeId To { get; init; }
 
     public required ConnectionPurpose Purpose { get; init; }
@@ -50,13 +48,13 @@ internal sealed class Handshake
 
     public byte Features { get; init; }
 
-    /// <summary>Where the sender is reached, so that a node that does not know it can answer; empty when it does not know.</summary>
+    /// <summary>The sender's address, so that a node that does not know the sender can connect back. Empty if the sender does not know it.</summary>
     public string Address { get; init; } = "";
 
-    /// <summary>The log formats that the sender's build speaks.</summary>
+    /// <summary>The log formats that the sender's build supports.</summary>
     public LogFormatRange Formats { get; init; } = LogFormatRange.First;
 
-    /// <summary>What the sender says of its process and its directory; null when its build says nothing.</summary>
+    /// <summary>The sender's statement about its process and its directory, or null if its build sends none.</summary>
     public MemberStatement? Statement { get; init; }
 
     public byte[] Encode()
@@ -79,7 +77,7 @@ internal sealed class Handshake
         return body;
     }
 
-    /// <summary>Reads a body back; null when it is not one.</summary>
+    /// <summary>Returns null if the body is malformed.</summary>
     public static Handshake? Decode(in ReadOnlySequence<byte> body)
     {
         if (body.Length is < FixedBytes or > BytesMax)

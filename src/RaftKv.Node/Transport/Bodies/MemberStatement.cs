@@ -4,21 +4,23 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Transport;
 
 /// <summary>
-/// Who a member is beyond its number, as hello and welcome say it behind the formats: which process, and to which clusters its directory
-/// belongs. Earlier builds say nothing of it.
+/// Identifies a member's process and the clusters that its directory belongs to. It follows the formats in the hello and the welcome. Earlier builds
+/// omit it.
 /// </summary>
-/// <param name="Run">Drawn by each process, never 0: two that use one number have two.</param>
-/// <param name="Groups">Of the groups that the directory holds something committed of; no more than <see cref="GroupsMax"/>.</param>
+/// <param name="Run">A random, nonzero number for each process. It tells apart two processes that use the same member ID.</param>
+/// <param name="Groups">The groups for which the directory has committed data, at most <see cref="GroupsMax"/>.</param>
 /// <remarks><code>run: 8 bytes, how many groups: 1 byte, for each group, identity and disk: 8 bytes each. Little-endian.</code></remarks>
 internal sealed record MemberStatement(long Run, IReadOnlyList<GroupStatement> Groups)
 {
-    /// <summary>As many as a hello has room for. A directory of another cluster is so in every group, so one that both sides name tells it.</summary>
+    /// <summary>
+    /// As many as fit in a hello. A directory from another cluster differs in every group, so one common group is enough to detect it.
+    /// </summary>
     public const int GroupsMax = 24;
 
     private const int FixedBytes = sizeof(long) + 1;
     private const int GroupBytes = 3 * sizeof(long);
 
-    /// <summary>Adds a frame that says it anew.</summary>
+    /// <summary>Adds a frame with an updated statement.</summary>
     public static void Add(FrameBuffer frames, MemberStatement statement)
     {
         frames.Begin();
@@ -46,7 +48,7 @@ internal sealed record MemberStatement(long Run, IReadOnlyList<GroupStatement> G
         }
     }
 
-    /// <summary>Reads what stands behind the formats; null when nothing does. False when it is cut short.</summary>
+    /// <summary>Reads the statement that follows the formats, or null if there is none. Returns false if it is truncated.</summary>
     public static bool TryRead(ReadOnlySpan<byte> rest, out MemberStatement? statement)
     {
         statement = null;

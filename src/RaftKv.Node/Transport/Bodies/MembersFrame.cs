@@ -6,9 +6,8 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Node.Transport;
 
 /// <summary>
-/// The body of <see cref="FrameKind.Members"/>: group and index, 8 bytes each, 1 byte that is 1 when it is committed and else 0, then the
-/// configuration as <see cref="ConfigurationCodec"/>
-/// writes it.
+/// The body of <see cref="FrameKind.Members"/>: the group and the index (8 bytes each), a committed flag (1 byte, 0 or 1), and the configuration as
+/// encoded by <see cref="ConfigurationCodec"/>.
 /// </summary>
 internal static class MembersFrame
 {
@@ -26,7 +25,7 @@ internal static class MembersFrame
         frames.Add(FrameKind.Members, body);
     }
 
-    /// <summary>Reads a body back; null when it is not one.</summary>
+    /// <summary>Returns null if the body is malformed.</summary>
     public static MemberNotice? Decode(ReadOnlySpan<byte> bytes)
     {
         if (bytes.Length < FixedBytes)

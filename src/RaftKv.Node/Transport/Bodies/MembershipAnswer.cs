@@ -4,11 +4,11 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>The body of <see cref="FrameKind.MembershipAnswer"/>: what became of a request, and who leads.</summary>
-/// <param name="Verdict">What became of it.</param>
-/// <param name="Leader">The leader as the answering member knows it, or nobody.</param>
-/// <param name="LeaderAddress">Where the leader is reached; empty when that is not known.</param>
-/// <param name="Reason">Why, in words; empty when it is done.</param>
+/// <summary>The body of <see cref="FrameKind.MembershipAnswer"/>: the outcome of a request, and the leader.</summary>
+/// <param name="Verdict">The outcome.</param>
+/// <param name="Leader">The leader that the responding member knows, if any.</param>
+/// <param name="LeaderAddress">The leader's address, or empty if unknown.</param>
+/// <param name="Reason">Why the request failed, or empty on success.</param>
 /// <remarks>
 /// <code>verdict: 1, leader or 0: 8, length of its address: 1, the address in ASCII, the reason in UTF-8 to the end</code>
 /// </remarks>
@@ -18,8 +18,10 @@ internal sealed record MembershipAnswer(MembershipVerdict Verdict, NodeId Leader
 
     private const int FixedBytes = 10;
 
-    /// <summary>The body.</summary>
-    /// <param name="isJudged">Whether the other side knows the verdicts of a leader that judges changes; else they are refusals.</param>
+    /// <summary>Encodes the body.</summary>
+    /// <param name="isJudged">
+    /// Whether the peer knows the verdicts of the leader's quorum and catch-up checks. If not, they are sent as Refused.
+    /// </param>
     public byte[] Encode(bool isJudged = true)
     {
         byte[] reason = Encoding.UTF8.GetBytes(Reason);
@@ -33,7 +35,7 @@ internal sealed record MembershipAnswer(MembershipVerdict Verdict, NodeId Leader
         return body;
     }
 
-    /// <summary>Reads a body back; null when it is not one.</summary>
+    /// <summary>Returns null if the body is malformed.</summary>
     public static MembershipAnswer? Decode(ReadOnlySpan<byte> body)
     {
         if (body.Length < FixedBytes || body.Length < FixedBytes + body[9] || !Enum.IsDefined((MembershipVerdict)body[0]))

@@ -4,9 +4,9 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>The body of <see cref="FrameKind.MembershipRequest"/>: what the membership of a group is to be.</summary>
+/// <summary>The body of <see cref="FrameKind.MembershipRequest"/>: a requested change to a group's membership.</summary>
 /// <param name="Group">The group.</param>
-/// <param name="Change">What is to be.</param>
+/// <param name="Change">The requested change.</param>
 /// <remarks>
 /// <code>group: 8, kind: 1, member: 8, member replaced or 0: 8, length of the address or 0: 1, the address in ASCII</code>
 /// The kinds are those of the configuration's changes: 1 learner, 2 remove, 3 witness, 4 join, 5 move; and 6
@@ -20,8 +20,8 @@ internal sealed record MembershipRequest(GroupId Group, MembershipChange Change)
 
     private const int FixedBytes = 26;
 
-    /// <summary>The body.</summary>
-    /// <param name="isJudged">Whether the other side judges changes; one that does not is sent the plain change.</param>
+    /// <summary>Encodes the body.</summary>
+    /// <param name="isJudged">Whether the peer supports the leader's quorum and catch-up checks. If not, it is sent the plain change.</param>
     public byte[] Encode(bool isJudged = true)
     {
         string address = Change.Address ?? "";
@@ -35,7 +35,7 @@ internal sealed record MembershipRequest(GroupId Group, MembershipChange Change)
         return body;
     }
 
-    /// <summary>Reads a body back; null when it is not one.</summary>
+    /// <summary>Returns null if the body is malformed.</summary>
     public static MembershipRequest? Decode(ReadOnlySpan<byte> body)
     {
         if (body.Length < FixedBytes || body.Length != FixedBytes + body[25])

@@ -3,7 +3,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>The place of an entry in a frame: its term and its index, 8 bytes each.</summary>
+/// <summary>A log position in a frame: the term and the index, 8 bytes each.</summary>
 internal static class PositionField
 {
     public const int Bytes = 16;
@@ -14,7 +14,7 @@ internal static class PositionField
         BinaryPrimitives.WriteInt64LittleEndian(bytes[8..], position.Index.Value);
     }
 
-    /// <summary>Reads it back; null when no entry can be there.</summary>
+    /// <summary>Returns null if the position is not valid for an entry.</summary>
     public static LogPosition? Read(ReadOnlySpan<byte> bytes)
     {
         long term = BinaryPrimitives.ReadInt64LittleEndian(bytes);

@@ -3,7 +3,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>The body of <see cref="FrameKind.Progress"/>: for each group its number and an index, 8 bytes each.</summary>
+/// <summary>The body of <see cref="FrameKind.Progress"/>: for each group, its ID and its applied index, 8 bytes each.</summary>
 internal static class ProgressFrame
 {
     private const int ItemBytes = 16;
@@ -21,7 +21,7 @@ internal static class ProgressFrame
         frames.End(FrameKind.Progress);
     }
 
-    /// <summary>Reads a body back; false when it is not one.</summary>
+    /// <summary>Returns false if the body is malformed.</summary>
     public static bool TryRead(ReadOnlySpan<byte> body, List<(GroupId Group, LogIndex Applied)> progress)
     {
         progress.Clear();

@@ -6,9 +6,9 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Transport;
 
 /// <summary>
-/// The body of <see cref="FrameKind.Repair"/>: what it is, 1 byte (1 ask, 2 answer, 3 wait), and the group, 8 bytes. An ask and an answer
-/// go on with the first and the last entry that is missing and the term and index of the anchor, 8 bytes each; an answer then has any
-/// number of entries: term and index, 8 bytes each, kind, 1 byte, length, 4 bytes, payload.
+/// The body of <see cref="FrameKind.Repair"/>: the kind (1 byte: 1 request, 2 response, 3 wait) and the group (8 bytes). A request and a response
+/// continue with the first and last missing index and the anchor's term and index (8 bytes each). A response then has any number of entries: term and
+/// index (8 bytes each), kind (1 byte), length (4 bytes) and payload.
 /// </summary>
 internal static class RepairFrame
 {
@@ -42,7 +42,7 @@ internal static class RepairFrame
         frames.End(FrameKind.Repair);
     }
 
-    /// <summary>Reads a body back, payloads copied; null when it is not one.</summary>
+    /// <summary>Decodes a body and copies the payloads. Returns null if the body is malformed.</summary>
     public static RepairNotice? Decode(ReadOnlySpan<byte> bytes)
     {
         if (bytes.Length < HeadBytes || BinaryPrimitives.ReadInt64LittleEndian(bytes[1..]) is < 0)

@@ -2,14 +2,14 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>The answer to a hello that was accepted: what both sides speak from now on.</summary>
-/// <param name="Version">The highest version that both speak; one of those that the hello named.</param>
-/// <param name="Features">Those offered by the hello that the answering side has too.</param>
-/// <param name="Formats">The log formats that the answering side's build speaks.</param>
-/// <param name="Statement">What it says of its process and its directory; null when its build says nothing.</param>
+/// <summary>The response to an accepted hello, with the negotiated version and features.</summary>
+/// <param name="Version">The highest version that both sides support.</param>
+/// <param name="Features">The features offered in the hello that the acceptor supports too.</param>
+/// <param name="Formats">The log formats that the acceptor's build supports.</param>
+/// <param name="Statement">The acceptor's statement about its process and its directory, or null if its build sends none.</param>
 /// <remarks>
-/// <c>version: 1 byte, features: 1 byte, formats: 8 bytes</c> (<see cref="FormatsField"/>), then the <see cref="MemberStatement"/>; earlier
-/// builds left out one or both. What follows is passed over, for later versions may append to it.
+/// <c>version: 1 byte, features: 1 byte, formats: 8 bytes</c> (<see cref="FormatsField"/>), then the <see cref="MemberStatement"/>. Earlier builds
+/// omit one or both of the last two. Trailing bytes are ignored, so that later versions can append fields.
 /// </remarks>
 internal readonly record struct Welcome(byte Version, byte Features, LogFormatRange Formats, MemberStatement? Statement = null)
 {
@@ -24,7 +24,7 @@ internal readonly record struct Welcome(byte Version, byte Features, LogFormatRa
         return body;
     }
 
-    /// <summary>Reads a body back; null when it is not one, or names a version that this node does not speak.</summary>
+    /// <summary>Returns null if the body is malformed or has a version that this node does not support.</summary>
     public static Welcome? Decode(ReadOnlySpan<byte> body)
     {
         if (body.Length < BodyBytes || body[0] is < WireFormat.VersionMin or > WireFormat.VersionMax)

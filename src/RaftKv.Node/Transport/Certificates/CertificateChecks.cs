@@ -5,18 +5,18 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace RaftKv;
 
-/// <summary>What TLS for members and TLS for clients have in common.</summary>
+/// <summary>Certificate handling that is shared by TLS between members and TLS for clients.</summary>
 internal static class CertificateChecks
 {
     private static readonly Dictionary<string, string> _unusableKeys = new() { ["1.3.101.112"] = "Ed25519", ["1.3.101.113"] = "Ed448" };
 
-    /// <summary>Changes whenever the content of one of the files does.</summary>
-    /// <remarks>Times and lengths would be those of a link, and Kubernetes renews a secret behind links that stay as they are.</remarks>
+    /// <summary>Returns a hash that changes whenever the content of one of the files changes.</summary>
+    /// <remarks>Timestamps and sizes would be those of a symbolic link, and Kubernetes renews a secret behind links that do not change.</remarks>
     public static string Fingerprint(params IEnumerable<string?> paths) =>
         string.Concat(paths.OfType<string>().Select(path => Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(path)))));
 
-    /// <summary>Reads a certificate with its key, and those that follow it in its file.</summary>
-    /// <exception cref="CryptographicException">The files hold something else, or do not fit together.</exception>
+    /// <summary>Reads a certificate, its key, and the intermediates that follow it in its file.</summary>
+    /// <exception cref="CryptographicException">The files are not a certificate and its key.</exception>
     public static (X509Certificate2 Own, X509Certificate2Collection Intermediates) ReadOwn(string certificatePath, string keyPath)
     {
         X509Certificate2Collection chain = [];
@@ -36,10 +36,12 @@ internal static class CertificateChecks
         }
     }
 
-    /// <summary>How a client of the etcd API secures a connection. It shows its intermediates too, so that the server needs the root alone.</summary>
-    /// <param name="trustedPath">Whom the server's certificate must lead to; null for the system's roots.</param>
-    /// <param name="certificatePath">What the client shows; null for nothing.</param>
-    /// <param name="keyPath">Its key; null when that is in the same file.</param>
+    /// <summary>
+    /// Creates the TLS options for a client of the etcd API. The client also sends its intermediates, so the server needs only the root.
+    /// </summary>
+    /// <param name="trustedPath">The certificates that the server's must chain to, or null for the system's roots.</param>
+    /// <param name="certificatePath">The client's certificate, or null for none.</param>
+    /// <param name="keyPath">The certificate's key, or null if it is in the same file.</param>
     /// <inheritdoc cref="ReadOwn"/>
     public static SslClientAuthenticationOptions ForClient(string? trustedPath, string? certificatePath, string? keyPath)
     {
@@ -52,7 +54,7 @@ internal static class CertificateChecks
         if (trustedPath is null)
             return tls;
         tls.CertificateChainPolicy = Trusting(ReadRoots(trustedPath));
-        // A server that leaves its intermediates out may say where they are.
+        // A server that omits its intermediates may provide a URL for them in its certificate.
         tls.CertificateChainPolicy.DisableCertificateDownloads = false;
         tls.RemoteCertificateValidationCallback = static (_, shown, chain, errors) =>
         {
@@ -63,7 +65,7 @@ internal static class CertificateChecks
         return tls;
     }
 
-    /// <exception cref="CryptographicException">The file holds none.</exception>
+    /// <exception cref="CryptographicException">The file contains no certificate.</exception>
     public static X509Certificate2Collection ReadRoots(string path)
     {
         X509Certificate2Collection roots = [];
@@ -71,7 +73,10 @@ internal static class CertificateChecks
         return roots.Count > 0 ? roots : throw new CryptographicException($"{path} holds no certificate");
     }
 
-    /// <summary>Trusts these and no others, and fetches nothing. Intermediates count only if the chain is judged by <see cref="Distrust"/>.</summary>
+    /// <summary>
+    /// Creates a policy that trusts only these certificates and downloads nothing. An intermediate among them is trusted only if the chain is checked
+    /// by <see cref="Distrust"/>.
+    /// </summary>
     public static X509ChainPolicy Trusting(X509Certificate2Collection roots)
     {
         X509ChainPolicy policy = new()
@@ -84,7 +89,7 @@ internal static class CertificateChecks
         return policy;
     }
 
-    /// <summary>Why the other side's certificate is not trusted, in words; null when it is. Its host names are not looked at.</summary>
+    /// <summary>Returns why the peer's certificate is not trusted, or null if it is. Host names are not checked.</summary>
     public static string? Distrust(X509Certificate? certificate, X509Chain? chain, SslPolicyErrors errors)
     {
         if (errors.HasFlag(SslPolicyErrors.RemoteCertificateNotAvailable) || certificate is not X509Certificate2 shown)
@@ -95,7 +100,8 @@ internal static class CertificateChecks
         return found == X509ChainStatusFlags.NoError ? null : Describe(shown, found);
     }
 
-    // The platform trusts a chain only if it ends in a root, but people trust an intermediate authority too. What lies beyond it does not count.
+    // .NET trusts a chain only if it ends in a root, but users also configure an intermediate CA as trusted. Errors above the trusted certificate are
+    // ignored.
     private static X509ChainStatusFlags Flaws(X509Chain chain)
     {
         const X509ChainStatusFlags NoRoot = X509ChainStatusFlags.PartialChain | X509ChainStatusFlags.UntrustedRoot;
@@ -106,7 +112,7 @@ internal static class CertificateChecks
             found |= All(element.ChainElementStatus);
             if (!chain.ChainPolicy.CustomTrustStore.Any(trusted => trusted.RawDataMemory.Span.SequenceEqual(element.Certificate.RawDataMemory.Span)))
                 continue;
-            // Some flaws are told of the whole chain only.
+            // Some errors are reported only for the chain as a whole.
             X509ChainStatusFlags beyond = All(chain.ChainElements.Skip(at + 1).SelectMany(later => later.ChainElementStatus));
             return (found | (All(chain.ChainStatus) & ~beyond)) & ~NoRoot;
         }
@@ -116,7 +122,7 @@ internal static class CertificateChecks
     private static X509ChainStatusFlags All(IEnumerable<X509ChainStatus> statuses) =>
         statuses.Aggregate(X509ChainStatusFlags.NoError, static (all, one) => all | one.Status);
 
-    // A signature that does not hold is that of another root with the same name.
+    // An invalid signature means that another root with the same name has issued the certificate.
     private static string Describe(X509Certificate2 shown, X509ChainStatusFlags found)
     {
         const X509ChainStatusFlags Untrusted = X509ChainStatusFlags.UntrustedRoot | X509ChainStatusFlags.PartialChain

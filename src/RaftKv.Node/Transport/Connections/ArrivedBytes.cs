@@ -2,7 +2,7 @@ using System.Buffers;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>What has come on a connection and was not taken yet. It grows with what comes, never with what was announced.</summary>
+/// <summary>Buffers a connection's unconsumed input. It grows with the bytes received, never with a length that the peer announces.</summary>
 internal sealed class ArrivedBytes
 {
     private const int FirstBytes = 64 * 1024;
@@ -16,7 +16,7 @@ internal sealed class ArrivedBytes
 
     public ReadOnlySequence<byte> All => new(_bytes, _start, _end - _start);
 
-    /// <summary>Where more can be written, followed by <see cref="Add"/>.</summary>
+    /// <summary>Returns the free space to receive into. Call <see cref="Add"/> afterwards.</summary>
     public Span<byte> Room()
     {
         if (_end == _bytes.Length)
@@ -30,7 +30,7 @@ internal sealed class ArrivedBytes
 
     public void Add(int count) => _end += count;
 
-    /// <summary>Lets go of the first bytes.</summary>
+    /// <summary>Consumes bytes from the start.</summary>
     public void Take(long count)
     {
         _start += (int)count;

@@ -6,10 +6,10 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Transport;
 
 /// <summary>
-/// A connection with another member: bytes in, bytes out, plain or by TLS. One thread reads and one at a time writes, and both wait in the
-/// call: the completions of asynchronous sockets need the process's pool.
+/// A byte stream to another member, with or without TLS. One thread reads, and one thread at a time writes. Calls block, because the completions of
+/// asynchronous sockets depend on the thread pool.
 /// </summary>
-/// <remarks>What the network or the other side does ends a call with an <see cref="IOException"/> or a <see cref="SocketException"/>.</remarks>
+/// <remarks>A network or peer failure throws <see cref="IOException"/> or <see cref="SocketException"/>.</remarks>
 internal sealed class Connection(ConnectionStream plain, EndPoint? remote, EndPoint? own) : IDisposable
 {
     private readonly ConnectionStream _plain = plain;
@@ -17,31 +17,31 @@ internal sealed class Connection(ConnectionStream plain, EndPoint? remote, EndPo
     private SslStream? _tls;
     private string? _closeReason;
 
-    /// <summary>Where the other side is; null when that cannot be told.</summary>
+    /// <summary>The peer's address, or null if unknown.</summary>
     public EndPoint? Remote => remote;
 
-    /// <summary>At which address the other side can dial this member; null when that cannot be told.</summary>
+    /// <summary>The address at which the peer can dial this member, or null if unknown.</summary>
     public EndPoint? Own => own;
 
-    /// <summary>How frames look once the handshake has ended.</summary>
+    /// <summary>The frame format negotiated in the handshake.</summary>
     public WireFormat Format { get; set; }
 
-    /// <summary>The log formats that the other side's build speaks, once it has said so.</summary>
+    /// <summary>The log formats that the peer's build supports, once it has reported them.</summary>
     public LogFormatRange? PeerFormats { get; set; }
 
     /// <summary>Whether the peer that opened it has <c>LeaseReads</c> on.</summary>
     public bool PeerHasLeaseReads { get; set; }
 
-    /// <summary>What the other side said of its process and its directory; null when it said nothing.</summary>
+    /// <summary>The peer's statement about its process and its directory, or null if it sent none.</summary>
     public MemberStatement? PeerStatement { get; set; }
 
-    /// <summary>The URIs that the other side's certificate names; null without TLS.</summary>
+    /// <summary>The URIs in the peer's certificate, or null without TLS.</summary>
     public IReadOnlyList<string>? PeerNames { get; set; }
 
-    /// <summary>What proofs of the secret cover, so that they hold on this connection alone; empty without <see cref="SecretTls"/>.</summary>
+    /// <summary>The bytes that tie a proof of the secret to this connection. Empty without <see cref="SecretTls"/>.</summary>
     public byte[] ChannelBinding { get; set; } = [];
 
-    /// <summary>Why this side or its stream broke the connection, in words; null when they did not.</summary>
+    /// <summary>Why this side or its stream closed the connection, or null if neither did.</summary>
     public string? CloseReason => _closeReason ?? _plain.Failure;
 
     /// <summary>Whether the shared secret was proved with its unstretched key, as earlier releases do.</summary>
@@ -50,10 +50,10 @@ internal sealed class Connection(ConnectionStream plain, EndPoint? remote, EndPo
     /// <summary>Whether this side has sent a refusal.</summary>
     public bool HasRefused { get; set; }
 
-    /// <summary>What has come and was not taken.</summary>
+    /// <summary>The received bytes that have not been consumed.</summary>
     public ArrivedBytes Arrived => _arrived;
 
-    /// <summary>Whether the other side can be told something: not when TLS was begun and failed.</summary>
+    /// <summary>Whether anything can be sent. False if a TLS handshake was started and failed.</summary>
     public bool CanSend => _tls is null || _tls.IsAuthenticated;
 
     public bool HasTls => _tls is { IsAuthenticated: true };
@@ -61,30 +61,32 @@ internal sealed class Connection(ConnectionStream plain, EndPoint? remote, EndPo
     /// <inheritdoc cref="ConnectionStream.Silence"/>
     public TimeSpan Silence => _plain.Silence;
 
-    /// <summary>Whether bytes that <see cref="TrySend"/> took still wait here. <see cref="Send"/> sends them first.</summary>
+    /// <summary>Whether bytes that <see cref="TrySend"/> accepted are still buffered. <see cref="Send"/> sends them first.</summary>
     public bool HasUnsent => _plain.HasUnsent;
 
     private Stream Stream => _tls ?? (Stream)_plain;
 
-    /// <summary>A connection over a socket, of a member that listens on a port; 0 if it does not.</summary>
+    /// <summary>Creates a connection over a socket. The port is the one that this member listens on, or 0 if it does not listen.</summary>
     public static Connection Over(Socket socket, int port)
     {
-        // Who listens on all addresses of its machine is reached at the one that this connection uses.
+        // A member that listens on all interfaces is reachable at this connection's local address.
         IPAddress? local = (socket.LocalEndPoint as IPEndPoint)?.Address;
         IPEndPoint? own = local is null ? null : new(local.IsIPv4MappedToIPv6 ? local.MapToIPv4() : local, port);
         return new Connection(new SocketStream(socket), socket.RemoteEndPoint, own);
     }
 
-    /// <summary>From now on everything goes through TLS, which the caller establishes. Before the first use of the connection.</summary>
+    /// <summary>Routes all further traffic through TLS. The caller performs the handshake. Call it before the connection is first used.</summary>
     public SslStream BeginTls() => _tls = new SslStream(_plain, leaveInnerStreamOpen: false);
 
-    /// <summary>Has <see cref="Receive"/> do something whenever bytes have come, and twice a second while none do.</summary>
+    /// <summary>Sets a callback that <see cref="Receive"/> invokes whenever bytes arrive, and twice a second while none do.</summary>
     public void WhileReceiving(Action act) => _plain.Waited = act;
 
-    /// <summary>Has the kernel break the connection when the other machine is silent. That does not notice a process that stands still.</summary>
+    /// <summary>
+    /// Enables TCP keepalive, so that the kernel closes the connection if the other machine is unreachable. That does not detect a frozen process.
+    /// </summary>
     public void ProbeByKernel(TimeSpan silenceMax) => _plain.ProbeByKernel(silenceMax);
 
-    /// <summary>Waits for the first byte and leaves it where it is; null when the other side closed instead.</summary>
+    /// <summary>Waits for the first byte without consuming it. Returns null if the peer closes first.</summary>
     public byte? Peek()
     {
         Span<byte> first = stackalloc byte[1];
@@ -93,7 +95,7 @@ internal sealed class Connection(ConnectionStream plain, EndPoint? remote, EndPo
         return count == 0 ? null : first[0];
     }
 
-    /// <summary>Waits for more bytes; false when the other side has closed.</summary>
+    /// <summary>Waits for more bytes. Returns false if the peer has closed.</summary>
     public bool Receive()
     {
         int count;
@@ -110,7 +112,9 @@ internal sealed class Connection(ConnectionStream plain, EndPoint? remote, EndPo
         return count > 0;
     }
 
-    /// <summary>Takes bytes without waiting; returns how many. TLS takes all or none, and may leave some unsent (<see cref="HasUnsent"/>).</summary>
+    /// <summary>
+    /// Sends without blocking, and returns the number of bytes accepted. TLS accepts all or none, and may buffer some (<see cref="HasUnsent"/>).
+    /// </summary>
     public int TrySend(ReadOnlySpan<byte> bytes)
     {
         try
@@ -134,7 +138,7 @@ internal sealed class Connection(ConnectionStream plain, EndPoint? remote, EndPo
         }
     }
 
-    /// <summary>Sends all of it.</summary>
+    /// <summary>Blocks until all bytes are sent.</summary>
     public void Send(ReadOnlySpan<byte> bytes)
     {
         try
@@ -152,14 +156,14 @@ internal sealed class Connection(ConnectionStream plain, EndPoint? remote, EndPo
     /// <inheritdoc cref="ConnectionStream.Linger"/>
     public void Linger() => _plain.Linger();
 
-    /// <summary>Breaks the connection; whoever uses it notices. May be called from any thread.</summary>
+    /// <summary>Aborts the connection, so that pending and later calls fail. May be called from any thread.</summary>
     public void Close(string reason)
     {
         _closeReason ??= _plain.Failure ?? reason;
         _plain.Break();
     }
 
-    /// <summary>Closes the connection; called by its owner when nobody uses it any more.</summary>
+    /// <summary>Closes the connection. The owner calls it when the connection is no longer in use.</summary>
     public void Dispose()
     {
         _tls?.Dispose();
@@ -167,7 +171,7 @@ internal sealed class Connection(ConnectionStream plain, EndPoint? remote, EndPo
         _plain.Break();
     }
 
-    // A socket that this side closed looks as if the other side had.
+    // A socket that this side closed looks as if the peer had closed it.
     private void ThrowIfClosed()
     {
         if (CloseReason is { } reason)

@@ -6,8 +6,8 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Transport;
 
 /// <summary>
-/// Accepts connections and lets a peer in once it has introduced itself. Whoever cannot is refused with one log line; nobody
-/// else notices.
+/// Accepts connections and admits a peer after a valid handshake. Any other connection is rejected with one log line, and does not affect the rest of
+/// the node.
 /// </summary>
 internal sealed class ConnectionAcceptor(
     TcpTransportOptions options, WorkerPool threads, ITransportReceiver receiver, IConnectionServer server, TwinCheck twins,
@@ -26,15 +26,15 @@ internal sealed class ConnectionAcceptor(
     private readonly SecretHandshake _secret = new(options);
     private readonly Lock _lock = new();
 
-    // Connections that have not introduced themselves, oldest first. Bounded by HalfOpenMax: one more closes the oldest, so a
-    // flood of them cannot keep a member out.
+    // Connections that have not completed the handshake, oldest first. Beyond HalfOpenMax the oldest is closed, so a flood of them cannot keep a
+    // member out.
     private readonly LinkedList<Connection> _halfOpen = [];
 
-    // A new connection that brings messages takes the place of the peer's old one, which is closed: after a peer's machine died
-    // without a word the old one would stay forever. Those that fetch state are bounded by the server.
+    // A peer's new message connection closes its old one, which would otherwise stay open forever after the peer's machine has crashed. The snapshot
+    // server limits the number of snapshot connections.
     private readonly List<(NodeId Peer, ConnectionPurpose Purpose, Connection Connection)> _established = [];
 
-    /// <summary>Accepts until the transport stops; each connection gets a thread.</summary>
+    /// <summary>Accepts connections until the transport stops. Each connection gets a thread.</summary>
     public void Run(CancellationToken stopping)
     {
         while (!stopping.IsCancellationRequested)
@@ -47,7 +47,7 @@ internal sealed class ConnectionAcceptor(
                     Admit(given, given.Own ?? new IPEndPoint(IPAddress.Any, 0), stopping);
                     continue;
                 }
-                // Closing a socket does not end an accept on every system, but this wait ends by itself.
+                // Closing a socket does not interrupt an accept on every system, so wait with a timeout.
                 List<Socket> ready = [.. options.Listeners];
                 Socket.Select(ready, null, null, LookInterval);
                 foreach (Socket listener in ready)
@@ -57,15 +57,15 @@ internal sealed class ConnectionAcceptor(
             {
                 if (stopping.IsCancellationRequested || e is ObjectDisposedException)
                     return;
-                // One connection failed before it was accepted, or the process has no handles left: the next accept tells. Without
-                // a pause the latter would fail again at once, as often as a core can count.
+                // Either one connection failed before it was accepted, or the process is out of file descriptors. In the second case, retrying
+                // without a pause would spin.
                 options.Journal.AcceptFailed(e.Message);
                 Pause.For(AcceptPause, options.Clock, stopping);
             }
         }
     }
 
-    /// <summary>Closes the connections of those who are no peers any more, or turn out to belong to another cluster.</summary>
+    /// <summary>Closes the connections of nodes that are no longer peers, or that turn out to belong to another cluster.</summary>
     public void CloseStrangers()
     {
         lock (_lock)
@@ -81,8 +81,8 @@ internal sealed class ConnectionAcceptor(
     }
 
     /// <summary>
-    /// A peer is reached again. If it is of a build that does not notice silence, its own connection may still wait for the kernel's next
-    /// attempt, for minutes: closing it now makes the peer connect anew.
+    /// Called when a peer is reachable again. If its build has no keepalive, its own connection may wait minutes for the kernel's next
+    /// retransmission. Closing that connection makes the peer reconnect now.
     /// </summary>
     public void CloseSilent(NodeId peer)
     {
@@ -116,7 +116,7 @@ internal sealed class ConnectionAcceptor(
         }
     }
 
-    // Counted before it gets a thread, or a flood would hold any number of descriptors while the threads start.
+    // Counted before it gets a thread. Otherwise a flood could hold any number of descriptors while the threads start.
     private void Admit(Connection connection, EndPoint listener, CancellationToken stopping)
     {
         LinkedListNode<Connection> place = AddHalfOpen(connection);
@@ -136,7 +136,7 @@ internal sealed class ConnectionAcceptor(
         }
         catch (Exception e)
         {
-            // What the network or the other side does, mostly; a bug ends one connection and not the process.
+            // Usually a network or peer failure. A bug ends only this connection, not the process.
             refused = connection.CloseReason ?? e.Message;
         }
         try
@@ -165,7 +165,7 @@ internal sealed class ConnectionAcceptor(
         connection.Dispose();
     }
 
-    // Returns why the connection was refused, in words; empty when it ended as connections do.
+    // Returns why the connection was rejected, or an empty string if it ended normally.
     private string Serve(Connection connection, (Handshake?, Refusal?) heard, string remote, CancellationToken stopping)
     {
         (Handshake? hello, Refusal? refused) = heard;
@@ -180,7 +180,7 @@ internal sealed class ConnectionAcceptor(
             Answer(connection, hello, refused);
         if (hello is not null && misnamed is null && HelloReader.KnocksFrom(hello, options, isPeer) is { } address)
             receiver.Knocked(hello.From, address);
-        // With Peers that is how a replica that joins first meets the others. Whoever stays refused says so in its own log.
+        // With Peers, a joining replica is normally rejected at first, so that is not logged. If it stays rejected, it logs that itself.
         if (refused is not null)
             return options.Discovery is not null && refused.Code == RefusalCode.NotAPeer ? "" : refused.Text;
         NodeId peer = hello!.From;
@@ -189,7 +189,7 @@ internal sealed class ConnectionAcceptor(
             twins.Listen(connection, hello);
             return "";
         }
-        // Whoever asks for a change may be no member yet, and asks once.
+        // These dialers may not be members, so their connections are not tracked as established.
         if (hello.Purpose is ConnectionPurpose.Membership or ConnectionPurpose.Discovery or ConnectionPurpose.Operator)
             return server.Serve(connection, hello.Purpose, peer, remote, stopping);
         Establish(peer, hello.Purpose, connection);
@@ -234,7 +234,8 @@ internal sealed class ConnectionAcceptor(
 
     private void Answer(Connection connection, Handshake? hello, Refusal? refused)
     {
-        // In the other cluster's own frame, or it could not read it. An empty member of that name then founds nothing: this may be its survivor.
+        // Respond in the other cluster's frame format, so that the dialer can read it. An empty member of that cluster then does not bootstrap,
+        // because this member may be its survivor under a new name.
         if (refused?.Code == RefusalCode.WrongCluster && options.Register?.Holding is { } holding
             && HelloReader.FormatOfForeignPeer(connection, _handshake, options.Self) is { } theirs)
         {
@@ -280,7 +281,7 @@ internal sealed class ConnectionAcceptor(
                     other.Connection.Close("it reconnected");
             }
             _established.Add((peer, purpose, connection));
-            // It may have been removed since it was judged.
+            // The peer may have been removed since it was checked.
             if (!isPeer(peer))
                 connection.Close(Removed);
         }

@@ -3,27 +3,27 @@ using System.Buffers;
 namespace RaftKv.Node.Transport;
 
 /// <summary>
-/// The bytes of a connection, whose reader is woken at intervals, and whose writer may choose not to wait. TLS runs on top and so has
-/// both. One thread reads and one at a time writes.
+/// A connection's byte stream, with a reader that wakes periodically and an optional non-blocking write. TLS runs on top of it, and so has both. One
+/// thread reads, and one thread at a time writes.
 /// </summary>
 internal abstract class ConnectionStream : Stream
 {
-    /// <summary>How long one wait lasts. Not every system ends a wait when its socket is closed.</summary>
+    /// <summary>The length of one wait. Closing a socket does not interrupt a wait on every system.</summary>
     public static readonly TimeSpan WaitMax = TimeSpan.FromSeconds(0.5);
 
     private ArrayBufferWriter<byte>? _unsent;
     private int _emptyWaits;
 
-    /// <summary>Why the bytes stopped by themselves, in words; null while they have not, or where exceptions tell it.</summary>
+    /// <summary>Why the stream failed. Null if it has not, or if it reports failures through exceptions.</summary>
     public string? Failure { get; protected set; }
 
-    /// <summary>How long the reader has waited since bytes last came. A pause of this process does not count.</summary>
+    /// <summary>How long the reader has waited since bytes last arrived. Time in which this process was paused is not included.</summary>
     public TimeSpan Silence => Volatile.Read(ref _emptyWaits) * WaitMax;
 
     /// <summary>Called by the reader after each wait, whether bytes came or not.</summary>
     public Action? Waited { get; set; }
 
-    /// <summary>Whether <see cref="Write(ReadOnlySpan{byte})"/> keeps what is not taken at once, until <see cref="Flush"/>.</summary>
+    /// <summary>Whether <see cref="Write(ReadOnlySpan{byte})"/> buffers what cannot be sent immediately, until <see cref="Flush"/>.</summary>
     public bool KeepsUnsent { get; set; }
 
     public bool HasUnsent => _unsent is { WrittenCount: > 0 };
@@ -38,17 +38,17 @@ internal abstract class ConnectionStream : Stream
 
     public override long Position { get => throw new NotSupportedException(); set => throw new NotSupportedException(); }
 
-    /// <summary>Waits for bytes and leaves them where they are; 0 when the other side closed instead.</summary>
+    /// <summary>Waits for bytes without consuming them. Returns 0 if the peer closes first.</summary>
     public int Peek(Span<byte> room) => Receive(room, peeks: true);
 
     public override int Read(Span<byte> buffer) => buffer.IsEmpty ? 0 : Receive(buffer, peeks: false);
 
     public override int Read(byte[] buffer, int offset, int count) => Read(buffer.AsSpan(offset, count));
 
-    /// <summary>Sends what is taken at once; returns how many bytes that was.</summary>
+    /// <summary>Sends without blocking, and returns the number of bytes accepted.</summary>
     public abstract int TrySend(ReadOnlySpan<byte> bytes);
 
-    /// <summary>Has the kernel, if there is one below, break the connection when the other machine is silent.</summary>
+    /// <summary>Enables TCP keepalive, if the stream is a socket.</summary>
     public virtual void ProbeByKernel(TimeSpan silenceMax)
     {
     }
@@ -58,7 +58,7 @@ internal abstract class ConnectionStream : Stream
     {
     }
 
-    /// <summary>Ends the connection; whoever waits for it notices. May be called from any thread, and again.</summary>
+    /// <summary>Aborts the connection and wakes any blocked call. Thread-safe and idempotent.</summary>
     public abstract void Break();
 
     public override void Write(ReadOnlySpan<byte> buffer)
@@ -88,10 +88,10 @@ internal abstract class ConnectionStream : Stream
 
     public override void SetLength(long value) => throw new NotSupportedException();
 
-    /// <summary>Waits until <see cref="TrySend"/> may take bytes, for <see cref="WaitMax"/> at most.</summary>
+    /// <summary>Waits, for at most <see cref="WaitMax"/>, until <see cref="TrySend"/> may accept bytes.</summary>
     protected abstract void WaitToSend();
 
-    /// <summary>Waits for bytes, for <see cref="WaitMax"/> at most; null when none came, 0 when the other side closed.</summary>
+    /// <summary>Waits for bytes for at most <see cref="WaitMax"/>. Returns null on a timeout, and 0 if the peer has closed.</summary>
     protected abstract int? TryReceive(Span<byte> room, bool peeks);
 
     private void SendAll(ReadOnlySpan<byte> bytes)

@@ -4,9 +4,9 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>Connects to another member and introduces this one.</summary>
-/// <param name="options">How.</param>
-/// <param name="ownAddress">Where this member is reached; empty while it does not know.</param>
+/// <summary>Connects to another member and performs the dialer's side of the handshake.</summary>
+/// <param name="options">The transport's options.</param>
+/// <param name="ownAddress">Returns this member's address, or an empty string while it is unknown.</param>
 internal sealed class Connector(TcpTransportOptions options, Func<string> ownAddress)
 {
     private const string Silent = "it did not respond in time";
@@ -16,13 +16,13 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
     private readonly TlsHandshake _tls = new(options);
     private readonly SecretHandshake _secret = new(options);
 
-    /// <summary>Connects; or says in words why it could not.</summary>
+    /// <summary>Returns the connection, or the reason why there is none.</summary>
     /// <exception cref="OperationCanceledException">The token was cancelled.</exception>
-    /// <param name="peer">Whom to reach; nobody for whoever is there.</param>
-    /// <param name="address">Where.</param>
-    /// <param name="purpose">What for.</param>
-    /// <param name="token">Gives up.</param>
-    /// <param name="about">Stands in the hello in place of this member's address, where that is not what matters.</param>
+    /// <param name="peer">The expected member, or no node to accept any.</param>
+    /// <param name="address">The address to dial.</param>
+    /// <param name="purpose">The purpose of the connection.</param>
+    /// <param name="token">Cancels the attempt.</param>
+    /// <param name="about">An address to send in the hello instead of this member's, for the duplicate check.</param>
     public (Connection? Connection, string Reason) Connect(
         NodeId peer, EndPoint address, ConnectionPurpose purpose, CancellationToken token, string? about = null)
     {
@@ -36,7 +36,7 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
     {
         Greeting greeting = new(peer, purpose, about);
 
-        // Each refusal that can be met is met once: by TLS, or by the previous secret. Nothing that the other side says turns TLS off.
+        // Retry once with TLS and once with the previous secret, if the refusal calls for it. No response can turn TLS off.
         while (true)
         {
             _secret.Prepare(greeting.UsesPreviousSecret);
@@ -51,7 +51,7 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
         }
     }
 
-    /// <summary>Whether a process runs at an address: it answers an introduction in time, be it with a refusal.</summary>
+    /// <summary>Whether a live process is at an address: it responds to a hello in time, even if with a refusal.</summary>
     /// <exception cref="OperationCanceledException">The token was cancelled.</exception>
     public bool IsAnswering(NodeId peer, EndPoint address, CancellationToken token)
     {
@@ -90,7 +90,7 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
                 connection.Dispose();
                 return (null, refused);
             }
-            // Where something is asked, one probe that is lost must not break the connection.
+            // Request connections get twice the timeout, so that one lost keepalive probe does not break them.
             if (greeting.Purpose != ConnectionPurpose.Messages)
                 connection.ProbeByKernel(2 * options.SilenceTimeout);
             if (connection.HasPlainProof)
@@ -101,7 +101,7 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
         }
         catch (Exception e)
         {
-            // Whatever it is, the platform's refusal of a family of addresses too: it ends the attempt and not whoever makes attempts.
+            // Any exception, even an unsupported address family, fails only this attempt and not the caller's retry loop.
             connection?.Dispose();
             token.ThrowIfCancellationRequested();
             string reason = connection?.CloseReason ?? (e is OperationCanceledException ? Silent : e.GetBaseException().Message);
@@ -139,7 +139,7 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
         return refused;
     }
 
-    // Null when the peer welcomed us.
+    // Returns null if the peer accepted the hello.
     private Refusal? Introduce(Connection connection, NodeId peer, ConnectionPurpose purpose, string? about)
     {
         FrameBuffer hello = new(_handshake);

@@ -1,23 +1,23 @@
 namespace RaftKv.Node.Transport;
 
-/// <summary>Closes a connection when its time is over; whoever waits for it then hears the reason.</summary>
+/// <summary>Closes a connection when a timeout expires. A blocked call then fails with the given reason.</summary>
 internal sealed class Deadline : IDisposable
 {
     private readonly TimeSpan _patience;
     private readonly ITimer _timer;
 
-    /// <summary>Makes a deadline that does not run yet.</summary>
+    /// <summary>Creates a deadline that is not running yet.</summary>
     public Deadline(TimeProvider time, Connection connection, TimeSpan patience, string reason)
     {
         _patience = patience;
         _timer = time.CreateTimer(_ => connection.Close(reason), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
-    /// <summary>Whether time runs.</summary>
+    /// <summary>Whether the timer is running.</summary>
     public bool IsRunning { get; private set; }
 
-    /// <summary>Begins to wait, with the whole time.</summary>
-    /// <returns>This.</returns>
+    /// <summary>Starts or restarts the full timeout.</summary>
+    /// <returns>This instance.</returns>
     public Deadline Start()
     {
         IsRunning = true;

@@ -5,10 +5,10 @@ using RaftKv.Node.Threads;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>Opens sockets to others, on threads that may wait, and gives up when it is told to.</summary>
+/// <summary>Opens outgoing sockets. It blocks the calling thread, and can be cancelled.</summary>
 /// <remarks>
-/// An address that drops what it is sent holds up nothing: the next one is tried beside it (RFC 8305). While none answers, the name is looked up
-/// again each second, for its host may have moved, and tried anew, for the kernel repeats its attempts ever more rarely.
+/// An address that drops packets does not delay the others, because the next one is tried in parallel (RFC 8305). While none responds, the name is
+/// resolved again every second, because its host may have moved. A new attempt is started too, because the kernel retransmits less and less often.
 /// </remarks>
 internal sealed class Dialer(Func<DnsEndPoint, IPAddress[]> resolve)
 {
@@ -18,7 +18,7 @@ internal sealed class Dialer(Func<DnsEndPoint, IPAddress[]> resolve)
     private static readonly TimeSpan AttemptDelay = TimeSpan.FromSeconds(0.25);
     private static readonly TimeSpan RoundInterval = TimeSpan.FromSeconds(1);
 
-    // Where names last led. Members must find each other again while no name server answers.
+    // The last address reached for each name, so that members can reconnect during a DNS outage.
     private readonly ConcurrentDictionary<DnsEndPoint, IPEndPoint> _reached = [];
 
     public Dialer()
@@ -28,9 +28,9 @@ internal sealed class Dialer(Func<DnsEndPoint, IPAddress[]> resolve)
 
     private static TimeProvider Time => ThreadTime.Instance;
 
-    /// <summary>Connects to the first address that answers, and says of which of the given ones it is.</summary>
-    /// <exception cref="SocketException">All refuse, or there is none.</exception>
-    /// <exception cref="OperationCanceledException">It was given up.</exception>
+    /// <summary>Connects to the first address that responds, and returns which of the given addresses it was.</summary>
+    /// <exception cref="SocketException">All addresses refused the connection, or there is none.</exception>
+    /// <exception cref="OperationCanceledException">The token was cancelled.</exception>
     public (Socket Socket, EndPoint Address) Dial(EndPoint[] addresses, CancellationToken token)
     {
         using Attempts attempts = new();
@@ -64,7 +64,7 @@ internal sealed class Dialer(Func<DnsEndPoint, IPAddress[]> resolve)
         }
     }
 
-    // The system's look-up of a name cannot be ended: one that takes too long is left to its thread.
+    // A DNS lookup cannot be cancelled, so a slow one is abandoned on its own thread.
     private Task<IPEndPoint[]> LookUp(EndPoint address)
     {
         if (address is not DnsEndPoint name)
@@ -102,7 +102,7 @@ internal sealed class Dialer(Func<DnsEndPoint, IPAddress[]> resolve)
 
     private sealed record Target(EndPoint Address, IPEndPoint Place);
 
-    // The connections that are being made. That cannot be broken off everywhere, but a wait for it ends.
+    // The connection attempts in progress. A connect cannot be interrupted on every system, so they are non-blocking and polled.
     private sealed class Attempts : IDisposable
     {
         private readonly Queue<Target> _waiting = [];
@@ -119,7 +119,7 @@ internal sealed class Dialer(Func<DnsEndPoint, IPAddress[]> resolve)
                 _waiting.Enqueue(target);
         }
 
-        // Begins the next one if it is due, and waits a moment. The caller owns a socket that is returned.
+        // Starts the next attempt if it is due, and waits briefly. The caller owns a returned socket.
         public (Socket, Target)? Continue()
         {
             while ((_begun.Count == 0 || Time.GetElapsedTime(_begunAt) >= AttemptDelay) && _waiting.TryDequeue(out Target? next))

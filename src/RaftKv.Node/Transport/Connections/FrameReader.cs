@@ -2,10 +2,10 @@ using System.Buffers;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>Reads single frames: those of the handshake, and those that are asked for one by one.</summary>
+/// <summary>Reads one frame at a time, for handshakes and request-response exchanges.</summary>
 internal static class FrameReader
 {
-    /// <summary>Waits for one frame. <see cref="FrameStatus.NeedMore"/> means that the connection closed before it was whole.</summary>
+    /// <summary>Waits for one frame. <see cref="FrameStatus.NeedMore"/> means that the connection closed before the frame was complete.</summary>
     public static FrameStatus Read(Connection connection, WireFormat format, int bodyBytesMax, out FrameKind kind, out byte[] body)
     {
         while (true)
@@ -20,7 +20,7 @@ internal static class FrameReader
         }
     }
 
-    /// <summary>What is wrong with a frame, in words for the log and for the other side.</summary>
+    /// <summary>Describes what is wrong with a frame, for the log and for the peer.</summary>
     public static string Describe(FrameStatus status) => status switch
     {
         FrameStatus.NotAFrame => "it does not speak this protocol",

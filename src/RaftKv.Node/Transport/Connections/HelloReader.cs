@@ -4,10 +4,10 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>Reads the introduction of a side that connected, and judges it.</summary>
+/// <summary>Reads and validates a dialer's hello.</summary>
 internal static class HelloReader
 {
-    /// <summary>Reads the hello; or says in words why it is none.</summary>
+    /// <summary>Returns the hello, or the reason why none could be read.</summary>
     public static (Handshake? Hello, Refusal? Refused) Read(Connection connection, WireFormat handshake)
     {
         FrameStatus status = FrameReader.Read(connection, handshake, Handshake.BytesMax, out FrameKind kind, out byte[] body);
@@ -20,8 +20,8 @@ internal static class HelloReader
     }
 
     /// <summary>
-    /// After a frame of another cluster was refused: the form of that cluster's frames, if it was the hello of a member that lists this one. Null for
-    /// all others; those that look a member up tell another cluster by the frame that they cannot read.
+    /// After a frame of another cluster was rejected, returns that cluster's frame format if the frame was the hello of a member that lists this one.
+    /// Otherwise returns null: a member lookup recognizes another cluster by a response that it cannot read.
     /// </summary>
     public static WireFormat? FormatOfForeignPeer(Connection connection, WireFormat handshake, NodeId self)
     {
@@ -32,7 +32,7 @@ internal static class HelloReader
         return isHello && Handshake.Decode(body) is { Purpose: ConnectionPurpose.Messages } hello && hello.To == self ? theirs : null;
     }
 
-    /// <summary>Where a node of this cluster that is no peer says it is reached; null for all others.</summary>
+    /// <summary>Returns the advertised address of a node of this cluster that is not a peer. Returns null for any other sender.</summary>
     public static EndPoint? KnocksFrom(Handshake hello, TcpTransportOptions options, Func<NodeId, bool> isPeer)
     {
         bool knocks = hello.Purpose is not (ConnectionPurpose.Membership or ConnectionPurpose.Operator) && hello.ClusterId == options.ClusterId
@@ -41,7 +41,7 @@ internal static class HelloReader
         return knocks && MemberEndPoint.TryParse(hello.Address, out EndPoint? address) ? address : null;
     }
 
-    /// <summary>What speaks against letting it in; null when nothing does.</summary>
+    /// <summary>Returns the reason to reject a hello, or null to accept it.</summary>
     public static Refusal? Judge(Handshake hello, TcpTransportOptions options, Func<NodeId, bool> isPeer)
     {
         if (hello.ClusterId != options.ClusterId)
@@ -55,7 +55,7 @@ internal static class HelloReader
         if (hello.Purpose == ConnectionPurpose.Discovery)
             return options.Discovery is null ? new("it sent a discovery probe, but this member does not use Peers") : null;
 
-        // An operator is no member. Whether he is let in depends on how the connection is secured, and is told after the welcome.
+        // An operator is not a member. Its admission depends on how the connection is secured, and is decided after the welcome.
         if (hello.Purpose == ConnectionPurpose.Operator)
             return null;
         if (!hello.Formats.Overlaps(options.Formats))
@@ -63,7 +63,7 @@ internal static class HelloReader
         bool asksForMembership = hello.Purpose == ConnectionPurpose.Membership;
         bool isMisdialed = hello.To != options.Self && !(asksForMembership && hello.To == NodeId.None);
 
-        // With Peers, another deployment dials the addresses that its members once had. That is no conflict between two clusters.
+        // With Peers, another deployment may dial addresses that its members once had. That is not a conflict between two clusters.
         if (hello.From != options.Self && !(isMisdialed && options.Discovery is not null)
             && options.Register?.Judge(hello.From, hello.Statement, mayBeNew: asksForMembership) is { } foreign)
         {

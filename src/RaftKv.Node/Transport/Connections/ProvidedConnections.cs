@@ -2,10 +2,10 @@ using System.Net;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>Waits for the application's <see cref="IConnectionProvider"/>, and no longer than it is told to, whatever that does.</summary>
+/// <summary>Calls the application's <see cref="IConnectionProvider"/>, and stops waiting on cancellation even if the provider ignores it.</summary>
 internal static class ProvidedConnections
 {
-    /// <exception cref="OperationCanceledException">It was given up.</exception>
+    /// <exception cref="OperationCanceledException">The token was cancelled.</exception>
     /// <exception cref="IOException">The provider failed.</exception>
     public static Connection Dial(IConnectionProvider provider, EndPoint address, Action accepted, CancellationToken token) =>
         Wait(() => provider.DialAsync(address, accepted, token), address, token);

@@ -5,8 +5,8 @@ using RaftKv.Node.Threads;
 namespace RaftKv.Node.Transport;
 
 /// <summary>
-/// The bytes of a connection over a stream of the application. That stream is only ever called on the process's pool, so whatever it does, no
-/// thread of the member is held by it. As with a socket, what is sent waits in a buffer, and still leaves after the connection was closed.
+/// A connection over a stream that the application provides. That stream is called only on the thread pool, so it can never block one of the member's
+/// threads. As with a socket, writes are buffered, and are still sent after the connection is closed.
 /// </summary>
 [SuppressMessage("Usage", "CA2213", Justification = "The sources have no timers, and calls that hang may still hold their tokens.")]
 internal sealed class ProvidedStream(Stream stream) : ConnectionStream
@@ -19,12 +19,12 @@ internal sealed class ProvidedStream(Stream stream) : ConnectionStream
     private readonly CancellationTokenSource _broken = new();
     private readonly CancellationTokenSource _released = new();
 
-    // Of the reader.
+    // Owned by the reader.
     private readonly byte[] _arrived = new byte[ReadBytes];
     private ReadOnlyMemory<byte> _unread;
     private Task<int>? _reading;
 
-    // Guards what follows, and is pulsed when there is room or the connection is broken.
+    // Guards the fields below. Pulsed when the buffer has space or the connection is aborted.
     private readonly object _lock = new();
     private ArrayBufferWriter<byte> _waiting = new();
     private ArrayBufferWriter<byte> _leaving = new();
@@ -153,7 +153,7 @@ internal sealed class ProvidedStream(Stream stream) : ConnectionStream
     {
         await writing.WaitAsync(LingerMax, ThreadTime.Instance).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await _released.CancelAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        // The connection has ended, and why was told. A stream that fails once more adds nothing to that.
+        // The connection has ended and the reason was reported, so another failure of the stream is ignored.
         await Task.Run(() => stream.DisposeAsync().AsTask()).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 }

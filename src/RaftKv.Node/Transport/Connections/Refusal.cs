@@ -10,7 +10,7 @@ namespace RaftKv.Node.Transport;
 /// <remarks>The code travels in a frame of its own after the text, because earlier releases compare the whole text and read nothing more.</remarks>
 internal sealed record Refusal(string Text, RefusalCode Code = RefusalCode.Other)
 {
-    /// <summary>How a reason begins that the other side gave.</summary>
+    /// <summary>The prefix of a reason that the peer sent.</summary>
     public const string Beginning = "it refused us: ";
 
     /// <summary>Whether the other side sent it.</summary>
@@ -22,7 +22,7 @@ internal sealed record Refusal(string Text, RefusalCode Code = RefusalCode.Other
     /// <summary>The text without <see cref="Beginning"/>.</summary>
     public string Reason => IsRemote ? Text[Beginning.Length..] : Text;
 
-    /// <summary>A frame could not be read.</summary>
+    /// <summary>Creates the refusal for a frame that could not be read.</summary>
     public static Refusal Of(FrameStatus status) => new(FrameReader.Describe(status), status switch
     {
         FrameStatus.WrongCluster => RefusalCode.WrongCluster,
@@ -30,10 +30,12 @@ internal sealed record Refusal(string Text, RefusalCode Code = RefusalCode.Other
         _ => RefusalCode.Other,
     });
 
-    /// <summary>A refusal without a code; null for no reason.</summary>
+    /// <summary>Creates a refusal without a code, or returns null if the reason is null.</summary>
     public static Refusal? Of(string? reason) => reason is null ? null : new Refusal(reason);
 
-    /// <summary>Tells the other side, if that still listens. The caller closes the connection, after <see cref="Connection.Linger"/>.</summary>
+    /// <summary>
+    /// Sends a refusal, if the peer is still connected. The caller then calls <see cref="Connection.Linger"/> and closes the connection.
+    /// </summary>
     public static void Send(Connection connection, WireFormat format, string reason, RefusalCode? code = null)
     {
         FrameBuffer frames = new(format);
@@ -48,11 +50,11 @@ internal sealed record Refusal(string Text, RefusalCode Code = RefusalCode.Other
         }
         catch (Exception e) when (e is IOException or SocketException or ObjectDisposedException)
         {
-            // It has left. The reason is what this side's log is to have, not that.
+            // The peer has gone. The log should show the reason for the refusal, not this error.
         }
     }
 
-    /// <summary>Its words, for the log. They may be a stranger's, who is not to begin a line there.</summary>
+    /// <summary>Decodes a refusal's text for the log. Control characters are replaced, so that an untrusted peer cannot forge log lines.</summary>
     public static string Read(byte[] body) =>
         Beginning + string.Concat(Encoding.UTF8.GetString(body).Select(letter => char.IsControl(letter) ? ' ' : letter));
 
@@ -61,7 +63,7 @@ internal sealed record Refusal(string Text, RefusalCode Code = RefusalCode.Other
     /// <param name="format">The format of the handshake.</param>
     /// <param name="body">The body of the first frame.</param>
     /// <param name="self">This member.</param>
-    /// <param name="peer">The member that was dialed, or nobody.</param>
+    /// <param name="peer">The member that was dialed, if a specific one was.</param>
     public static Refusal Receive(Connection connection, WireFormat format, byte[] body, NodeId self, NodeId peer)
     {
         string text = Read(body);

@@ -1,6 +1,8 @@
 namespace RaftKv.Node.Transport;
 
-/// <summary>Why a handshake was refused, as far as the refused side acts on it. The numbers are the wire's and are never reused.</summary>
+/// <summary>
+/// The reasons for a refused handshake that the refused side acts on. The numbers are part of the wire format and are never reused.
+/// </summary>
 internal enum RefusalCode : byte
 {
     /// <summary>Only the text says why. Unknown codes are treated like this one.</summary>
@@ -15,7 +17,7 @@ internal enum RefusalCode : byte
     /// <summary>The dialer is not, or not yet, a peer of the refusing node.</summary>
     NotAPeer = 3,
 
-    /// <summary>Another process is the member whose number the dialer uses.</summary>
+    /// <summary>The dialer's member ID is in use by another process.</summary>
     DuplicateMember = 4,
 
     /// <summary>The refusing node has a cluster that the dialer, which may be empty, does not belong to. The dialer must not bootstrap one.</summary>
@@ -39,7 +41,7 @@ internal enum RefusalCode : byte
     /// <summary>The TLS handshake failed. This code and the following ones are the dialer's own findings.</summary>
     TlsFailed = 128,
 
-    /// <summary>The other side accepted the connection, and did not finish the handshake in time.</summary>
+    /// <summary>The peer accepted the connection, but did not finish the handshake in time.</summary>
     NoResponse = 129,
 
     /// <summary>The other side claims to be of an earlier release, and has not proved the secret yet (<see cref="PlainProofs"/>).</summary>

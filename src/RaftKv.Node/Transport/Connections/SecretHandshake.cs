@@ -4,12 +4,12 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Transport;
 
 /// <summary>
-/// Both sides of a connection prove that they know the cluster's secret, without saying it, before anything else is read. Does nothing when the
-/// transport has none. Bytes: docs/internals/wire.md.
+/// Before anything else is read, both sides prove that they know the cluster's secret without sending it. Does nothing if the transport has no
+/// secret. The encoding is in docs/internals/wire.md.
 /// </summary>
 /// <remarks>
-/// The side that connected proves it first, so a stranger that connects learns nothing to try secrets against. Each proof is over the random
-/// numbers of both sides and names its own side: none can be sent back, or used again. A marker in both numbers selects the stretched key.
+/// The dialer proves first, so an unauthenticated dialer gets nothing to test guesses against. Each proof covers both nonces and names its own side,
+/// so it cannot be reflected or replayed. A marker in both nonces selects the stretched key.
 /// </remarks>
 internal sealed class SecretHandshake(TcpTransportOptions options)
 {
@@ -23,7 +23,7 @@ internal sealed class SecretHandshake(TcpTransportOptions options)
         "it claims to run an earlier release, and gets that release's weaker proof of the shared secret only after such a member has connected to "
         + "this one", RefusalCode.ProofWithheld);
 
-    // The present one first.
+    // The current secret comes first.
     private readonly SecretKey[] _keys = options.SharedSecret is null
         ? []
         : [.. new[] { options.SharedSecret, options.PreviousSharedSecret }.OfType<string>().Select(static secret => new SecretKey(secret))];
@@ -38,10 +38,10 @@ internal sealed class SecretHandshake(TcpTransportOptions options)
 
     private static ReadOnlySpan<byte> Accepting => "raftkv accepts"u8;
 
-    /// <summary>Derives the key before a connection's deadline runs.</summary>
+    /// <summary>Derives the key ahead of time, so that this does not count against a connection's deadline.</summary>
     public void Prepare(bool byPrevious) => _ = _keys.ElementAtOrDefault(byPrevious ? 1 : 0)?.Stretched;
 
-    /// <summary>Examines the side that connected; returns why it is refused, or null.</summary>
+    /// <summary>Runs the acceptor's side. Returns the reason to reject the dialer, or null.</summary>
     public Refusal? Accept(Connection connection)
     {
         if (_keys.Length == 0)
@@ -62,7 +62,7 @@ internal sealed class SecretHandshake(TcpTransportOptions options)
         return null;
     }
 
-    /// <summary>Introduces this side to the one that accepts; returns why not, or null.</summary>
+    /// <summary>Runs the dialer's side. Returns why it failed, or null.</summary>
     public Refusal? Connect(Connection connection, ConnectionPurpose purpose, bool byPrevious)
     {
         if (_keys.Length == 0)
@@ -98,7 +98,7 @@ internal sealed class SecretHandshake(TcpTransportOptions options)
 
     private static void Send(Connection connection, ReadOnlySpan<byte> part) => connection.Send([.. Magic, .. part]);
 
-    // False when something else comes, which is left where it is, or nothing more.
+    // Returns false if the connection closes or other data arrives. That data is not consumed.
     private static bool TryTake(Connection connection, out byte[] part)
     {
         part = [];

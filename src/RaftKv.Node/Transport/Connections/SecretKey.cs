@@ -4,7 +4,7 @@ using System.Text;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>The keys by which a shared secret is proved.</summary>
+/// <summary>The keys that prove knowledge of a shared secret.</summary>
 internal sealed class SecretKey(string secret)
 {
     // Part of the wire format. Every start of a pod with a small CPU limit, and every call of raftkv, pays for it once.

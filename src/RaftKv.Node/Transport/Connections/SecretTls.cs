@@ -5,11 +5,11 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>TLS between members that share a secret and have no certificates. Bytes: docs/internals/wire.md.</summary>
+/// <summary>TLS between members that share a secret and have no certificates. The encoding is in docs/internals/wire.md.</summary>
 /// <remarks>
-/// The side that accepts shows a certificate that its process made, and any is taken. What authenticates is <see cref="SecretHandshake"/>, whose
-/// proofs cover that certificate (RFC 5929, tls-server-end-point). Somebody in the middle has to show his own, so the proofs that he passes on do
-/// not hold.
+/// The acceptor presents a self-signed certificate, and the dialer accepts any. Authentication comes from <see cref="SecretHandshake"/>, whose proofs
+/// cover that certificate (RFC 5929, tls-server-end-point). A man in the middle has to present a different certificate, so the proofs that it relays
+/// fail.
 /// </remarks>
 internal static class SecretTls
 {
@@ -39,14 +39,14 @@ internal static class SecretTls
             EnabledSslProtocols = protocols,
             AllowRenegotiation = false,
             AllowTlsResume = false,
-            // So that the system's roots are not loaded, and nothing is fetched that a stranger's certificate points to.
+            // An empty trust store avoids loading the system's roots, and fetching URLs from an untrusted certificate.
             CertificateChainPolicy = CertificateChecks.Trusting([]),
             RemoteCertificateValidationCallback = static (_, shown, _, _) => shown is not null,
         });
         connection.ChannelBinding = tls.RemoteCertificate!.GetCertHash(HashAlgorithmName.SHA256);
     }
 
-    // Nobody looks at its dates.
+    // The validity dates are never checked.
     private static SslStreamCertificateContext Make()
     {
         using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP256);

@@ -2,7 +2,7 @@ using System.Net.Sockets;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>The bytes of a connection over a socket, which is used synchronously: asynchronous sockets need the process's pool.</summary>
+/// <summary>A connection over a socket. It is used synchronously, because asynchronous sockets depend on the thread pool.</summary>
 internal sealed class SocketStream : ConnectionStream
 {
     private const int LingerWaitsMax = 2;
@@ -42,7 +42,7 @@ internal sealed class SocketStream : ConnectionStream
         }
         catch (Exception e) when (e is SocketException or ObjectDisposedException)
         {
-            // The connection has ended, which is what was waited for.
+            // The connection has ended, which is what this method waits for.
         }
     }
 

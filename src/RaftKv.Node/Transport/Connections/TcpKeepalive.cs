@@ -2,10 +2,10 @@ using System.Net.Sockets;
 
 namespace RaftKv;
 
-/// <summary>Has the kernel notice a connection whose other end is gone. Left alone it takes a quarter of an hour, or for ever when idle.</summary>
+/// <summary>Makes the kernel detect a dead peer quickly. By default that takes about 15 minutes, and never happens on an idle connection.</summary>
 internal static class TcpKeepalive
 {
-    // What Linux takes.
+    // The limits that Linux accepts.
     private const int ProbesMax = 127;
     private const int IdleSecondsMax = 32767;
 
@@ -14,9 +14,9 @@ internal static class TcpKeepalive
     private const int WindowsMaxRetransmissionTime = 5;
     private const int MacRetransmissionDropTime = 0x80;
 
-    /// <summary>The connection breaks when the other machine has acknowledged neither bytes nor probes for so long.</summary>
+    /// <summary>Makes the connection fail if the other machine acknowledges neither data nor probes for the given time.</summary>
     /// <param name="socket">A TCP socket.</param>
-    /// <param name="silenceMax">Counted in whole seconds, and two at least.</param>
+    /// <param name="silenceMax">Rounded up to whole seconds, and at least two.</param>
     public static void Enable(Socket socket, TimeSpan silenceMax)
     {
         int seconds = (int)Math.Clamp(Math.Ceiling(silenceMax.TotalSeconds), 2, IdleSecondsMax);
@@ -27,7 +27,7 @@ internal static class TcpKeepalive
             socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveTime, seconds - probes);
             socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveInterval, 1);
             socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveRetryCount, probes);
-            // No probes are sent while bytes wait for their acknowledgement. Each system has an option of its own for that case.
+            // No probes are sent while data is unacknowledged. Each system has its own option for that case.
             if (OperatingSystem.IsLinux())
                 socket.SetRawSocketOption(Tcp, LinuxUserTimeout, BitConverter.GetBytes(1000 * seconds));
             else if (OperatingSystem.IsWindows())
@@ -38,7 +38,7 @@ internal static class TcpKeepalive
         catch (SocketException e) when (e.SocketErrorCode is SocketError.ProtocolOption or SocketError.InvalidArgument
             or SocketError.OperationNotSupported)
         {
-            // Some sandboxes and older systems lack one of them. The connection works all the same, with the system's own limits.
+            // Some sandboxes and older systems lack one of these options. The connection still works, with the system's default timeouts.
         }
     }
 }

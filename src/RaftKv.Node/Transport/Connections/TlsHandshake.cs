@@ -9,27 +9,27 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Transport;
 
 /// <summary>
-/// Secures a connection: TLS, both sides show a certificate, each of which must lead to a trusted root, be valid now and name
-/// its holder's cluster and number. Members with a secret and no certificates have <see cref="SecretTls"/>.
+/// Secures a connection with mutual TLS. Each certificate must chain to a trusted root, be currently valid, and name its holder's cluster and member
+/// ID. Members with a secret and no certificates use <see cref="SecretTls"/>.
 /// </summary>
 [SuppressMessage("Security", "CA5359", Justification = "The callback keeps its verdict, and Authenticate refuses by it.")]
 internal sealed class TlsHandshake(TcpTransportOptions options)
 {
     private const byte HandshakeRecord = 22;
 
-    // Where the platform lacks TLS 1.3, asking for it fails every connection. Two members that have it agree on it.
+    // On a platform without TLS 1.3, requesting it fails every connection. Two members that support it negotiate it.
     private static readonly SslProtocols _protocols =
         OperatingSystem.IsMacOS() || (OperatingSystem.IsWindows() && !OperatingSystem.IsWindowsVersionAtLeast(10, 0, 20348))
             ? SslProtocols.Tls12
             : SslProtocols.Tls12 | SslProtocols.Tls13;
 
-    /// <summary>Whether this member has what TLS needs.</summary>
+    /// <summary>Whether this member has certificates or a secret, one of which TLS needs.</summary>
     public bool IsPossible => options.Certificates is not null || options.SharedSecret is not null;
 
     /// <summary>Whether an address must not be dialed without TLS.</summary>
     public bool IsRequiredTo(EndPoint address) => options.Certificates?.RequiresTlsTo(address) ?? options.EncryptsBySecret;
 
-    /// <summary>Secures a connection that was accepted, if it begins with TLS; returns why it was refused, or null.</summary>
+    /// <summary>Secures an accepted connection if it begins with a TLS handshake. Returns the reason to reject it, or null.</summary>
     public Refusal? Accept(Connection connection, EndPoint listener)
     {
         if (!IsPossible)
@@ -61,7 +61,7 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
         return Authenticate(connection, verdict, acceptsUnnamed, stream => stream.AuthenticateAsServer(tls));
     }
 
-    /// <summary>Secures a connection to a member, or to nobody in particular; returns why not, or null.</summary>
+    /// <summary>Secures an outgoing connection to a given member, or to any member. Returns why that failed, or null.</summary>
     public Refusal? Connect(Connection connection, NodeId peer, EndPoint address)
     {
         if (options.Certificates is not { } source)
@@ -84,8 +84,8 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
     }
 
     /// <summary>
-    /// What speaks against a member's certificate, in words; null when it names the member, or any of the cluster when nobody in particular
-    /// is meant, or there is no TLS.
+    /// Returns why a certificate does not identify a member, or null if it does or there is no TLS. If no specific member is expected, any member of
+    /// the cluster is accepted.
     /// </summary>
     public static string? JudgeNames(Connection connection, TcpTransportOptions options, NodeId member)
     {
@@ -129,7 +129,7 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
         }
     }
 
-    // What to show and whom to trust; or why that cannot be had, in words.
+    // Returns this member's certificate and trust policy, or null with a reason.
     private (SslStreamCertificateContext Context, X509ChainPolicy Policy, bool AcceptsUnnamed)? Certificates(
         Func<TransportCertificates> current, out string? reason)
     {
@@ -150,7 +150,7 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
         }
     }
 
-    // The platform reads host names out of this extension, but not URIs.
+    // .NET reads host names from this extension, but not URIs.
     private static List<string> NamesOf(X509Certificate? certificate)
     {
         const string AlternativeNames = "2.5.29.17";
@@ -171,13 +171,13 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
         }
         catch (AsnContentException)
         {
-            // Whatever was signed there, it names no member.
+            // A malformed extension names no member.
             names.Clear();
         }
         return names;
     }
 
-    // What the check of the other side's certificate came to. Host names matter only to a policy.
+    // The result of checking the peer's certificate. Host names are checked only by a custom policy.
     private sealed class Verdict(ICertificateSource source, EndPoint? address, bool wasDialed)
     {
         public string? Reason { get; private set; } = "its certificate was not verified";
@@ -186,7 +186,7 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
         {
             Reason = CertificateChecks.Distrust(certificate, chain, source.TrustsAnybody ? SslPolicyErrors.None : errors)
                 ?? source.Policy.Refuses?.Invoke(new TlsPeer(chain!, address, wasDialed));
-            // On Linux the platform would close without a word. So the handshake ends, and the reason is the only thing sent.
+            // On Linux, rejecting here would close the connection without a reason. So let the handshake finish, and then send only the reason.
             return true;
         }
     }

@@ -5,20 +5,20 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Transport;
 
 /// <summary>
-/// Finds out when two processes use one number, as after settings were copied: the one that answers where the member is on record is the
-/// member, and the other one is kept out, so that they do not displace each other.
+/// Detects two processes with the same member ID, as after settings were copied. The process that responds at the member's recorded address is the
+/// member. The other is rejected, so that the two do not keep displacing each other's connections.
 /// </summary>
 /// <remarks>
-/// Each process draws a number of its own (<see cref="MemberStatement.Run"/>). A process that takes a member's place after a restart has
-/// another one too: so the address is asked, and who answers nowhere else is let in. Earlier builds do not say who they are and are let in.
-/// With <c>Peers</c> a process must be at the known address, because a copy from another deployment may dial while the member restarts.
+/// Each process has a random number (<see cref="MemberStatement.Run"/>). A restarted member has a new one too, so the recorded address is probed, and
+/// the dialer is accepted unless another process responds there. Earlier builds send no such number and are accepted. With <c>Peers</c>, a process
+/// must be at the known address, because a copy from another deployment may dial while the member restarts.
 /// </remarks>
-/// <param name="options">How the transport is set up.</param>
-/// <param name="connector">Asks.</param>
-/// <param name="known">Where a peer is on record, and which process answered there on the connection that stands; 0 when none does.</param>
+/// <param name="options">The transport's options.</param>
+/// <param name="connector">Opens the probing connection.</param>
+/// <param name="known">Returns a peer's recorded address, and the process number on the open connection to it (0 if there is none).</param>
 internal sealed class TwinCheck(TcpTransportOptions options, Connector connector, Func<NodeId, (EndPoint Address, long Run)?> known)
 {
-    /// <summary>Why a node that introduced itself is not the member whose number it uses; null when it may be.</summary>
+    /// <summary>Returns why a dialer is not the member that it claims to be, or null if it may be.</summary>
     public Refusal? Judge(Handshake hello, string remote, CancellationToken stopping)
     {
         bool isInQuestion = hello.Purpose is ConnectionPurpose.Messages or ConnectionPurpose.Snapshot;
@@ -32,7 +32,7 @@ internal sealed class TwinCheck(TcpTransportOptions options, Connector connector
                 + "its own discovery (Peers) leads to this cluster", RefusalCode.NotAPeer)
             : null;
 
-        // The other side waits for an answer meanwhile.
+        // Use half the timeout, because the dialer is waiting for its own handshake meanwhile.
         using CancellationTokenSource patience = new(options.HandshakeTimeout / 2, options.Clock);
         using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(patience.Token, stopping);
         try
@@ -57,7 +57,9 @@ internal sealed class TwinCheck(TcpTransportOptions options, Connector connector
         }
     }
 
-    /// <summary>Waits for what another member found when it asked who is here: nothing, if it was only this process that came anew.</summary>
+    /// <summary>
+    /// After another member's presence check, waits for its report of a duplicate. None is sent if this process has merely restarted.
+    /// </summary>
     public void Listen(Connection connection, Handshake hello)
     {
         using Deadline patience = new Deadline(options.Clock, connection, options.HandshakeTimeout, "the duplicate check timed out").Start();

@@ -2,12 +2,12 @@ using System.ComponentModel;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>Carries messages between an operator and a member, in order. For one thread at a time, which waits in the calls.</summary>
-/// <remarks>What the network or the other side does ends a call with an <see cref="IOException"/>.</remarks>
+/// <summary>Carries messages between an operator and a member, in order. Calls block, and only one thread at a time may make them.</summary>
+/// <remarks>A network or peer failure throws <see cref="IOException"/>.</remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public interface IOperatorConnection : IDisposable
 {
-    /// <summary>Where the other side is, in words.</summary>
+    /// <summary>The peer's address, for the log.</summary>
     string Remote { get; }
 
     /// <summary>Sends a message.</summary>

@@ -70,7 +70,7 @@ public interface ITransport
     /// <param name="datagram">The bytes, at most <see cref="IRaftNode.DatagramBytesMax"/>; kept until they are sent.</param>
     void SendDatagram(NodeId to, GroupId group, ReadOnlyMemory<byte> datagram)
     {
-        // Whoever sends datagrams sends them again.
+        // Dropping is allowed, because senders repeat their datagrams.
     }
 
     /// <summary>

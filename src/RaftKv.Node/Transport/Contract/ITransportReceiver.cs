@@ -32,19 +32,19 @@ public interface ITransportReceiver
     /// <summary>A peer sent a notice about a log repair.</summary>
     void RepairHeard(NodeId from, RepairNotice notice)
     {
-        // Who drops it helps nobody, and harms nobody.
+        // Ignoring the notice is safe, but this node then cannot help with repairs.
     }
 
     /// <summary>A peer sent the digest of a slice, or the majority's verdict on it.</summary>
     void AttestationHeard(NodeId from, AttestationNotice notice)
     {
-        // Who drops it compares nothing.
+        // Ignoring the notice disables state comparison.
     }
 
     /// <summary>A peer sent a datagram.</summary>
     void DatagramHeard(NodeId from, GroupId group, ReadOnlyMemory<byte> datagram)
     {
-        // Whoever sends datagrams sends them again.
+        // Dropping is allowed, because senders repeat their datagrams.
     }
 
     /// <summary>A node of this cluster that is not a peer tried to connect and was rejected. It will retry, and may be accepted then.</summary>
@@ -55,7 +55,7 @@ public interface ITransportReceiver
     /// <summary>A connection was rejected, or closed because of invalid data. Called once for each; the log has the reason.</summary>
     void ConnectionRefused()
     {
-        // Only of interest to those who count.
+        // Optional: for metrics.
     }
 
     /// <summary>Messages to a peer were dropped, because it is unreachable or its queue is full.</summary>

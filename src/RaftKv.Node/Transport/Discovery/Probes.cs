@@ -5,13 +5,13 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>Both sides of a probe: one connection, on which each side says what it is. Neither need know the other.</summary>
+/// <summary>Both sides of a discovery probe: one connection, on which each side sends its report. Neither has to know the other.</summary>
 internal sealed class Probes(TcpTransportOptions options, Connector connector)
 {
     private const string Silent = "it did not respond in time";
 
-    /// <summary>Asks whoever is at an address; never throws for what the network or the other side does.</summary>
-    /// <returns>The answer with this node's address on that connection; or no answer, and why in words.</returns>
+    /// <summary>Probes an address. Does not throw for network or peer failures.</summary>
+    /// <returns>The peer's report and this node's address on that connection, or null and the reason for the failure.</returns>
     public (PeerReport? Answer, string Text) Ask(EndPoint address, PeerReport question, CancellationToken token)
     {
         try
@@ -31,7 +31,7 @@ internal sealed class Probes(TcpTransportOptions options, Connector connector)
         }
     }
 
-    /// <summary>Answers on a connection that was accepted; returns why it was closed, in words, empty when it ended well.</summary>
+    /// <summary>Responds to a probe. Returns why the connection was closed, or an empty string if it ended normally.</summary>
     public string Serve(Connection connection)
     {
         (PeerReport? question, string failure) = Read(connection);

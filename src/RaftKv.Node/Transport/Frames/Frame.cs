@@ -38,11 +38,11 @@ internal static class Frame
         BinaryPrimitives.WriteUInt32LittleEndian(frame[ChecksumOffset..], checksum);
     }
 
-    /// <summary>Takes one frame off the front of what has arrived.</summary>
-    /// <param name="arrived">What has arrived; on <see cref="FrameStatus.Done"/> it begins after the frame.</param>
-    /// <param name="format">The only form accepted.</param>
+    /// <summary>Reads one frame from the start of the received bytes.</summary>
+    /// <param name="arrived">The received bytes. On <see cref="FrameStatus.Done"/>, advanced past the frame.</param>
+    /// <param name="format">The expected frame format.</param>
     /// <param name="bodyBytesMax">The longest body accepted.</param>
-    /// <param name="kind">What the frame carries.</param>
+    /// <param name="kind">The frame's kind.</param>
     /// <param name="body">The body, valid as long as <paramref name="arrived"/> is.</param>
     public static FrameStatus TryRead(
         ref ReadOnlySequence<byte> arrived, WireFormat format, int bodyBytesMax, out FrameKind kind, out ReadOnlySequence<byte> body)
@@ -69,7 +69,7 @@ internal static class Frame
         return FrameStatus.Done;
     }
 
-    /// <summary>Whether what looks like the header of a frame stands anywhere in some bytes.</summary>
+    /// <summary>Whether the bytes contain anything that looks like a frame header.</summary>
     public static bool HoldsHeader(ReadOnlySpan<byte> bytes, WireFormat format)
     {
         ReadOnlySpan<byte> beginning = [Magic & 0xFF, Magic >> 8, format.Version];
@@ -81,7 +81,7 @@ internal static class Frame
         return false;
     }
 
-    // Judges the bytes that are there, so that garbage is refused at its first bytes instead of waited out.
+    // Checks even a partial header, so that garbage is rejected at its first bytes instead of by a timeout.
     private static FrameStatus CheckHeader(ReadOnlySpan<byte> header, WireFormat format, int bodyBytesMax)
     {
         if (header.Length >= 1 && header[0] != (Magic & 0xFF))

@@ -22,7 +22,7 @@ internal sealed class FrameBuffer(WireFormat format = default) : IBufferWriter<b
 
     public int Length => _written;
 
-    /// <summary>Bytes of the messages that were added, as <see cref="BytesOf"/> counts.</summary>
+    /// <summary>The total size of the added messages, as measured by <see cref="BytesOf"/>.</summary>
     public long MessageBytes { get; private set; }
 
     public ReadOnlyMemory<byte> Written => _bytes.AsMemory(0, _written);
@@ -40,8 +40,8 @@ internal sealed class FrameBuffer(WireFormat format = default) : IBufferWriter<b
     public void End(FrameKind kind) => End(kind, format, int.MaxValue);
 
     /// <summary>
-    /// Ends a frame in the form of a connection that was not known before. A long body is compressed where the connection has agreed on it
-    /// and it saves enough.
+    /// Ends a frame in a format that was not known when it was begun. A long body is compressed if the connection has negotiated that and it saves
+    /// enough.
     /// </summary>
     public void End(FrameKind kind, WireFormat agreed, int compressFromBytes)
     {
@@ -52,7 +52,7 @@ internal sealed class FrameBuffer(WireFormat format = default) : IBufferWriter<b
         Frame.Seal(_bytes.AsSpan(_frameStart, _written - _frameStart), kind, agreed);
     }
 
-    /// <summary>Adds a message to the frame that was begun: its length in 4 bytes, then itself.</summary>
+    /// <summary>Adds a message to the open frame, with a 4-byte length prefix.</summary>
     public void AddMessage(Message message)
     {
         int start = _written;
@@ -63,7 +63,7 @@ internal sealed class FrameBuffer(WireFormat format = default) : IBufferWriter<b
         MessageBytes += _written - start;
     }
 
-    /// <summary>How many bytes a message takes here.</summary>
+    /// <summary>Returns a message's size including its length prefix.</summary>
     public static int BytesOf(Message message) => sizeof(uint) + MessageCodec.Measure(message);
 
     public void Add(FrameKind kind, ReadOnlySpan<byte> body)

@@ -3,9 +3,7 @@ using RaftKv.Storage.Wal;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>
-/// Bodies that are compressed: the length they had in 4 bytes, then one LZ4 block. The frame's kind has <see cref="Flag"/> set.
-/// </summary>
+/// <summary>A compressed body is the original length (4 bytes) followed by one LZ4 block. The frame's kind has <see cref="Flag"/> set.</summary>
 internal static class FrameCompression
 {
     /// <summary>Marks a frame whose body is compressed.</summary>
@@ -13,12 +11,12 @@ internal static class FrameCompression
 
     private const int PrefixBytes = sizeof(uint);
 
-    // No LZ4 block grows more than this when it is restored: one byte of a match's length stands for 255 bytes.
+    // LZ4's maximum expansion: one byte of a match length encodes 255 bytes.
     private const int GrowthMax = 255;
 
-    /// <summary>Compresses a body; 0 when that saves less than an eighth.</summary>
+    /// <summary>Compresses a body. Returns 0 if that saves less than an eighth.</summary>
     /// <param name="body">The body.</param>
-    /// <param name="destination">As long as the body at least.</param>
+    /// <param name="destination">At least as long as the body.</param>
     /// <returns>The length of the compressed body.</returns>
     public static int Compress(ReadOnlySpan<byte> body, Span<byte> destination)
     {
@@ -32,10 +30,10 @@ internal static class FrameCompression
         return PrefixBytes + length;
     }
 
-    /// <summary>Restores a body; false when it is not one, or was longer than allowed.</summary>
+    /// <summary>Decompresses a body. Returns false if it is malformed or too long.</summary>
     /// <param name="compressed">The compressed body.</param>
     /// <param name="bodyBytesMax">The longest body accepted.</param>
-    /// <param name="buffer">Takes the body; replaced by a longer one when it must be.</param>
+    /// <param name="buffer">Receives the body. Replaced by a larger array if necessary.</param>
     /// <param name="length">The body's length within the buffer.</param>
     public static bool TryRestore(ReadOnlySpan<byte> compressed, int bodyBytesMax, ref byte[] buffer, out int length)
     {
@@ -43,7 +41,7 @@ internal static class FrameCompression
         if (compressed.Length < PrefixBytes)
             return false;
         uint announced = BinaryPrimitives.ReadUInt32LittleEndian(compressed);
-        // Nobody makes this side reserve more than what was sent can become.
+        // A peer must not be able to make this side allocate more than its data can expand to.
         if (announced > bodyBytesMax || announced > (long)GrowthMax * compressed.Length)
             return false;
         length = (int)announced;

@@ -1,66 +1,66 @@
 namespace RaftKv.Node.Transport;
 
-/// <summary>What a frame carries. The numbers are the wire's and are never reused.</summary>
+/// <summary>The kind of a frame. The numbers are part of the wire format and are never reused.</summary>
 internal enum FrameKind : byte
 {
-    /// <summary>The first frame of the side that connected: who it is, whom it wants, what it speaks, what the connection is for.</summary>
+    /// <summary>The dialer's first frame: its ID, the intended receiver, its supported versions, and the connection's purpose.</summary>
     Hello = 1,
 
-    /// <summary>The answer to a hello that was accepted.</summary>
+    /// <summary>The response to an accepted hello.</summary>
     Welcome = 2,
 
-    /// <summary>The answer to what was not accepted; its body is a sentence. The connection closes after it.</summary>
+    /// <summary>A rejection, with the reason as text. The connection closes after it.</summary>
     Refusal = 3,
 
-    /// <summary>Messages of the protocol, of any groups.</summary>
+    /// <summary>Raft messages for any groups.</summary>
     Messages = 4,
 
-    /// <summary>How far the sender has applied the logs of some groups durably.</summary>
+    /// <summary>How far the sender has durably applied the logs of some groups.</summary>
     Progress = 5,
 
-    /// <summary>Asks for a group's state.</summary>
+    /// <summary>Requests a group's snapshot.</summary>
     SnapshotRequest = 6,
 
-    /// <summary>The answer: what is coming, and from which offset on.</summary>
+    /// <summary>The response: the snapshot's metadata and the starting offset.</summary>
     SnapshotHead = 7,
 
-    /// <summary>The next bytes.</summary>
+    /// <summary>The next bytes of the snapshot.</summary>
     SnapshotChunk = 8,
 
-    /// <summary>The end: length and checksum of the whole.</summary>
+    /// <summary>The end of the snapshot, with its total length and checksum.</summary>
     SnapshotEnd = 9,
 
-    /// <summary>The state has arrived and is no longer needed.</summary>
+    /// <summary>Confirms that the snapshot has arrived, so that the sender can close it.</summary>
     SnapshotDone = 10,
 
-    /// <summary>Who belongs to a group.</summary>
+    /// <summary>A group's configuration.</summary>
     Members = 11,
 
-    /// <summary>Asks for a change of who belongs to a group.</summary>
+    /// <summary>Requests a membership change.</summary>
     MembershipRequest = 12,
 
-    /// <summary>The answer: what became of it, and who leads.</summary>
+    /// <summary>The response: the outcome and the leader.</summary>
     MembershipAnswer = 13,
 
-    /// <summary>Something about the mending of a damaged log, where both sides know of it.</summary>
+    /// <summary>A log repair message. Sent only if both sides support it.</summary>
     Repair = 14,
 
-    /// <summary>What a member, or the majority, holds of a slice of a group's state, where both sides know of it.</summary>
+    /// <summary>A member's or the majority's digest of a slice of a group's state. Sent only if both sides support it.</summary>
     Attestation = 15,
 
-    /// <summary>What the layer above the sender's node tells the one above the receiver's, where both sides know of it.</summary>
+    /// <summary>A datagram between the layers above two nodes. Sent only if both sides support it.</summary>
     Datagram = 16,
 
-    /// <summary>To which clusters the sender's directory belongs, since it last said so, where both sides know of it.</summary>
+    /// <summary>An update of the clusters that the sender's directory belongs to. Sent only if both sides support it.</summary>
     Statement = 17,
 
-    /// <summary>A sign of life on a connection for messages, from either side, where both know of it. It has no body.</summary>
+    /// <summary>An empty keepalive, in either direction of a message connection. Sent only if both sides support it.</summary>
     Keepalive = 18,
 
-    /// <summary>What a node says of itself in a probe.</summary>
+    /// <summary>A node's report in a discovery probe.</summary>
     PeerReport = 24,
 
-    /// <summary>A message between an operator and the layer above a node. The first one is the node's, is empty, and admits the operator.</summary>
+    /// <summary>A message between an operator and the layer above a node. The node first sends an empty one to admit the operator.</summary>
     Operation = 25,
 
     /// <summary>Follows the <see cref="Refusal"/> of a handshake. Its body is one byte, a <see cref="Transport.RefusalCode"/>.</summary>

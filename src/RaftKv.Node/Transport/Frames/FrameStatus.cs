@@ -1,6 +1,6 @@
 namespace RaftKv.Node.Transport;
 
-/// <summary>What reading one frame came to. Everything but the first two ends the connection.</summary>
+/// <summary>The result of reading one frame. Any value except the first two ends the connection.</summary>
 internal enum FrameStatus : byte
 {
     Done,

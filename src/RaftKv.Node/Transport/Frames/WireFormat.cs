@@ -2,22 +2,22 @@ using System.Text;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>How the frames of one connection look: what its handshake came to.</summary>
+/// <summary>The frame format of one connection, as negotiated in its handshake.</summary>
 /// <param name="ClusterTag">CRC-32C of the cluster's name, in every frame.</param>
-/// <param name="Version">The version that both sides speak; 0 in the handshake, whose frames keep their form in all versions.</param>
-/// <param name="Features">What both sides can do beyond the version: bits such as <see cref="Compression"/>.</param>
+/// <param name="Version">The negotiated version. It is 0 during the handshake, whose frames are the same in all versions.</param>
+/// <param name="Features">The optional features that both sides support, as bits such as <see cref="Compression"/>.</param>
 internal readonly record struct WireFormat(uint ClusterTag, byte Version, byte Features = 0)
 {
     /// <summary>The version of the handshake's own frames.</summary>
     public const byte HandshakeVersion = 0;
 
-    /// <summary>The oldest version that this node speaks.</summary>
+    /// <summary>The oldest version that this node supports.</summary>
     public const byte VersionMin = 1;
 
-    /// <summary>The newest version that this node speaks.</summary>
+    /// <summary>The newest version that this node supports.</summary>
     public const byte VersionMax = 1;
 
-    /// <summary>What this node can do beyond the version.</summary>
+    /// <summary>The optional features that this node supports.</summary>
     public const byte FeaturesKnown = Compression | Repair | Attestation | Datagrams | Statement | JudgedChanges | Keepalive;
 
     /// <summary>Long bodies of <see cref="FrameKind.Messages"/> and <see cref="FrameKind.Repair"/> may be compressed.</summary>
@@ -35,7 +35,7 @@ internal readonly record struct WireFormat(uint ClusterTag, byte Version, byte F
     private const byte Statement = 16;
     private const byte JudgedChanges = 32;
 
-    /// <summary>Whether the other side knows that a leader judges changes of membership, and how they are forced.</summary>
+    /// <summary>Whether the peer supports the leader's quorum and catch-up checks of membership changes, and forced changes.</summary>
     public bool HasJudgedChanges => (Features & JudgedChanges) != 0;
 
     /// <summary>Whether the other side knows <see cref="FrameKind.Repair"/>.</summary>
@@ -56,7 +56,7 @@ internal readonly record struct WireFormat(uint ClusterTag, byte Version, byte F
     /// <summary>Whether bodies may be compressed.</summary>
     public bool HasCompression => (Features & Compression) != 0;
 
-    /// <summary>The form of the handshake's frames in a cluster.</summary>
+    /// <summary>Returns the format of a cluster's handshake frames.</summary>
     public static WireFormat OfHandshake(string clusterId) =>
         new(Crc32C.Compute(Encoding.ASCII.GetBytes(clusterId)), HandshakeVersion);
 }

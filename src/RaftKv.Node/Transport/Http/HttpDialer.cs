@@ -6,8 +6,10 @@ using RaftKv.Node;
 
 namespace RaftKv;
 
-/// <summary>Opens a duplex stream to a member that is reached over its application's HTTP port. Bytes: docs/internals/wire.md.</summary>
-/// <remarks>An address does not say whether its port speaks TLS, or HTTP/2 alone. So each way is tried, and the one that worked is kept.</remarks>
+/// <summary>Opens a duplex stream to a member through its application's HTTP port. The protocol is in docs/internals/wire.md.</summary>
+/// <remarks>
+/// An address does not show whether its port uses TLS, or only HTTP/2. So each combination is tried, and the one that worked is remembered.
+/// </remarks>
 internal sealed class HttpDialer(string clusterId)
 {
     private const int AddressesMax = 256;
@@ -22,7 +24,7 @@ internal sealed class HttpDialer(string clusterId)
 
     /// <returns>The stream, and the address of this machine that it uses.</returns>
     /// <exception cref="SocketException">The port cannot be reached.</exception>
-    /// <exception cref="IOException">No member is behind it.</exception>
+    /// <exception cref="IOException">No member is reachable through the port.</exception>
     public async Task<(Stream Stream, IPAddress Local)> DialAsync(EndPoint address, Action? accepted, CancellationToken token)
     {
         Way? known = _known.GetValueOrDefault(address);
@@ -38,7 +40,7 @@ internal sealed class HttpDialer(string clusterId)
         throw new IOException("its port responds to neither HTTP nor HTTPS, or requires a client certificate");
     }
 
-    // Null when the port does not speak this way. Each stream has a socket of its own, so that a dead one is never used again.
+    // Returns null if the port does not support this combination. Each stream has its own socket, so a dead socket is never reused.
     private async Task<(Stream, IPAddress)?> TryAsync(EndPoint address, Way way, Action? accepted, CancellationToken token)
     {
         Socket socket = new(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
@@ -52,7 +54,7 @@ internal sealed class HttpDialer(string clusterId)
             IPAddress local = ((IPEndPoint)socket.LocalEndPoint!).Address;
             using HttpRequestMessage request = Request(address, way);
             response = await client.SendAsync(request, token).ConfigureAwait(false);
-            // What Kestrel answers HTTP/1.1 with on a port for HTTP/2, and other servers on a port for TLS.
+            // Kestrel responds with 400 to HTTP/1.1 on an HTTP/2 port, and other servers to plain HTTP on a TLS port.
             if (response.StatusCode == HttpStatusCode.BadRequest)
                 return null;
             if (response.StatusCode != (way.Version == HttpVersion.Version11 ? HttpStatusCode.SwitchingProtocols : HttpStatusCode.OK))
@@ -62,7 +64,7 @@ internal sealed class HttpDialer(string clusterId)
         }
         catch (Exception e) when (e is HttpRequestException or HttpIOException)
         {
-            // The second comes as it is when a port for TLS closes while the settings of HTTP/2 are awaited.
+            // HttpIOException arrives unwrapped when a TLS port closes while the client waits for the HTTP/2 settings.
             return null;
         }
         finally

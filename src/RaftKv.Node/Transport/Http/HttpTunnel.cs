@@ -3,16 +3,16 @@ using System.Diagnostics.CodeAnalysis;
 namespace RaftKv;
 
 /// <summary>
-/// One end of an HTTP request that was turned into a duplex stream. It tells when it is disposed of and no call uses the stream any more: a
-/// server gives the request's objects to the next request.
+/// One end of an HTTP request that was upgraded to a duplex stream. It signals its release only after it is disposed of and all calls have finished,
+/// because a server reuses the request's objects for the next request.
 /// </summary>
 [SuppressMessage("Usage", "CA2213", Justification = "The source has no timer, and calls under way hold its token.")]
 internal sealed class HttpTunnel(Stream inner, Action released) : Stream
 {
-    /// <summary>Where members are reached.</summary>
+    /// <summary>The URL path for connections between members.</summary>
     public const string Path = "/raftkv-peer";
 
-    /// <summary>What a request is upgraded to.</summary>
+    /// <summary>The protocol name in the upgrade request.</summary>
     public const string Protocol = "raftkv";
 
     /// <summary>The header that names the cluster, for applications with several stores.</summary>
@@ -42,7 +42,7 @@ internal sealed class HttpTunnel(Stream inner, Action released) : Stream
         }
         catch (IOException)
         {
-            // In HTTP/2 a side that leaves resets the stream. Frames tell whether they are whole.
+            // In HTTP/2, a peer that closes resets the stream. Treating that as the end is safe, because truncated frames are detected.
             return 0;
         }
     }
@@ -83,7 +83,7 @@ internal sealed class HttpTunnel(Stream inner, Action released) : Stream
         End();
     }
 
-    // What a cancelled call has transferred is unknown, so it ends the tunnel.
+    // It is unknown how much a cancelled call has transferred, so cancellation closes the tunnel.
     private Call Begin(CancellationToken token)
     {
         lock (_lock)

@@ -4,16 +4,16 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>Asks another member for a change of membership, on a connection of its own.</summary>
+/// <summary>Sends a membership request to another member, on a dedicated connection.</summary>
 internal sealed class MembershipAsker(Connector connector)
 {
     private const string Silent = "it did not respond in time";
 
-    /// <summary>Asks; never throws for what the network or the other side does.</summary>
-    /// <param name="member">Whom to ask; nobody for whoever is there.</param>
-    /// <param name="address">Where.</param>
-    /// <param name="request">What is asked for.</param>
-    /// <param name="token">Ends the wait.</param>
+    /// <summary>Sends the request and waits for the response. Does not throw for network or peer failures.</summary>
+    /// <param name="member">The expected member, or no node to accept any.</param>
+    /// <param name="address">The address to dial.</param>
+    /// <param name="request">The request.</param>
+    /// <param name="token">Cancels the wait.</param>
     public MembershipReply Ask(NodeId member, EndPoint address, MembershipRequest request, CancellationToken token)
     {
         bool wasSent = false;

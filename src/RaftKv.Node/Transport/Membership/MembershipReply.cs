@@ -1,9 +1,9 @@
 namespace RaftKv.Node.Transport;
 
-/// <summary>How asking another member ended.</summary>
-/// <param name="Answer">Its answer; null when there is none.</param>
-/// <param name="WasSent">Whether the question may have reached it.</param>
-/// <param name="Reason">Why there is no answer, in words.</param>
+/// <summary>The result of sending a membership request to another member.</summary>
+/// <param name="Answer">The response, or null if there was none.</param>
+/// <param name="WasSent">Whether the request may have reached the member.</param>
+/// <param name="Reason">Why there was no response.</param>
 internal readonly record struct MembershipReply(MembershipAnswer? Answer, bool WasSent, string Reason)
 {
     /// <summary>Why the handshake was refused, if it was.</summary>

@@ -3,20 +3,19 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Transport;
 
 /// <summary>
-/// Answers those who ask for a change of membership: members for any, and a node that is none for its own addition. One question to a
-/// connection.
+/// Serves membership requests, one for each connection. A member may request any change, but a non-member only a lookup or its own addition.
 /// </summary>
 internal sealed class MembershipServer(TcpTransportOptions options)
 {
-    // Each waits for as long as a request may; more of them than this come from somebody who does not wait for answers.
+    // Each may wait for a full request timeout. More than this many indicates a client that does not wait for its responses.
     private const int AtOnceMax = 16;
 
     private int _atOnce;
 
-    /// <summary>Serves one connection; returns why it was closed, in words, empty when it ended well.</summary>
+    /// <summary>Serves one connection. Returns why it was closed, or an empty string if it ended normally.</summary>
     /// <param name="connection">The connection, after the handshake.</param>
-    /// <param name="from">Who asks.</param>
-    /// <param name="isPeer">Whether that is a member.</param>
+    /// <param name="from">The requesting node.</param>
+    /// <param name="isPeer">Whether that node is a member.</param>
     /// <param name="stopping">Cancelled when the transport stops.</param>
     public string Serve(Connection connection, NodeId from, bool isPeer, CancellationToken stopping)
     {

@@ -3,10 +3,10 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>Either end of an operator's connection: one message a frame, and a deadline for each.</summary>
+/// <summary>Either end of an operator's connection. Each message is one frame and has its own deadline.</summary>
 internal sealed class OperatorConnection : IOperatorConnection
 {
-    // Holds the largest value of a store in Base64.
+    // Large enough for a store's largest value in Base64.
     private const int MessageBytesMax = 32 * 1024 * 1024;
 
     private readonly Connection _connection;
@@ -49,7 +49,7 @@ internal sealed class OperatorConnection : IOperatorConnection
             (var status, _) => throw new IOException(FrameReader.Describe(status)),
         });
 
-    /// <summary>Lets the other side close first: over HTTP/2 closing is a reset, which may overtake the last response.</summary>
+    /// <summary>Waits for the peer to close first. Over HTTP/2, closing is a reset, which may overtake the last response.</summary>
     public void AwaitEnd()
     {
         try
@@ -58,7 +58,7 @@ internal sealed class OperatorConnection : IOperatorConnection
         }
         catch (IOException)
         {
-            // That is the end.
+            // This is the expected end of the connection.
         }
     }
 

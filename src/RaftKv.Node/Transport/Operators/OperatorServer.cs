@@ -1,17 +1,17 @@
 namespace RaftKv.Node.Transport;
 
-/// <summary>Lets in operators who have shown what a member shows, and hands them to the layer above the node.</summary>
+/// <summary>Admits operators that present the same credentials as a member, and passes them to the layer above the node.</summary>
 internal sealed class OperatorServer(TcpTransportOptions options)
 {
     // Each takes a thread.
     private const int AtOnceMax = 16;
 
-    // A backup that nobody reads keeps the store from giving space back.
+    // A stalled backup download keeps the store from reclaiming space.
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
 
     private int _atOnce;
 
-    /// <summary>Serves one connection; returns why it was closed, in words, empty when it ended well.</summary>
+    /// <summary>Serves one connection. Returns why it was closed, or an empty string if it ended normally.</summary>
     public string Serve(Connection connection, string remote, CancellationToken stopping)
     {
         try

@@ -3,19 +3,21 @@ using RaftKv.Raft.Messages;
 namespace RaftKv.Node.Transport;
 
 /// <summary>
-/// Lets a message that only tells a peer the commit index wait for the next message to it, while messages follow each other closely. Sent alone
-/// it would cost a system call here and wake a thread there, for each write.
+/// While messages to a peer are frequent, holds a message that only carries the commit index until the next one. Sending it alone would cost a system
+/// call here and a thread wakeup on the peer, for every write.
 /// </summary>
 /// <remarks>
-/// Nothing is dropped or reordered, and the protocol bears any delay. A peer that forwards writes or reads has callers who wait for the commit
-/// index, so it is told at once. What the others show to watches and serializable reads is at most <see cref="DelayMax"/> later.
+/// Nothing is dropped or reordered, and Raft tolerates any delay. A peer that forwards writes or reads has callers that wait for the commit index, so
+/// it is notified immediately. On other peers, watches and serializable reads are late by at most <see cref="DelayMax"/>.
 /// </remarks>
 internal sealed class CommitDelay : IDisposable
 {
-    /// <summary>How long a commit index waits when no message follows after all.</summary>
+    /// <summary>How long a commit index waits if no other message follows.</summary>
     public static readonly TimeSpan DelayMax = TimeSpan.FromMilliseconds(5);
 
-    /// <summary>So many in a row must have been followed closely before one waits, so that few wait in vain.</summary>
+    /// <summary>
+    /// How many commit messages in a row must be closely followed by another message before one is delayed, so that few wait in vain.
+    /// </summary>
     public const int StreakMin = 8;
 
     private static readonly TimeSpan Close = DelayMax / 2;
@@ -25,21 +27,21 @@ internal sealed class CommitDelay : IDisposable
     private readonly TimeProvider _time;
     private readonly ITimer _timer;
 
-    // When the last message was queued, if it told only the commit index.
+    // When the last message was queued, if it carried only the commit index.
     private long? _toldAt;
     private long? _forwardedAt;
     private int _streak;
 
-    /// <summary>Makes one for the messages to one peer.</summary>
+    /// <summary>Creates the delay for one peer.</summary>
     /// <param name="time">The clock.</param>
-    /// <param name="send">Sends what waits, if anything still does.</param>
+    /// <param name="send">Sends any messages that are still waiting.</param>
     public CommitDelay(TimeProvider time, Action send)
     {
         _time = time;
         _timer = time.CreateTimer(static send => ((Action)send!)(), send, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
-    /// <summary>Notes a message that was just queued; whether it may wait for the next one.</summary>
+    /// <summary>Records a message that was just queued, and returns whether it may wait for the next one.</summary>
     public bool Delays(Message message)
     {
         lock (_lock)
@@ -51,7 +53,7 @@ internal sealed class CommitDelay : IDisposable
             if (message is ProposeResponse or ReadIndexResponse)
                 _forwardedAt = now;
             _toldAt = message is Heartbeat { Round: 0, Quiesce: false } ? now : null;
-            // Never two in a row: the second would put the timer of the first off.
+            // Never delay two in a row, because the second would postpone the timer of the first.
             if (_toldAt is null || before is not null || _streak < StreakMin)
                 return false;
             if (_forwardedAt is { } forwarded && _time.GetElapsedTime(forwarded, now) < ForwardingTime)

@@ -1,11 +1,9 @@
 namespace RaftKv.Node.Transport;
 
-/// <summary>
-/// Whether a connection to a peer, and the thread that keeps it, is needed: always, or from a message until there was none for a while.
-/// </summary>
-/// <param name="idleMax">That while.</param>
-/// <param name="time">What it is measured by.</param>
-/// <param name="start">Starts the thread, which calls <see cref="End"/> when it finds that <see cref="IsOver"/>.</param>
+/// <summary>Decides whether a connection to a peer, and its thread, is needed: either permanently, or from a message until an idle timeout.</summary>
+/// <param name="idleMax">The idle timeout.</param>
+/// <param name="time">The clock.</param>
+/// <param name="start">Starts the thread, which calls <see cref="End"/> once <see cref="IsOver"/> is true.</param>
 internal sealed class Demand(TimeSpan idleMax, TimeProvider time, Action start)
 {
     private readonly Lock _lock = new();
@@ -15,7 +13,7 @@ internal sealed class Demand(TimeSpan idleMax, TimeProvider time, Action start)
     private bool _hasBegun;
     private long _neededAt;
 
-    /// <summary>Asked by the thread, again and again.</summary>
+    /// <summary>Whether the connection is no longer needed. Polled by the thread.</summary>
     public bool IsOver
     {
         get
@@ -26,8 +24,8 @@ internal sealed class Demand(TimeSpan idleMax, TimeProvider time, Action start)
         }
     }
 
-    /// <summary>Connections may be opened from now on. May be called again.</summary>
-    /// <param name="isStanding">Whether one is kept open while nothing is sent.</param>
+    /// <summary>Allows connections to be opened. May be called repeatedly.</summary>
+    /// <param name="isStanding">Whether the connection stays open while idle.</param>
     public void Begin(bool isStanding)
     {
         lock (_lock)
@@ -35,7 +33,7 @@ internal sealed class Demand(TimeSpan idleMax, TimeProvider time, Action start)
         StartIfNeeded();
     }
 
-    /// <summary>Something is to be sent. From any thread.</summary>
+    /// <summary>Records that there is something to send. Thread-safe.</summary>
     public void Note()
     {
         _isNoted = true;
@@ -45,7 +43,7 @@ internal sealed class Demand(TimeSpan idleMax, TimeProvider time, Action start)
             StartIfNeeded();
     }
 
-    /// <summary>The thread ends.</summary>
+    /// <summary>Called when the thread exits.</summary>
     public void End()
     {
         _isRunning = false;

@@ -4,18 +4,18 @@ using RaftKv.Node.Threads;
 namespace RaftKv.Node.Transport;
 
 /// <summary>
-/// One side's part in noticing that a connection for messages is dead: it sends a sign of life about twice a second, and closes the connection
-/// when no byte comes. Used by the thread that reads the connection.
+/// Detects a dead message connection. Each side sends a keepalive about twice a second, and closes the connection if nothing arrives. Used by the
+/// connection's reader thread.
 /// </summary>
-/// <remarks>It goes by the machine's clock, whatever clock the node was given: the other side does too.</remarks>
+/// <remarks>It uses real time regardless of the node's configured clock, because the peer does too.</remarks>
 internal sealed class Keepalive(Connection connection, TimeSpan silenceMax, Action send)
 {
-    // A little less than one wait, so that each wait in which nothing comes is followed by a sign.
+    // Slightly less than one wait, so that every wait without data is followed by a keepalive.
     private static readonly TimeSpan Interval = 0.8 * ConnectionStream.WaitMax;
 
     private long _sentAt = ThreadTime.Instance.GetTimestamp();
 
-    /// <summary>For <see cref="Connection.WhileReceiving"/>.</summary>
+    /// <summary>The callback for <see cref="Connection.WhileReceiving"/>.</summary>
     public void Check()
     {
         if (connection.Silence >= silenceMax)

@@ -5,18 +5,16 @@ using RaftKv.Raft.Messages;
 namespace RaftKv.Node.Transport;
 
 /// <summary>
-/// What waits for one peer's connection. Bounded in bytes, and with those of the other peers: a message that does not fit is dropped, which
-/// the protocol repeats. Any thread adds, whoever holds the connection takes.
+/// The send queue for one peer, with a byte budget that all peers share. A message that does not fit is dropped, and Raft resends it. Any thread may
+/// add, and the thread that holds the connection takes.
 /// </summary>
-/// <remarks>
-/// Messages are encoded as they come, into portions that are used again, so that nothing of a message is needed once it was added.
-/// </remarks>
+/// <remarks>Messages are encoded immediately into pooled buffers (portions), so the queue keeps no reference to a message.</remarks>
 internal sealed class PeerQueue(QueueBudget room)
 {
     // A portion becomes one frame, so that a long queue does not become one huge array.
     private const int PortionBytes = 256 * 1024;
 
-    // One gathers while another is sent.
+    // One portion fills while another is sent.
     private const int SparesMax = 2;
 
     private readonly Lock _lock = new();
@@ -28,29 +26,29 @@ internal sealed class PeerQueue(QueueBudget room)
     private List<FrameBuffer> _portions = [];
     private List<FrameBuffer> _taken = [];
 
-    // Few members have damaged logs at any time, and each of them asks one question at a time.
+    // A list is enough: few members have damaged logs at any time, and each has one request in flight.
     private readonly List<RepairNotice> _repairs = [];
 
-    // A digest and a verdict for each group at most.
+    // At most one digest and one verdict for each group.
     private readonly SortedList<(GroupId Group, bool IsVerdict), AttestationNotice> _attestations = [];
     private bool _areMessagesDue;
     private bool _mustState;
     private bool _mustKeepAlive;
 
-    // Beyond it they are dropped, as on any way to a peer that does not keep up.
+    // Datagrams beyond this limit are dropped, like other traffic to a slow peer.
     private const int DatagramBytesMax = 1024 * 1024;
     private readonly List<(GroupId Group, ReadOnlyMemory<byte> Datagram)> _datagrams = [];
     private int _datagramBytes;
     private long _bytes;
 
-    // Of those that wait and of those that were taken and not given back.
+    // The bytes that are queued, plus those that were taken and not yet returned.
     private long _held;
     private bool _isClosed;
 
-    /// <summary>Bytes of the messages that wait; as of some moment.</summary>
+    /// <summary>The approximate size of the queued messages.</summary>
     public long Bytes => Volatile.Read(ref _bytes);
 
-    /// <summary>Whether anything waits that is to be sent now.</summary>
+    /// <summary>Whether anything is queued that should be sent now.</summary>
     public bool IsDue
     {
         get
@@ -61,14 +59,14 @@ internal sealed class PeerQueue(QueueBudget room)
         }
     }
 
-    /// <summary>The messages that were added are to be sent now.</summary>
+    /// <summary>Marks the queued messages as due.</summary>
     public void MakeDue()
     {
         lock (_lock)
             _areMessagesDue = true;
     }
 
-    /// <summary>Adds a message, which leaves with the next thing that is due; false when it was dropped.</summary>
+    /// <summary>Queues a message, which is sent with the next item that is due. Returns false if the message was dropped.</summary>
     public bool TryAdd(Message message)
     {
         int bytes = FrameBuffer.BytesOf(message);
@@ -78,7 +76,7 @@ internal sealed class PeerQueue(QueueBudget room)
                 return false;
             _bytes += bytes;
             _held += bytes;
-            // What was due has left, or was dropped.
+            // The messages that were due have been sent or dropped.
             if (_portions.Count == 0)
                 _areMessagesDue = false;
             if (_portions.Count == 0 || _portions[^1].Length >= PortionBytes)
@@ -88,7 +86,7 @@ internal sealed class PeerQueue(QueueBudget room)
         }
     }
 
-    /// <summary>Replaces the progress that waits to be told.</summary>
+    /// <summary>Queues a group's applied index, replacing any queued value.</summary>
     public void SetApplied(GroupId group, LogIndex applied)
     {
         lock (_lock)
@@ -100,14 +98,14 @@ internal sealed class PeerQueue(QueueBudget room)
         }
     }
 
-    /// <summary>Replaces the notice about its group that waits to be told.</summary>
+    /// <summary>Queues a membership notice, replacing any queued one for the same group.</summary>
     public void SetNotice(MemberNotice notice)
     {
         lock (_lock)
             _notices[notice.Group] = notice;
     }
 
-    /// <summary>Replaces what of its kind waits to be told about its group.</summary>
+    /// <summary>Queues a repair message, replacing any queued one of the same kind and group.</summary>
     public void SetRepair(RepairNotice notice)
     {
         lock (_lock)
@@ -117,14 +115,14 @@ internal sealed class PeerQueue(QueueBudget room)
         }
     }
 
-    /// <summary>Replaces what of its kind waits to be told about its group.</summary>
+    /// <summary>Queues a digest or verdict, replacing any queued one of the same kind and group.</summary>
     public void SetAttestation(AttestationNotice notice)
     {
         lock (_lock)
             _attestations[(notice.Group, notice is VerdictNotice)] = notice;
     }
 
-    /// <summary>Adds what the layer above the node sends, if there is room.</summary>
+    /// <summary>Queues a datagram, or drops it if the queue is full.</summary>
     public void AddDatagram(GroupId group, ReadOnlyMemory<byte> datagram)
     {
         lock (_lock)
@@ -136,7 +134,7 @@ internal sealed class PeerQueue(QueueBudget room)
         }
     }
 
-    /// <summary>Takes what the layer above the node sends.</summary>
+    /// <summary>Takes the queued datagrams.</summary>
     public (GroupId Group, ReadOnlyMemory<byte> Datagram)[] TakeDatagrams()
     {
         lock (_lock)
@@ -150,14 +148,14 @@ internal sealed class PeerQueue(QueueBudget room)
         }
     }
 
-    /// <summary>The peer is to be told anew to which clusters this member's directory belongs.</summary>
+    /// <summary>Requests that this member's updated statement be sent.</summary>
     public void SetStatement()
     {
         lock (_lock)
             _mustState = true;
     }
 
-    /// <summary>Whether it is; then not any more.</summary>
+    /// <summary>Returns whether a statement was requested, and clears the request.</summary>
     public bool TakeStatement()
     {
         lock (_lock)
@@ -168,14 +166,14 @@ internal sealed class PeerQueue(QueueBudget room)
         }
     }
 
-    /// <summary>The peer is to be sent a sign of life.</summary>
+    /// <summary>Requests that a keepalive be sent.</summary>
     public void SetKeepalive()
     {
         lock (_lock)
             _mustKeepAlive = true;
     }
 
-    /// <summary>Whether it is; then not any more.</summary>
+    /// <summary>Returns whether a keepalive was requested, and clears the request.</summary>
     public bool TakeKeepalive()
     {
         lock (_lock)
@@ -186,7 +184,7 @@ internal sealed class PeerQueue(QueueBudget room)
         }
     }
 
-    /// <summary>Takes what is to be told about slices of states.</summary>
+    /// <summary>Takes the queued digests and verdicts.</summary>
     public AttestationNotice[] TakeAttestations()
     {
         lock (_lock)
@@ -199,7 +197,7 @@ internal sealed class PeerQueue(QueueBudget room)
         }
     }
 
-    /// <summary>Takes what is to be told about damaged logs.</summary>
+    /// <summary>Takes the queued repair messages.</summary>
     public RepairNotice[] TakeRepairs()
     {
         lock (_lock)
@@ -213,8 +211,8 @@ internal sealed class PeerQueue(QueueBudget room)
     }
 
     /// <summary>
-    /// Takes everything but that: the messages in frames that were begun, to be ended by the caller and given back. The lists are valid until the
-    /// next call.
+    /// Takes the messages, progress and membership notices. The messages are in open frames, which the caller must end and return. The lists are
+    /// valid until the next call.
     /// </summary>
     public IReadOnlyList<FrameBuffer> Take(out IReadOnlyList<(GroupId Group, LogIndex Applied)> progress, out MemberNotice[] notices)
     {
@@ -224,7 +222,7 @@ internal sealed class PeerQueue(QueueBudget room)
             (_portions, _taken) = (_taken, _portions);
             _bytes = 0;
             _progress.Clear();
-            // Looked at only when there is something: to go through such a set takes an object.
+            // Check the count first, because enumerating a sorted set allocates.
             if (_appliedIsNew.Count > 0)
             {
                 foreach (GroupId group in _appliedIsNew)
@@ -238,7 +236,7 @@ internal sealed class PeerQueue(QueueBudget room)
         }
     }
 
-    /// <summary>A portion was sent, or is not to be sent any more.</summary>
+    /// <summary>Returns a portion that was sent or discarded.</summary>
     public void GiveBack(FrameBuffer portion)
     {
         lock (_lock)
@@ -250,14 +248,14 @@ internal sealed class PeerQueue(QueueBudget room)
         }
     }
 
-    /// <summary>A new connection tells the progress again, for it may never have arrived.</summary>
+    /// <summary>Queues all progress again for a new connection, because it may never have arrived.</summary>
     public void RepeatApplied()
     {
         lock (_lock)
             _appliedIsNew.UnionWith(_applied.Keys);
     }
 
-    /// <summary>Drops the messages that wait.</summary>
+    /// <summary>Drops the queued messages.</summary>
     public void Clear()
     {
         lock (_lock)
@@ -268,7 +266,7 @@ internal sealed class PeerQueue(QueueBudget room)
         }
     }
 
-    /// <summary>Drops the messages that wait, and takes no more: the peer is none any more.</summary>
+    /// <summary>Drops the queued messages and rejects new ones, because the node is no longer a peer.</summary>
     public void Close()
     {
         lock (_lock)
@@ -280,7 +278,7 @@ internal sealed class PeerQueue(QueueBudget room)
         }
     }
 
-    // What was taken before the queue was closed has been given back with it.
+    // Close has already released the budget of the portions that were taken before it.
     private void GiveRoomBack(long bytes)
     {
         if (_isClosed)

@@ -5,21 +5,21 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>Reads the frames of one peer that has introduced itself, and hands on the messages of each arrival together.</summary>
+/// <summary>Reads one peer's frames after the handshake, and delivers the messages of each read as one batch.</summary>
 internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Connection connection, ITransportReceiver receiver)
 {
     private const int KeptBytesMax = 1024 * 1024;
 
-    // Less than this is no progress.
+    // Fewer bytes than this do not count as progress on a frame.
     private const int ProgressBytesMin = 32 * 1024;
 
     private readonly List<(GroupId Group, LogIndex Applied)> _progress = [];
     private byte[] _restored = [];
 
-    /// <summary>Runs until the connection ends: <see cref="FrameStatus.NeedMore"/> when the peer closed it, else what was wrong.</summary>
+    /// <summary>Runs until the connection ends. Returns <see cref="FrameStatus.NeedMore"/> if the peer closed it, and otherwise the error.</summary>
     public FrameStatus Run(CancellationToken stopping)
     {
-        // A frame whose length was damaged on the way, or which lost bytes, would take everything after it for its rest.
+        // Without a deadline, a frame with a corrupted length or lost bytes would swallow everything that follows it.
         using Deadline deadline = new(options.Clock, connection, options.FrameTimeout, "a frame did not arrive completely in time");
         Keepalive? keepalive = connection.Format.HasKeepalive ? new Keepalive(connection, options.SilenceTimeout, SendKeepalive) : null;
         if (keepalive is not null)
@@ -37,7 +37,7 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Con
             connection.Arrived.Take(length - left);
             if (_restored.Length > KeptBytesMax)
                 _restored = [];
-            // What takes time now is this side's own work, and the next frame has its own time.
+            // Stop the deadline: local processing does not count against it, and the next frame gets its own.
             if (left < length && deadline.IsRunning)
                 deadline.Stop();
             if (messages.Count > 0)
@@ -54,14 +54,14 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Con
         return FrameStatus.NeedMore;
     }
 
-    // Frames that are taken for the rest of a damaged one are no progress: heartbeats alone would keep it growing for hours.
+    // Later frames that a damaged frame swallows are not progress. Otherwise heartbeats alone would keep it growing for hours.
     private bool HasProgressed(long bytesAtStart)
     {
         ReadOnlySpan<byte> since = connection.Arrived.All.FirstSpan[(int)bytesAtStart..];
         return since.Length >= ProgressBytesMin && !Frame.HoldsHeader(since, connection.Format);
     }
 
-    // A member that has no room for more is slow, not dead, and says so.
+    // Keep sending keepalives during back-pressure, so that the peer sees this member as slow and not as dead.
     private void Deliver(List<Message> messages, Keepalive? keepalive, CancellationToken stopping)
     {
         Task room = receiver.ReceiveAsync(messages, stopping).AsTask();
@@ -74,12 +74,12 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Con
     {
         Span<byte> frame = stackalloc byte[Frame.HeaderBytes];
         Frame.Seal(frame, FrameKind.Keepalive, connection.Format);
-        // The peer reads all the time, so a socket that is full has been left by it.
+        // A live peer reads continuously, so a full socket means that it has gone.
         if (connection.TrySend(frame) < frame.Length)
             connection.Close("it does not read from the connection");
     }
 
-    // Reads all whole frames; ends with NeedMore, or with what was wrong.
+    // Reads all complete frames. Returns NeedMore, or the error.
     private FrameStatus ReadFrames(ref ReadOnlySequence<byte> buffer, List<Message> messages)
     {
         while (true)

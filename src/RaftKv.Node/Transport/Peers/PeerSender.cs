@@ -8,17 +8,17 @@ using RaftKv.Raft.Messages;
 namespace RaftKv.Node.Transport;
 
 /// <summary>
-/// The one connection on which this node sends to one peer. It connects, introduces itself, sends what is queued, and connects
-/// again with growing, jittered pauses when it breaks.
+/// Manages the connection on which this node sends to one peer. It connects, performs the handshake, sends the queue, and reconnects with jittered
+/// exponential backoff.
 /// </summary>
 /// <remarks>
-/// Whoever queued messages sends them himself as long as the socket takes them at once, which saves a change of threads; what the
-/// socket does not take, and long queues, are left to a thread that may wait. One of them at a time holds the connection. The thread that
-/// connected reads: nothing comes but signs of life, so a peer's death is known at once, and its silence soon (<see cref="Keepalive"/>).
+/// The flushing thread sends inline as long as the socket does not block, which saves a thread switch. Anything left over, and long queues, go to a
+/// thread that may block. Only one of the two holds the connection at a time. The connecting thread reads. Only keepalives arrive, so it detects a
+/// closed connection immediately and an unreachable peer soon (<see cref="Keepalive"/>).
 /// </remarks>
 internal sealed class PeerSender : IPoolWork, IDisposable
 {
-    // Longer queues are left to a thread that may wait, so that whoever flushes is not held up.
+    // Longer queues go to a thread that may block, so that the flushing thread is not delayed.
     private const int InlineBytesMax = 64 * 1024;
 
     private const string Unneeded = "it is no longer needed";
@@ -41,13 +41,13 @@ internal sealed class PeerSender : IPoolWork, IDisposable
     private Refusal? _refusal;
     private readonly Demand _demand;
 
-    // Held by whoever sends inside Flush; guards the five below, of which the first is also read without it. While a thread drains the queue,
-    // nobody else touches the last three.
+    // Held while Flush sends. Guards the five fields below, of which the first is also read without it. While a thread drains the queue, no other
+    // thread touches the last three.
     private readonly Lock _sending = new();
     private volatile Connection? _connected;
     private Connection? _drained;
 
-    // What was taken from the queue and not yet sent, but for some bytes of the first: frames of progress and notices, then portions.
+    // The buffers taken from the queue and not yet fully sent: progress and notice frames first, then portions. The first may be partly sent.
     private readonly Queue<FrameBuffer> _line = new();
     private FrameBuffer _news = null!;
     private int _sentBytes;
@@ -71,23 +71,20 @@ internal sealed class PeerSender : IPoolWork, IDisposable
 
     public EndPoint Address { get; }
 
-    /// <summary>The other direction. It is kept when the peer's address changes.</summary>
+    /// <summary>The state of the peer's incoming connections. It is kept when the peer's address changes.</summary>
     public InboundPeer Inbound { get; init; } = new();
 
-    /// <summary>The log formats that the peer speaks by the word it gave on the present connection; null while there is none.</summary>
-    /// <remarks>Read without the lock: who holds that must look at the queue again afterwards, see <see cref="Flush"/>.</remarks>
+    /// <summary>The log formats that the peer reported on the current connection, or null while there is none.</summary>
+    /// <remarks>Read without the lock, because a holder of the lock must check the queue again afterwards; see <see cref="Flush"/>.</remarks>
     public LogFormatRange? Formats => _connected?.PeerFormats;
 
-    /// <summary>Which process is at the other end of the present connection; 0 when there is none, or it does not say.</summary>
+    /// <summary>The peer's process number on the current connection, or 0 if there is no connection or the peer sent none.</summary>
     public long PeerRun => _connected?.PeerStatement?.Run ?? 0;
 
-    /// <summary>Why nothing can be sent, in words; null when it can, or that is not known yet.</summary>
+    /// <summary>Why the peer is unreachable. Null if it is reachable or that is not known yet.</summary>
     public string? Outage => _outage;
 
-    /// <summary>
-    /// This member knows better to which clusters its directory belongs: the peer is told, and the connection broken if the peer's belongs to
-    /// others.
-    /// </summary>
+    /// <summary>Sends this member's updated statement, and closes the connection if the peer now turns out to belong to another cluster.</summary>
     public void StateAnew()
     {
         _queue.SetStatement();
@@ -99,7 +96,7 @@ internal sealed class PeerSender : IPoolWork, IDisposable
     /// <summary>Called when <see cref="Formats"/> has changed, from the sender's thread.</summary>
     public Action FormatsChanged { private get; init; } = static () => { };
 
-    /// <summary>Called when a connection stands in the place of one that broke, from the sender's thread.</summary>
+    /// <summary>Called on the sender's thread when a new connection has replaced a broken one, if the peer has no keepalive.</summary>
     public Action Reconnected { private get; init; } = static () => { };
 
     /// <inheritdoc cref="Demand.Begin"/>
@@ -144,7 +141,7 @@ internal sealed class PeerSender : IPoolWork, IDisposable
     /// <summary>Sends what is queued without ever waiting for the socket.</summary>
     public void Flush()
     {
-        // Whoever holds the lock looks at the queue again after leaving it, so what another adds meanwhile is not forgotten.
+        // The lock's holder checks the queue again after releasing it, so anything that another thread adds meanwhile is not missed.
         while (_queue.IsDue && _sending.TryEnter())
         {
             try
@@ -163,10 +160,10 @@ internal sealed class PeerSender : IPoolWork, IDisposable
         }
     }
 
-    /// <summary>The peer's own connection has just opened or closed, so it is worth connecting to it without waiting out the pause.</summary>
+    /// <summary>Skips the backoff, because the peer's own connection has just opened or closed.</summary>
     public void RetryNow() => _retryNow.Set();
 
-    /// <summary>Ends <see cref="Run"/>: the peer is none any more, or the transport stops.</summary>
+    /// <summary>Ends <see cref="Run"/>, because the node is no longer a peer or the transport is stopping.</summary>
     public void Dispose()
     {
         _queue.Close();
@@ -174,7 +171,7 @@ internal sealed class PeerSender : IPoolWork, IDisposable
         _end.Cancel();
     }
 
-    /// <summary>Keeps the peer connected until this is disposed of, or nothing was sent for a while where that ends the connection.</summary>
+    /// <summary>Keeps the peer connected until this is disposed of, or until an on-demand connection has become idle.</summary>
     public void Run()
     {
         using CancellationTokenRegistration wake = _end.Token.UnsafeRegister(static retry => ((Signal)retry!).Set(), _retryNow);
@@ -195,7 +192,7 @@ internal sealed class PeerSender : IPoolWork, IDisposable
                 _receiver.PeerGone(_peer);
             NoteOutage(reason);
             _receiver.PeerUnreachable(_peer);
-            // An attempt that took its time was a pause already.
+            // The time that the attempt took counts toward the backoff.
             TimeSpan pause = _backoff.Next() - _options.Clock.GetElapsedTime(begunAt);
             if (pause <= TimeSpan.Zero)
                 continue;
@@ -226,7 +223,7 @@ internal sealed class PeerSender : IPoolWork, IDisposable
         Flush();
     }
 
-    // With Peers a replica that joins refuses the others until it has learned of them, which is no fault unless it lasts.
+    // With Peers, a joining replica rejects the others until it has learned of them. That is logged only if it persists.
     private void NoteOutage(string reason)
     {
         if (reason != _outage)
@@ -240,7 +237,7 @@ internal sealed class PeerSender : IPoolWork, IDisposable
         _options.Journal.PeerLost(_peer, Address, reason);
     }
 
-    // Returns why the connection ended, in words for the log.
+    // Returns why the connection ended, for the log.
     private string ConnectAndSend()
     {
         try
@@ -259,7 +256,7 @@ internal sealed class PeerSender : IPoolWork, IDisposable
         }
         catch (Exception e)
         {
-            // What the network or the other side does, mostly; a bug ends one connection and not the process.
+            // Usually a network or peer failure. A bug ends only this connection, not the process.
             return e.Message;
         }
     }
@@ -285,14 +282,14 @@ internal sealed class PeerSender : IPoolWork, IDisposable
         string reason = WaitForClose(connection);
         lock (_sending)
             _connected = null;
-        // Whoever is sending notices, and is waited for.
+        // Closing fails any send in progress. Wait for its thread to finish.
         connection.Close(reason);
         while (IsDrained())
             _drainEnded.Wait();
         FormatsChanged();
     }
 
-    // Returns why it ended, in words.
+    // Returns why the connection ended.
     private static string WaitForClose(Connection connection)
     {
         try
@@ -331,7 +328,7 @@ internal sealed class PeerSender : IPoolWork, IDisposable
         _queue.RepeatApplied();
         lock (_sending)
         {
-            // The rest of a broken connection's line is in that one's form, and its first frame may have arrived in part.
+            // Drop the broken connection's pending buffers: they are in its format, and the first may have been partly sent.
             while (_line.Count > 0)
                 LeaveLine();
             _news = new FrameBuffer(connection.Format);
@@ -339,7 +336,7 @@ internal sealed class PeerSender : IPoolWork, IDisposable
         }
     }
 
-    // False when the socket did not take everything.
+    // Returns false if the socket did not accept everything.
     private bool TrySendAtOnce(Connection connection)
     {
         LineUp();
@@ -356,7 +353,7 @@ internal sealed class PeerSender : IPoolWork, IDisposable
 
     private void Drain(Connection connection)
     {
-        // What TLS has taken and the socket has not.
+        // First send the bytes that TLS has accepted but the socket has not.
         connection.Send([]);
         while (true)
         {
@@ -372,12 +369,12 @@ internal sealed class PeerSender : IPoolWork, IDisposable
         }
     }
 
-    // Takes what waits when nothing is in line.
+    // Moves the queued items to _line, which must be empty.
     private void LineUp()
     {
         IReadOnlyList<FrameBuffer> portions =
             _queue.Take(out IReadOnlyList<(GroupId Group, LogIndex Applied)> progress, out MemberNotice[] notices);
-        // Before the messages: whoever takes those must know from whom they are.
+        // The statement goes first, so that the peer can check this member's cluster before it accepts the messages.
         if (_queue.TakeStatement() && _news.Format.HasStatement && _options.Register is { } register)
             MemberStatement.Add(_news, register.StatementTo(_peer));
         if (progress.Count > 0)
@@ -407,7 +404,7 @@ internal sealed class PeerSender : IPoolWork, IDisposable
             _line.Enqueue(portion);
     }
 
-    // The frame of a portion is ended when it is about to be sent, for that takes a while.
+    // Ending a frame takes time, so it is done only just before sending.
     private void Finish(FrameBuffer frames, Connection connection)
     {
         if (frames.IsOpen)

@@ -1,23 +1,23 @@
 namespace RaftKv.Node.Transport;
 
 /// <summary>
-/// Room for what waits for the connections of all peers. Each peer has an equal part of its own, so that one which is stuck takes nothing from
-/// the others; a message that is longer than that finds room in an empty queue. Thread-safe.
+/// The memory budget for the send queues of all peers. Each peer has an equal share, so a stalled peer does not affect the others. An empty queue
+/// accepts a message that is larger than its share. Thread-safe.
 /// </summary>
 internal sealed class QueueBudget(long bytesMax)
 {
     private long _used;
     private int _peers = 1;
 
-    /// <summary>How many bytes wait, as of some moment.</summary>
+    /// <summary>The approximate number of queued bytes.</summary>
     public long Used => Volatile.Read(ref _used);
 
-    /// <summary>How many peers there are.</summary>
+    /// <summary>Sets the number of peers.</summary>
     public void Share(int peers) => Volatile.Write(ref _peers, Math.Max(1, peers));
 
-    /// <summary>Takes bytes for a queue unless that would be too many.</summary>
-    /// <param name="own">How many the queue has.</param>
-    /// <param name="bytes">How many more it wants.</param>
+    /// <summary>Reserves bytes for a queue, unless that would exceed its share.</summary>
+    /// <param name="own">The bytes that the queue already holds.</param>
+    /// <param name="bytes">The additional bytes.</param>
     public bool TryTake(long own, long bytes)
     {
         if (own > 0 && own + bytes > bytesMax / Volatile.Read(ref _peers))

@@ -1,14 +1,14 @@
 namespace RaftKv.Node.Transport;
 
-/// <summary>Spreads bytes over time. Several streams may share it.</summary>
+/// <summary>Limits a byte rate. Several streams may share one instance.</summary>
 internal sealed class RateLimit(long bytesPerSecond, TimeProvider time)
 {
     private readonly Lock _lock = new();
 
-    // When all that was granted so far has left at the rate allowed; a timestamp of the time provider.
+    // The timestamp at which all bytes granted so far are within the rate.
     private long _freeAt = time.GetTimestamp();
 
-    /// <summary>How long some more bytes have to wait for their turn.</summary>
+    /// <summary>Reserves bytes, and returns how long to wait before sending them.</summary>
     public TimeSpan Take(int bytes)
     {
         if (bytesPerSecond == 0)

@@ -6,22 +6,22 @@ namespace RaftKv.Node.Transport;
 /// <summary>The body of <see cref="FrameKind.SnapshotChunk"/>: the offset in 8 bytes, then the bytes.</summary>
 internal static class SnapshotChunk
 {
-    /// <summary>The longest piece of a state in one frame; all but the last have this length.</summary>
+    /// <summary>The maximum size of a chunk. All chunks except the last have this size.</summary>
     public const int BytesMax = 512 * 1024;
 
     public const int OffsetBytes = sizeof(long);
 
-    /// <summary>A frame's header and a chunk's offset: what stands before the bytes.</summary>
+    /// <summary>The size of the frame header and the offset, which precede the chunk's bytes.</summary>
     public const int PrefixBytes = Frame.HeaderBytes + OffsetBytes;
 
-    /// <summary>Completes a frame whose bytes are already in place behind the prefix.</summary>
+    /// <summary>Completes a frame whose bytes are already in place after the prefix.</summary>
     public static void Seal(Span<byte> frame, long offset, WireFormat format)
     {
         BinaryPrimitives.WriteInt64LittleEndian(frame[Frame.HeaderBytes..], offset);
         Frame.Seal(frame, FrameKind.SnapshotChunk, format);
     }
 
-    /// <summary>Takes a body apart; null when it is not one, or is not the next.</summary>
+    /// <summary>Returns the chunk's bytes, or null if the body is malformed or is not at the expected offset.</summary>
     public static ReadOnlySequence<byte>? Next(in ReadOnlySequence<byte> body, long offset)
     {
         if (body.Length is <= OffsetBytes or > OffsetBytes + BytesMax)

@@ -3,8 +3,8 @@ using System.Buffers.Binary;
 namespace RaftKv.Node.Transport;
 
 /// <summary>The body of <see cref="FrameKind.SnapshotEnd"/>.</summary>
-/// <param name="Length">Bytes of the whole state.</param>
-/// <param name="Checksum">CRC-32C of the whole state.</param>
+/// <param name="Length">The size of the whole snapshot in bytes.</param>
+/// <param name="Checksum">The CRC-32C of the whole snapshot.</param>
 /// <remarks><code>length: 8, checksum: 4</code></remarks>
 internal readonly record struct SnapshotEnd(long Length, uint Checksum)
 {
@@ -18,7 +18,7 @@ internal readonly record struct SnapshotEnd(long Length, uint Checksum)
         return body;
     }
 
-    /// <summary>Reads a body back; null when it is not one.</summary>
+    /// <summary>Returns null if the body is malformed.</summary>
     public static SnapshotEnd? Decode(ReadOnlySpan<byte> body) => body.Length != BodyBytes
         ? null
         : new SnapshotEnd(BinaryPrimitives.ReadInt64LittleEndian(body), BinaryPrimitives.ReadUInt32LittleEndian(body[8..]));

@@ -8,8 +8,8 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Transport;
 
 /// <summary>
-/// Fetches one state: connects, takes it chunk by chunk, and connects again when the connection breaks. Ends with
-/// <see cref="ISnapshotSink.Complete"/> or <see cref="ISnapshotSink.Abort"/>.
+/// Fetches one snapshot chunk by chunk, and reconnects if the connection breaks. Ends with <see cref="ISnapshotSink.Complete"/> or
+/// <see cref="ISnapshotSink.Abort"/>.
 /// </summary>
 internal sealed class SnapshotFetch(
     TcpTransportOptions options, Connector connector, GroupId group, SnapshotOrder order, ISnapshotSink sink,
@@ -19,12 +19,12 @@ internal sealed class SnapshotFetch(
 
     private readonly Backoff _backoff = new(options.Seed ^ (ulong)group.Value);
 
-    // What the sink holds, and its checksum.
+    // The part of the snapshot that the sink holds, and its checksum.
     private SnapshotHolding _held;
     private uint _checksum;
     private long _progressAt;
 
-    // When the other member last showed that it runs.
+    // When the sender was last known to be alive.
     private long _heardAt;
     private bool _hasBegun;
 
@@ -42,14 +42,14 @@ internal sealed class SnapshotFetch(
         }
         catch (Exception e)
         {
-            // The sink's failure; it knows by itself whether its node can go on.
+            // The sink has failed. It decides for itself whether that is fatal to the node.
             reason = e.Message;
         }
         if (reason is not null)
             sink.Abort(reason);
     }
 
-    // Connects until the state is there or the time is over; returns why it is not, null when it is.
+    // Reconnects until the snapshot is complete or the timeout expires. Returns null on success, and otherwise the reason.
     private string? Fetch(CancellationToken stopping)
     {
         long begunAt = _heardAt = _progressAt = options.Clock.GetTimestamp();
@@ -61,7 +61,7 @@ internal sealed class SnapshotFetch(
             stopping.ThrowIfCancellationRequested();
             if (options.Clock.GetElapsedTime(_progressAt) >= options.SnapshotStallTimeout)
                 return $"nothing was received for {options.SnapshotStallTimeout}: {reason}";
-            // Another member's state begins anew, so this one is waited for as long as it took to get what is here.
+            // A fetch from another member would start from zero, so wait for this one for as long as the transfer has taken so far.
             TimeSpan away = options.Clock.GetElapsedTime(_heardAt);
             if (isUnreachable && away >= options.SilenceTimeout && away >= options.Clock.GetElapsedTime(begunAt, _progressAt))
                 return $"member {order.From} cannot be reached: {reason}";
@@ -92,7 +92,7 @@ internal sealed class SnapshotFetch(
         }
     }
 
-    // A member that sends nothing may be reading its disk. A second connection tells that from one that stands still or is gone.
+    // A silent sender may be reading its disk. A second connection distinguishes that from a frozen or dead process.
     private Action CheckSilence(Connection connection, EndPoint address, CancellationToken stopping)
     {
         TimeSpan askedAt = TimeSpan.Zero;
@@ -142,7 +142,7 @@ internal sealed class SnapshotFetch(
         return new Outcome(IsOver: false, FrameReader.Describe(FrameStatus.NeedMore));
     }
 
-    // Null when more must come. The sink's exceptions end the fetch; they must not be taken for those of the connection.
+    // Returns null if more data is needed. The sink's exceptions end the fetch, and must not be mistaken for connection errors.
     private Outcome? TakeFrames(ref ReadOnlySequence<byte> buffer, WireFormat format)
     {
         while (true)
@@ -192,7 +192,7 @@ internal sealed class SnapshotFetch(
         return Outcome.Success;
     }
 
-    // The other side closes what it keeps open; without this it does so after a while.
+    // Lets the sender close the snapshot now instead of after a timeout.
     private static void SayDone(Connection connection)
     {
         FrameBuffer done = new(connection.Format);
@@ -203,7 +203,7 @@ internal sealed class SnapshotFetch(
         }
         catch (Exception e) when (e is IOException or SocketException or ObjectDisposedException)
         {
-            // The state is here; nothing depends on this word.
+            // The snapshot is complete, so a lost confirmation does no harm.
         }
     }
 
@@ -235,7 +235,7 @@ internal sealed class SnapshotFetch(
     {
         if (sink.Held is not { } held)
             return;
-        // The other side knows the checksums at the ends of whole chunks.
+        // The sender has checksums only at chunk boundaries.
         held = held with { Bytes = held.Bytes / SnapshotChunk.BytesMax * SnapshotChunk.BytesMax };
         byte[] bytes = new byte[SnapshotChunk.BytesMax];
         for (long offset = 0; offset < held.Bytes;)
@@ -248,7 +248,7 @@ internal sealed class SnapshotFetch(
         _held = held;
     }
 
-    // How one connection ended: whether another attempt is pointless, and why it ended, null when the state is there.
+    // How one connection ended: whether the fetch is over, and the reason, which is null on success.
     private readonly record struct Outcome(bool IsOver, string? Reason, bool IsUnreachable = false)
     {
         public static Outcome Success => new(IsOver: true, null);

@@ -4,7 +4,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>The fetches that are under way: at most one for each group.</summary>
+/// <summary>The snapshot fetches in flight, at most one for each group.</summary>
 internal sealed class SnapshotFetches(
     TcpTransportOptions options, WorkerPool threads, Connector connector, Func<NodeId, EndPoint?> addressOf) : IDisposable
 {
@@ -38,7 +38,7 @@ internal sealed class SnapshotFetches(
         }
     }
 
-    /// <summary>Gives up all fetches; they end on their threads.</summary>
+    /// <summary>Cancels all fetches. They end on their own threads.</summary>
     public void Dispose()
     {
         lock (_lock)

@@ -4,13 +4,13 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>The body of <see cref="FrameKind.SnapshotHead"/>: what is coming, and from where on.</summary>
-/// <param name="Description">What the state is.</param>
-/// <param name="Offset">Where the first chunk begins.</param>
+/// <summary>The body of <see cref="FrameKind.SnapshotHead"/>: the snapshot's metadata and the starting offset.</summary>
+/// <param name="Description">The snapshot's metadata.</param>
+/// <param name="Offset">The offset of the first chunk.</param>
 /// <remarks><code>identity: 8, term: 8, index: 8, length or -1: 8, offset: 8, the configuration to the end</code></remarks>
 internal sealed record SnapshotHead(SnapshotDescription Description, long Offset)
 {
-    /// <summary>The longest body accepted: a configuration of many thousand members.</summary>
+    /// <summary>The longest body accepted, which fits a configuration of many thousands of members.</summary>
     public const int BytesMax = 1024 * 1024;
 
     private const int FixedBytes = 40;
@@ -28,7 +28,7 @@ internal sealed record SnapshotHead(SnapshotDescription Description, long Offset
         return body;
     }
 
-    /// <summary>Reads a body back; null when it is not one.</summary>
+    /// <summary>Returns null if the body is malformed.</summary>
     public static SnapshotHead? Decode(ReadOnlySpan<byte> body)
     {
         if (body.Length < FixedBytes || !ConfigurationCodec.TryDecode(body[FixedBytes..], out Configuration configuration))

@@ -1,4 +1,4 @@
 namespace RaftKv.Node.Transport;
 
-/// <summary>A state cannot be sent now; the message says why to the member that asked.</summary>
+/// <summary>A snapshot cannot be sent now. The message is passed to the requesting member.</summary>
 internal sealed class SnapshotRefusedException(string message) : Exception(message);

@@ -3,10 +3,10 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>The body of <see cref="FrameKind.SnapshotRequest"/>: whose state, and what of it is there already.</summary>
+/// <summary>The body of <see cref="FrameKind.SnapshotRequest"/>: the group, and the part of its snapshot that the requester already has.</summary>
 /// <param name="Group">The group.</param>
-/// <param name="AtLeast">The state must include this position.</param>
-/// <param name="Held">What is there of an earlier attempt; nothing when its bytes are 0.</param>
+/// <param name="AtLeast">The position that the snapshot must include.</param>
+/// <param name="Held">The part that remains from an earlier attempt. Its byte count is 0 if there is none.</param>
 /// <param name="HeldChecksum">CRC-32C of the bytes held.</param>
 /// <remarks><code>group: 8, term: 8, index: 8, identity held: 8, bytes held: 8, checksum of them: 4</code></remarks>
 internal readonly record struct SnapshotRequest(GroupId Group, LogPosition AtLeast, SnapshotHolding Held, uint HeldChecksum)
@@ -25,7 +25,7 @@ internal readonly record struct SnapshotRequest(GroupId Group, LogPosition AtLea
         return body;
     }
 
-    /// <summary>Reads a body back; null when it is not one.</summary>
+    /// <summary>Returns null if the body is malformed.</summary>
     public static SnapshotRequest? Decode(ReadOnlySpan<byte> body)
     {
         if (body.Length != BodyBytes)

@@ -3,10 +3,10 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>Sends this node's state to members that fell too far behind, each on a connection of its own.</summary>
+/// <summary>Sends snapshots to members that have fallen too far behind, each on its own connection.</summary>
 internal sealed class SnapshotServer : IDisposable
 {
-    // So much has to leave within the time that a transfer may stand still.
+    // At least this many bytes must be sent within each stall timeout.
     private const int ProgressBytes = 64 * 1024;
 
     private readonly TcpTransportOptions _options;
@@ -21,7 +21,7 @@ internal sealed class SnapshotServer : IDisposable
             _shelf = new SnapshotShelf(source, options.SnapshotStreamsMax, options.SnapshotKeepTime, options.Clock);
     }
 
-    /// <summary>Serves one connection; returns why it was closed, in words, empty when it ended well.</summary>
+    /// <summary>Serves one connection. Returns why it was closed, or an empty string if it ended normally.</summary>
     public string Serve(Connection connection, NodeId peer, CancellationToken stopping)
     {
         using Deadline patience = new(_options.Clock, connection, _options.SnapshotStallTimeout, "it did not read the state that it requested");
@@ -45,7 +45,7 @@ internal sealed class SnapshotServer : IDisposable
         }
         catch (Exception e)
         {
-            // The store's failure is told to the one who asked; the node's own work meets it by itself.
+            // Report the store's failure only to the requester. If it affects this node, the node's own work will hit it too.
             return Refuse(connection, e.Message);
         }
         if (session is null)
@@ -80,7 +80,7 @@ internal sealed class SnapshotServer : IDisposable
         byte[] frame = new byte[SnapshotChunk.PrefixBytes + SnapshotChunk.BytesMax];
         while (true)
         {
-            // Reading and pausing are this side's own time.
+            // Time spent reading and throttling does not count against the receiver.
             patience.Stop();
             int count = Read(session, connection, offset, frame.AsSpan(SnapshotChunk.PrefixBytes));
             if (count == 0)

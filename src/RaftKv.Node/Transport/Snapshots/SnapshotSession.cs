@@ -1,22 +1,22 @@
 namespace RaftKv.Node.Transport;
 
 /// <summary>
-/// A state that is open for one member. The latest connection of that member owns it: an earlier one, which may not know yet that
-/// it is broken, gets nothing any more.
+/// A snapshot that is open for one member. That member's latest connection owns it. An earlier connection, which may not have noticed yet that it is
+/// broken, can no longer read.
 /// </summary>
 internal sealed class SnapshotSession(ISnapshotReader reader) : IDisposable
 {
     private readonly Lock _lock = new();
 
-    // The checksum of everything up to the end of each chunk that was read: 8 MB for a terabyte. They tell whether what the other
-    // side holds is really the beginning of this.
+    // The running checksum at the end of each chunk read, which takes 8 MB per terabyte. It verifies that the receiver's partial data is a prefix of
+    // this snapshot.
     private readonly List<uint> _checksums = [];
     private object? _owner;
     private bool _disposed;
 
     public SnapshotDescription Description { get; } = reader.Description;
 
-    /// <summary>Bytes and checksum of the whole; null until the end was read once.</summary>
+    /// <summary>The total length and checksum, or null until the end has been read once.</summary>
     public SnapshotEnd? End { get; private set; }
 
     public void TakeOver(object owner)
@@ -25,7 +25,7 @@ internal sealed class SnapshotSession(ISnapshotReader reader) : IDisposable
             _owner = owner;
     }
 
-    /// <summary>Where to begin for someone who holds some bytes: at their end when they are the beginning of this, else at 0.</summary>
+    /// <summary>Returns the offset to resume from: the end of the held bytes if they are a prefix of this snapshot, and otherwise 0.</summary>
     public long Resume(SnapshotHolding held, uint checksum)
     {
         if (held.Id != Description.Id || held.Bytes == 0)
@@ -40,7 +40,7 @@ internal sealed class SnapshotSession(ISnapshotReader reader) : IDisposable
         }
     }
 
-    /// <summary>Reads a chunk; 0 at the end; null when the caller does not own this any more.</summary>
+    /// <summary>Reads a chunk. Returns 0 at the end, and null if the caller is no longer the owner.</summary>
     public int? Read(object owner, long offset, Span<byte> chunk)
     {
         lock (_lock)

@@ -2,17 +2,17 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Transport;
 
-/// <summary>The states that are open, at most one for each member and group; one that nobody uses is closed after a time.</summary>
+/// <summary>The open snapshots, at most one for each member and group. An unused snapshot is closed after a timeout.</summary>
 internal sealed class SnapshotShelf(ISnapshotSource source, int openMax, TimeSpan keepTime, TimeProvider time) : IDisposable
 {
     private readonly Lock _lock = new();
     private readonly SortedList<(NodeId Peer, GroupId Group), Place> _places = [];
 
     /// <summary>
-    /// Finds the state that a member began to take, or opens the newest; null when there is none. The caller owns it until another
-    /// connection of the same member asks.
+    /// Returns the snapshot that a member has begun to fetch, or opens the newest. Returns null if there is none. The caller owns it until another
+    /// connection of the same member requests it.
     /// </summary>
-    /// <exception cref="SnapshotRefusedException">As many are in use as may be.</exception>
+    /// <exception cref="SnapshotRefusedException">The maximum number of snapshots is already in use.</exception>
     public SnapshotSession? Open(NodeId peer, SnapshotRequest request, object owner)
     {
         lock (_lock)
@@ -40,7 +40,7 @@ internal sealed class SnapshotShelf(ISnapshotSource source, int openMax, TimeSpa
         }
     }
 
-    /// <summary>A connection broke; the state is kept for a while, unless another connection has taken it over.</summary>
+    /// <summary>Keeps a snapshot open for a while after its connection has broken, unless another connection has taken it over.</summary>
     public void Keep(NodeId peer, GroupId group, object owner)
     {
         lock (_lock)
@@ -53,7 +53,7 @@ internal sealed class SnapshotShelf(ISnapshotSource source, int openMax, TimeSpa
         }
     }
 
-    /// <summary>The state has arrived whole: it is closed.</summary>
+    /// <summary>Closes a snapshot whose transfer has ended.</summary>
     public void Close(NodeId peer, GroupId group, object owner)
     {
         lock (_lock)
@@ -82,7 +82,7 @@ internal sealed class SnapshotShelf(ISnapshotSource source, int openMax, TimeSpa
         }
     }
 
-    // States that wait for their member make room for one that is asked for now.
+    // At the limit, evict a snapshot that is only waiting for its member to reconnect.
     private void MakeRoom()
     {
         if (_places.Count < openMax)
