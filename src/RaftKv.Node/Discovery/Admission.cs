@@ -3,10 +3,10 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Discovery;
 
-/// <summary>On the leader: adds those who ask as learners, and keeps the addresses on record true. One change at a time.</summary>
+/// <summary>Runs on the leader. Adds applicants as learners and keeps the recorded addresses up to date, one change at a time.</summary>
 internal sealed class Admission(NodeId self, IPeerPort port, PeerConnections connections)
 {
-    // Whoever still wants to be added has asked again by then.
+    // An application expires after this many ticks. A replica that still wants to join has asked again by then.
     private const int ApplicationTicks = 30;
     private const int RetryTicks = 5;
 
@@ -14,7 +14,7 @@ internal sealed class Admission(NodeId self, IPeerPort port, PeerConnections con
     private bool _isChanging;
     private long _failedAt = Contact.Never;
 
-    /// <summary>A node that is no member, and that was reached at its address, asks to be one.</summary>
+    /// <summary>Records a join request from a non-member that has been reached at its address.</summary>
     public void Apply(PeerReport applicant, long now)
     {
         if (applicant.Address.Length > 0 && _applicants.Count < Contacts.CountMax)

@@ -2,10 +2,10 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Discovery;
 
-/// <summary>An address at which there may be a replica, and what came of asking there. Times are ticks.</summary>
+/// <summary>An address that may have a replica, and the results of probing it. Times are in ticks.</summary>
 internal sealed class Contact(string address)
 {
-    /// <summary>Longer ago than anything counts.</summary>
+    /// <summary>A tick so far in the past that every timeout has expired.</summary>
     public const long Never = int.MinValue;
 
     private long _run;
@@ -13,10 +13,10 @@ internal sealed class Contact(string address)
 
     public string Address { get; } = address;
 
-    /// <summary>When discovery showed it; <see cref="Never"/> when its last complete response did not.</summary>
+    /// <summary>When discovery last returned this address, or <see cref="Never"/> if its last complete response did not.</summary>
     public long ShownAt { get; set; } = Never;
 
-    /// <summary>Which node was said to be here by one that discovery leads to, and when.</summary>
+    /// <summary>The node that a discovered replica has reported to be at this address, and when.</summary>
     public (NodeId Node, long At) Referral { get; set; } = (NodeId.None, Never);
 
     /// <summary>The process that last advertised this address as its own.</summary>
@@ -31,32 +31,32 @@ internal sealed class Contact(string address)
     /// <summary>How many probes in a row have failed.</summary>
     public int Failures { get; private set; }
 
-    /// <summary>Whether processes take turns in responding here, as behind a load balancer.</summary>
+    /// <summary>Whether different processes take turns responding here, as behind a load balancer.</summary>
     public bool IsShared { get; private set; }
 
-    /// <summary>When discovery last showed it, or a node there last spoke.</summary>
+    /// <summary>When discovery last returned this address, or a node there last made contact.</summary>
     public long KnownAt { get; set; } = Never;
 
-    /// <summary>When a list of members, or another node, last named it.</summary>
+    /// <summary>When a configuration or another node last mentioned this address.</summary>
     public long NamedAt { get; set; } = Never;
 
     public long AskedAt { get; set; } = Never;
 
     public bool IsAsked { get; set; }
 
-    /// <summary>Whether it is to be asked without a pause, for one side has news.</summary>
+    /// <summary>Whether to probe without delay, because one side's state has changed.</summary>
     public bool IsDue { get; set; }
 
-    /// <summary>How often this node had bound itself when it last asked.</summary>
+    /// <summary>This node's count of bindings when it sent the last probe.</summary>
     public int AskedBindings { get; set; }
 
-    /// <summary>The same, of the question that <see cref="Answer"/> answers.</summary>
+    /// <summary>This node's count of bindings when it sent the probe that <see cref="Answer"/> responds to.</summary>
     public int AnsweredBindings { get; set; }
 
-    /// <summary>The answer to the last question that has ended; null when there was none.</summary>
+    /// <summary>The response to the last completed probe, or null if it failed.</summary>
     public PeerReport? Answer { get; set; }
 
-    /// <summary>Why there is no answer, in words.</summary>
+    /// <summary>Why there is no response.</summary>
     public string Failure { get; set; } = "no response yet";
 
     public void Answered(PeerReport answer)

@@ -1,12 +1,14 @@
 namespace RaftKv.Node.Discovery;
 
-/// <summary>The addresses that a node knows. One that nobody shows and at which nobody speaks is forgotten after a while.</summary>
+/// <summary>
+/// The addresses that a node knows. An address is forgotten after a while if discovery does not return it and no node there makes contact.
+/// </summary>
 internal sealed class Contacts
 {
-    /// <summary>More addresses than this are no cluster's: they are left out, and nothing is founded.</summary>
+    /// <summary>No real cluster has more addresses. Further ones are ignored, and no cluster is bootstrapped.</summary>
     public const int CountMax = 1024;
 
-    /// <summary>How long discovery may leave an address out before a founding no longer waits for it.</summary>
+    /// <summary>How long discovery may omit an address before a bootstrap stops waiting for it.</summary>
     public const int MemoryTicks = 300;
 
     // One lost probe must not make a replica advertise the address of a load balancer.
@@ -19,12 +21,12 @@ internal sealed class Contacts
 
     public bool IsFull => _all.Count >= CountMax;
 
-    /// <summary>When an address was last new.</summary>
+    /// <summary>When a new address was last added.</summary>
     public long GrownAt { get; private set; }
 
     public Contact? Find(string address) => _all.GetValueOrDefault(address);
 
-    /// <summary>An address is known at first hand.</summary>
+    /// <summary>Records an address that is known first-hand.</summary>
     public Contact? Know(string address, long now)
     {
         Contact? contact = Name(address, now);
@@ -32,7 +34,7 @@ internal sealed class Contacts
         return contact;
     }
 
-    /// <summary>An address is known by another's word. It is not passed on, so that dead ones die out.</summary>
+    /// <summary>Records an address that is known second-hand. Such addresses are not passed on, so that dead ones expire.</summary>
     public Contact? Name(string address, long now)
     {
         if (!_all.TryGetValue(address, out Contact? contact))
@@ -47,7 +49,7 @@ internal sealed class Contacts
         return contact;
     }
 
-    /// <summary>A process advertises an address. One that it advertised before and that leads nowhere is no longer waited for.</summary>
+    /// <summary>Records the address that a process advertises. Its earlier addresses that are unreachable are no longer waited for.</summary>
     public Contact? Advertise(PeerReport report, long now)
     {
         foreach (Contact former in All.Where(one => one.AdvertisedBy == report.Run && one.Address != report.Address && one.Failures > 0))
@@ -60,17 +62,19 @@ internal sealed class Contacts
     /// <summary>Whether a probe has reached a process at the address that it advertises.</summary>
     public bool Reaches(PeerReport report) => Find(report.Address)?.Answer?.Run == report.Run;
 
-    /// <summary>The process that responds at a contact but not at the address that it advertises, as behind a published port; else 0.</summary>
-    /// <remarks>A load balancer's address differs from the advertised one too. There the advertised one works, and the process changes.</remarks>
+    /// <summary>Returns the process that responds at a contact but not at its advertised address, as behind a published port. Otherwise 0.</summary>
+    /// <remarks>
+    /// A load balancer's address also differs from the advertised one. In that case the advertised address works, and the responding process changes.
+    /// </remarks>
     public long TranslatedRun(Contact contact) =>
         contact is { Answer: { } answer, Streak: >= StreakMin, IsShared: false } && Find(answer.Address) is { } advertised
         && (advertised.Answer is { } other ? other.Run != answer.Run : advertised.Failures >= FailuresMin) ? answer.Run : 0;
 
-    /// <summary>The addresses that are known at first hand, except this process's own: on another machine they may lead anywhere.</summary>
+    /// <summary>Returns the addresses that are known first-hand, except this process's own, which may lead anywhere on another machine.</summary>
     public string[] Known(long now, long run) =>
         [.. All.Where(contact => now - contact.KnownAt < MemoryTicks && contact.Answer?.Run != run).Select(static contact => contact.Address)];
 
-    /// <summary>Forgets what is old, unless the last answer of another address names it.</summary>
+    /// <summary>Forgets stale addresses, unless the last response from another address lists them.</summary>
     public void Forget(long now, int namedTicks)
     {
         Contact[] old = [.. All.Where(contact => !contact.IsAsked && now - contact.KnownAt >= MemoryTicks && now - contact.NamedAt >= namedTicks)];

@@ -2,28 +2,28 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Discovery;
 
-/// <summary>Where this replica's own discovery leads. That alone decides which other replicas are of the same deployment.</summary>
+/// <summary>Tracks which replicas this replica's own discovery leads to. Only that decides which replicas belong to the same deployment.</summary>
 /// <remarks>
-/// Another deployment may have the same secret, cluster name and even member numbers, and addresses are recycled. So an incoming probe or an
-/// address in the data directory proves nothing. Discovery leads to the addresses that it shows, and to the nodes that the replicas there
-/// name as themselves or as their leader.
+/// Another deployment may have the same secret, cluster name and even member IDs, and addresses are recycled. So an incoming probe or an address in
+/// the data directory proves nothing. Discovery leads to the addresses that it returns, and to the nodes that the replicas there report as themselves
+/// or as their leader.
 /// </remarks>
 internal sealed class DeploymentView(long run, IPeerPort port, Contacts contacts)
 {
-    // How long a response of discovery, or a referral, is used.
+    // How long a discovery result or a referral stays valid.
     private const int FreshTicks = 100;
 
-    // A name server that has not responded by then is taken to be down.
+    // A name server that has not responded by then is considered down.
     private const int PatienceTicks = 10;
 
     private long _lookedUpAt = Contact.Never;
     private bool _isLookingUp;
     private bool _hasFailed;
 
-    /// <summary>Why discovery may not show every address, in words; empty when nothing failed.</summary>
+    /// <summary>Why discovery's result may be incomplete. Empty if nothing failed.</summary>
     public string Failure { get; private set; } = "discovery has not responded yet";
 
-    /// <summary>Asks discovery, unless that was done less than an interval ago.</summary>
+    /// <summary>Starts a lookup, unless one is running or was started within the interval.</summary>
     public void LookUp(long now, int intervalTicks)
     {
         if (_isLookingUp || now - _lookedUpAt < intervalTicks)
@@ -43,18 +43,18 @@ internal sealed class DeploymentView(long run, IPeerPort port, Contacts contacts
             contacts.Know(address, now)?.ShownAt = now;
     }
 
-    /// <summary>Whether discovery fails, hangs, or shows only addresses at which nobody responds.</summary>
+    /// <summary>Whether discovery fails, hangs, or returns only unresponsive addresses.</summary>
     public bool IsDown(long now) => _hasFailed || (_isLookingUp && now - _lookedUpAt >= PatienceTicks)
         || (Shown(now).Any() && Shown(now).All(static contact => contact.Failures > 0));
 
-    /// <summary>Whether discovery works and does not show this process.</summary>
+    /// <summary>Whether discovery works but does not return this process.</summary>
     public bool IsUnlisted(long now) => !_hasFailed && Shown(now).Any()
         && Shown(now).All(contact => contact.Answer is { } answer ? answer.Run != run : contact.Failures > 0);
 
-    /// <summary>A replica that discovery leads to says where a node is.</summary>
+    /// <summary>Records a node's address as reported by a replica that discovery leads to.</summary>
     public void Refer(NodeId node, string address, long now) => contacts.Name(address, now)?.Referral = (node, now);
 
-    /// <summary>Whether discovery leads to a node at an address; with no node, to whoever is expected there.</summary>
+    /// <summary>Whether discovery leads to a given node at an address, or to any node there if none is given.</summary>
     public bool LeadsTo(NodeId? node, string address, long now) => contacts.Find(address) is { } contact
         && (IsShown(contact, now) || (now - contact.Referral.At < FreshTicks && contact.Referral.Node == (node ?? contact.Referral.Node)));
 

@@ -1,11 +1,11 @@
 namespace RaftKv.Node.Discovery;
 
-/// <summary>What a line of a <see cref="PeerFinder"/> in the log is about.</summary>
+/// <summary>The kind of a <see cref="PeerFinder"/> log message.</summary>
 internal enum DiscoveryEvent
 {
-    /// <summary>It binds itself, founds, asks to join, or as the leader adds or moves a member.</summary>
+    /// <summary>The node binds itself to a proposal, bootstraps, asks to join, or as the leader adds or moves a member.</summary>
     Decided,
 
-    /// <summary>It has no leader, and says what it waits for.</summary>
+    /// <summary>The node has no leader, and reports what it is waiting for.</summary>
     Waits,
 }

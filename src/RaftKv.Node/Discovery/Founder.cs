@@ -3,7 +3,7 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Discovery;
 
-/// <summary>Takes an empty node through a founding by the <see cref="FoundingRule"/>, and says what it waits for.</summary>
+/// <summary>Bootstraps a cluster from an empty node according to the <see cref="FoundingRule"/>, and reports what the node is waiting for.</summary>
 internal sealed class Founder(PeerFinderOptions options, IPeerPort port, Contacts contacts, SplittableRandom random)
 {
     // Replicas that start together appear in discovery one after the other.
@@ -14,20 +14,22 @@ internal sealed class Founder(PeerFinderOptions options, IPeerPort port, Contact
     /// <inheritdoc cref="PeerReport.Founding"/>
     public Configuration? Bound { get; private set; } = options.Bound?.Founding;
 
-    /// <summary>How often this process has bound itself.</summary>
+    /// <summary>How many times this process has bound itself to a bootstrap proposal.</summary>
     public int Bindings { get; private set; }
 
-    /// <summary>Whether the founding has ended for this node, though its log may not show that yet.</summary>
+    /// <summary>Whether this node has bootstrapped, even if its log does not show that yet.</summary>
     public bool HasBootstrapped => _hasBootstrapped;
 
-    /// <summary>Another node has begun the log of a founding: if this one is a founder too, it does the same, bound to it or not.</summary>
+    /// <summary>
+    /// Called when another node has bootstrapped with a proposal. An initial member of that proposal does the same, even if it is not bound to it.
+    /// </summary>
     public void Follow(PeerReport own, Configuration founding)
     {
         if (own.VotesIn(founding))
             Bootstrap(founding);
     }
 
-    /// <summary>Takes the next step if there is one; returns what is waited for, in words.</summary>
+    /// <summary>Takes the next step, if any, and returns a description of what the node is waiting for.</summary>
     public string Work(PeerReport own, long now)
     {
         if (own.Objection.Length > 0)

@@ -3,30 +3,34 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Discovery;
 
-/// <summary>Decides what an empty node does about founding a cluster, when all addresses that it knows have answered and none has one.</summary>
+/// <summary>The rules by which empty nodes agree on a bootstrap proposal, once all known addresses have responded and none has a cluster.</summary>
 /// <remarks>
-/// Every empty node binds itself, founder or not, and a founder begins its log only when all that it knows are bound to its founding, each by an
-/// answer to a question that was asked after the founder bound itself. Of two founders who know each other, the one that bound itself later then
-/// finds the other bound elsewhere, so at most one founding ends. A third node that both ask tells each of the other. Therefore a node may leave
-/// a founding at any time for a better one, and nobody waits for a founder that is gone for good.
+/// Every empty node durably binds itself to one proposal, whether or not it is an initial member. An initial member starts its log only when all
+/// nodes that it knows are bound to its proposal, as shown by responses to probes sent after it bound itself. If the members of two proposals know
+/// each other, the one that bound itself later finds the other bound elsewhere, so at most one proposal completes. A third node that both probe tells
+/// each about the other. A node may therefore switch to a better proposal at any time, and no node waits for an initial member that is permanently
+/// gone.
 /// </remarks>
 internal static class FoundingRule
 {
-    /// <summary>Of the foundings to which somebody is bound and that can still end, the one that all are to agree on; null when none can.</summary>
-    /// <param name="nodes">All nodes that are known, this one included, each once.</param>
+    /// <summary>
+    /// Returns the proposal that all nodes should agree on, among those that some node is bound to and that can still complete. Returns null if there
+    /// is none.
+    /// </summary>
+    /// <param name="nodes">All known nodes, including this one, without duplicates.</param>
     public static Configuration? Best(IReadOnlyList<PeerReport> nodes) => nodes
         .Select(static node => node.Founding).OfType<Configuration>()
         .Where(founding => 2 * nodes.Count(node => node.VotesIn(founding)) > founding.Voters.Length)
         .MinBy(static founding => founding.Identity);
 
-    /// <summary>Who would found a cluster, the one who proposes it first; fewer than wanted when there are no more.</summary>
+    /// <summary>Returns the initial members, with the proposer first. The result is shorter than requested if there are too few candidates.</summary>
     public static PeerReport[] Founders(IReadOnlyList<PeerReport> nodes, int voters) =>
         [.. nodes.Where(static node => node.MayFound).OrderBy(static node => node.Node).Take(voters)];
 
-    /// <summary>The first entry of a new cluster's log.</summary>
+    /// <summary>Creates the configuration for the first entry of a new cluster's log.</summary>
     public static Configuration Propose(PeerReport[] founders, bool activatesFormats, long identity)
     {
-        // Whoever finds peers reads identities, so no build that could be put back needs an older format of the library.
+        // Every build that supports discovery also supports identities, so no downgrade needs an older library format.
         LogFormat newest = founders.Select(static founder => founder.Formats.Max).Aggregate(LogFormat.Lower);
         LogFormat format = activatesFormats ? newest : newest with { Machine = founders.Max(static founder => founder.Formats.Min.Machine) };
         return new Configuration(

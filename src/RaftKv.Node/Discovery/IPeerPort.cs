@@ -3,10 +3,12 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Discovery;
 
-/// <summary>The world of a <see cref="PeerFinder"/>: real in a node, simulated in tests. No call may call back into the finder.</summary>
+/// <summary>
+/// The environment of a <see cref="PeerFinder"/>, which is real in a node and simulated in tests. No method may call back into the finder.
+/// </summary>
 internal interface IPeerPort
 {
-    /// <summary>The node's protocol, as of some moment.</summary>
+    /// <summary>A recent Raft status of the node.</summary>
     RaftStatus Status { get; }
 
     /// <summary>Whether the log or the state is being repaired, so that <see cref="Status"/> may show less than the node has.</summary>
@@ -15,25 +17,25 @@ internal interface IPeerPort
     /// <summary>Whether a configuration with an identity is known to be committed.</summary>
     bool HasCommittedIdentity { get; }
 
-    /// <summary>The node's disk identity.</summary>
+    /// <summary>The node's incarnation.</summary>
     long Disk { get; }
 
-    /// <summary>Whether a connection to a peer stands.</summary>
+    /// <summary>Whether a connection to a peer is open.</summary>
     bool IsConnected(NodeId peer);
 
-    /// <summary>Asks discovery. Ends with <see cref="PeerFinder.Found"/>.</summary>
+    /// <summary>Starts a discovery lookup, which ends with <see cref="PeerFinder.Found"/>.</summary>
     void LookUp();
 
     /// <summary>Probes an address. Ends with <see cref="PeerFinder.Answered"/> or <see cref="PeerFinder.Unanswered"/>.</summary>
     void Ask(string address, PeerReport question);
 
-    /// <summary>Writes a report with its founding in the place of the last one; durable on return.</summary>
+    /// <summary>Durably stores a report with its bootstrap proposal, replacing the previous one.</summary>
     void Bind(PeerReport own);
 
-    /// <summary>Begins an empty log with the founding.</summary>
+    /// <summary>Starts an empty log with the agreed configuration.</summary>
     void Bootstrap(Configuration founding);
 
-    /// <summary>Asks the own driver for a change. Ends with <see cref="PeerFinder.ChangeEnded"/>.</summary>
+    /// <summary>Submits a membership change to the local driver. Ends with <see cref="PeerFinder.ChangeEnded"/>.</summary>
     void Change(MembershipChange change);
 
     /// <summary>Replaces the peers of the transport.</summary>
@@ -45,6 +47,6 @@ internal interface IPeerPort
     /// <summary>Probes have shown two nodes of different clusters. Called for each probe that shows it.</summary>
     void ReportClusters(PeerReport one, PeerReport other);
 
-    /// <summary>A probe has shown another process with this node's number. Called for each probe that shows it.</summary>
+    /// <summary>A probe has shown another process with this node's ID. Called for each probe that shows it.</summary>
     void ReportDuplicate(PeerReport other);
 }

@@ -4,13 +4,13 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Discovery;
 
-/// <summary>Says what is in a node's way: to whoever asks at once, and in the log when it lasts.</summary>
+/// <summary>Describes what a node is waiting for. The text is available immediately, and is logged if the wait persists.</summary>
 internal sealed class Obstacles(IPeerPort port)
 {
-    // An ordinary founding, joining or election is over by then.
+    // A normal bootstrap, join or election has finished within this many ticks.
     private const int QuietTicks = 30;
 
-    // After how long the same sentence is written to the log again.
+    // Ticks before the same message is logged again.
     private const int RepeatTicks = 600;
 
     // A restart, a rescheduled pod or a rebooted machine is back by then.
@@ -20,7 +20,7 @@ internal sealed class Obstacles(IPeerPort port)
     private string _told = "";
     private long _toldAt;
 
-    /// <summary>What the node waits for, in sentences; empty when it does not wait.</summary>
+    /// <summary>What the node is waiting for, or empty if it is not waiting.</summary>
     public string Waiting { get; private set; } = "";
 
     /// <summary>The sentence for a node that has an objection to any bootstrap.</summary>
@@ -35,10 +35,10 @@ internal sealed class Obstacles(IPeerPort port)
         $"It does not contact {Words.List(peers, static peer => Words.Member(peer.Key, peer.Value))}, because its own discovery (Peers) does not "
         + "lead there. Either they are down or have moved, or this data directory is a copy from another deployment, which stays separate.";
 
-    /// <summary>What a member without a leader waits for.</summary>
-    /// <param name="members">Its list of members.</param>
-    /// <param name="nodes">The nodes of its cluster that answer, itself first.</param>
-    /// <param name="now">The tick.</param>
+    /// <summary>Describes what a member without a leader is waiting for.</summary>
+    /// <param name="members">The member's configuration.</param>
+    /// <param name="nodes">The responding nodes of its cluster, starting with the member itself.</param>
+    /// <param name="now">The current tick.</param>
     public string NoLeader(Configuration members, IReadOnlyList<PeerReport> nodes, long now)
     {
         PeerReport? leader = nodes.FirstOrDefault(static node => node.Leader == node.Node);
@@ -64,8 +64,8 @@ internal sealed class Obstacles(IPeerPort port)
     /// <summary>The advice for a node that the leader has yet to reach.</summary>
     public static string AddressAdvice(PeerReport own) => $"If the leader cannot reach this replica at {own.Address}, set Address.";
 
-    /// <param name="waiting">What the node waits for; empty for nothing.</param>
-    /// <param name="now">The tick.</param>
+    /// <param name="waiting">What the node is waiting for, or empty.</param>
+    /// <param name="now">The current tick.</param>
     public void Wait(string waiting, long now)
     {
         if (waiting.Length == 0)

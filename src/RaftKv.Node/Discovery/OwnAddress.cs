@@ -2,7 +2,7 @@ using System.Net;
 
 namespace RaftKv.Node.Discovery;
 
-/// <summary>Works out where the other replicas reach this one. What it believes about itself counts only until one of them has.</summary>
+/// <summary>Determines the address at which other replicas reach this one. Its own guess is used only until another replica has reached it.</summary>
 internal sealed class OwnAddress(PeerFinderOptions options)
 {
     private readonly SortedSet<string> _reached = new(StringComparer.Ordinal);
@@ -10,16 +10,18 @@ internal sealed class OwnAddress(PeerFinderOptions options)
     private string _confirmed = options.IsAddressConfigured ? options.Address : "";
     private string _translated = "";
 
-    /// <summary>What its reports advertise; empty for its local address on the connection that carries them.</summary>
+    /// <summary>The address that reports advertise. If empty, the local address of each connection is used.</summary>
     public string Advertised => _translated.Length > 0 ? _translated : options.Address;
 
-    /// <summary>Where another replica has reached it, or what was configured; empty while there is no such address.</summary>
+    /// <summary>The address at which another replica has reached this one, or the configured address. Empty while there is neither.</summary>
     public string Confirmed => _translated.Length > 0 ? _translated : _confirmed;
 
     /// <summary>The best address that is known.</summary>
     public string Best => Confirmed.Length > 0 ? Confirmed : _guess;
 
-    /// <summary>It has used a local address. One by which it only probed itself may be a loopback address or that of a local bridge.</summary>
+    /// <summary>
+    /// Records a connection's local address. One from a probe to itself may be a loopback or bridge address, so it is only a fallback.
+    /// </summary>
     public void Used(string local, bool isToSelf)
     {
         if (_guess.Length == 0 || !isToSelf)
@@ -35,13 +37,13 @@ internal sealed class OwnAddress(PeerFinderOptions options)
         if (route is { Dialed.Length: > 0 } && route.TranslatedRun == options.Run)
             _translated = route.Dialed;
 
-        // Only an address that is new replaces the last one, so that a machine with several does not move back and forth.
+        // Only a new address replaces the last one, so that a machine with several addresses does not flap between them.
         bool isDirect = route is null || route.Dialed == local;
         if (isDirect && (_confirmed.Length == 0 || !IsLoopback(local)) && _reached.Count < Contacts.CountMax && _reached.Add(local))
             _confirmed = local;
     }
 
-    /// <summary>Another process has responded at an address, which therefore is not this one's.</summary>
+    /// <summary>Called when another process has responded at an address, which is therefore not this replica's.</summary>
     public void Refuted(string address)
     {
         if (address == _translated)

@@ -3,31 +3,32 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Discovery;
 
-/// <summary>With whom a node is connected, and at which addresses: a voter with all members, a learner with the voters.</summary>
+/// <summary>Decides which peers a node connects to, and at which addresses. A voter connects to all members, and a learner to the voters.</summary>
 /// <remarks>
-/// The list of members changes only with a majority, so its addresses are hints as well. Where a member spoke a moment ago counts before them,
-/// and a connection that stands before both: so a copy of a member's directory does not take its place. An address that was already in the
-/// data directory at the start is used only once it is verified, because the directory may be a copy from another deployment.
+/// The configuration can change only with a quorum, so its addresses are only hints. An address at which a member was recently seen takes precedence.
+/// An open connection takes precedence over both, so that a copy of a member's directory cannot replace the member. An address that was in the data
+/// directory at startup is used only once it is verified, because the directory may be a copy from another deployment.
 /// </remarks>
 internal sealed class PeerConnections(NodeId self, IPeerPort port)
 {
-    // How long it counts where a node spoke.
+    // How long an address at which a node was seen stays valid.
     private const int SeenTicks = 50;
 
-    // A leader that removes itself counts the answers to that, and a member that is removed should hear of it.
+    // How long a removed member stays connected. A leader that removes itself needs the acknowledgements, and a removed member should learn of its
+    // removal.
     private const int LeftTicks = 20;
 
-    // Whoever pretends to be many nodes gets no more connections than this.
+    // Bounds the connections that a sender with many node IDs can cause.
     private const int GuestsMax = 16;
 
     private readonly SortedList<NodeId, (string Address, long At)> _seen = [];
 
-    // Those that are no peers by the list of members, and until when they are kept.
+    // Peers that the configuration does not call for, each with the tick at which it expires.
     private readonly SortedList<NodeId, long> _guests = [];
     private readonly SortedList<NodeId, string> _unverified =
         new(port.Status.Configuration.Addresses.ToArray().Where(one => one.Node != self).ToDictionary(one => one.Node, one => one.Address));
 
-    // Reused by each update, which mostly finds that nothing has changed.
+    // Reused by each update, which usually finds no change.
     private readonly SortedList<NodeId, string> _next = [];
 
     private SortedList<NodeId, string> _present = [];
@@ -44,7 +45,7 @@ internal sealed class PeerConnections(NodeId self, IPeerPort port)
     /// <summary>Whether a member's recorded address dates from before the start and is not verified.</summary>
     public bool IsUnverified(NodeId member) => _unverified.ContainsKey(member);
 
-    /// <summary>Whether a peer is looked for at an address.</summary>
+    /// <summary>Whether a peer is dialed at an address.</summary>
     public bool HasPeerAt(string address) => _present.Any(peer => peer.Value == address && peer.Key != self);
 
     /// <summary>Verifies the recorded addresses that meet a condition.</summary>
@@ -57,10 +58,10 @@ internal sealed class PeerConnections(NodeId self, IPeerPort port)
         }
     }
 
-    /// <summary>Where a peer is looked for; null when it is none.</summary>
+    /// <summary>Returns the address at which a peer is dialed, or null if the node is not a peer.</summary>
     public string? AddressOf(NodeId peer) => _present.GetValueOrDefault(peer);
 
-    /// <summary>Whether a connection to an address stands.</summary>
+    /// <summary>Whether a connection to an address is open.</summary>
     public bool IsConnectedAt(string address) => _present.Any(peer => peer.Value == address && port.IsConnected(peer.Key));
 
     /// <summary>A probe has reached a node of this deployment at an address.</summary>
@@ -70,7 +71,7 @@ internal sealed class PeerConnections(NodeId self, IPeerPort port)
             _seen[node] = (address, now);
     }
 
-    /// <summary>A node that is no peer wants to be heard: it may lead, or campaign, by a list that is newer than the one known here.</summary>
+    /// <summary>Temporarily accepts a node that is not a peer. It may be the leader or a candidate of a newer configuration.</summary>
     public void Invite(NodeId node, string address, long now)
     {
         if (!_seen.ContainsKey(node))
@@ -79,7 +80,7 @@ internal sealed class PeerConnections(NodeId self, IPeerPort port)
             _guests[node] = now + SeenTicks;
     }
 
-    /// <summary>Tells the transport when anything has changed.</summary>
+    /// <summary>Updates the transport's peers if they have changed.</summary>
     public void Update(RaftStatus status, string own, long now)
     {
         Configuration members = status.Configuration;

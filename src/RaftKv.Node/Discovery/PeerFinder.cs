@@ -4,13 +4,13 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Node.Discovery;
 
 /// <summary>
-/// Finds a node's cluster among the addresses that discovery shows: joins it, founds it, or finds its members again at new addresses. It has no
-/// thread, clock, socket or file, so the simulator runs this very code. One owner calls it at a time.
+/// Finds a node's cluster among the discovered addresses: joins it, bootstraps it, or finds its members at new addresses. It uses no thread, clock,
+/// socket or file, so the simulator runs the same code. Not thread-safe.
 /// </summary>
 /// <remarks>
-/// A node without a leader probes every address that it knows. The leader probes those at which no member is, so that empty replicas hear of it
-/// and two clusters meet. The others only answer, once they have verified their peers' addresses. An address is used only after a probe has
-/// reached the node there, and only between replicas of one deployment (<see cref="DeploymentView"/>).
+/// A node without a leader probes every address that it knows. The leader probes the addresses that have no member, so that empty replicas learn of
+/// it and a second cluster is detected. Other nodes only respond, once they have verified their peers' addresses. An address is used only after a
+/// probe has reached the node there, and only between replicas of one deployment (<see cref="DeploymentView"/>).
 /// </remarks>
 internal sealed class PeerFinder
 {
@@ -20,7 +20,7 @@ internal sealed class PeerFinder
     private const int ConnectedTicks = 50;
     private const int SelfStreakMin = 3;
 
-    // A leader that was lost is mostly replaced by then, without anybody's address being new.
+    // A lost leader is usually replaced within this many ticks, with no need to look for new addresses.
     private const int ElectionTicks = 15;
 
     private readonly PeerFinderOptions _options;
@@ -39,7 +39,7 @@ internal sealed class PeerFinder
     private long? _firstReleasedProbeAt;
     private bool _hasToldWithheld;
 
-    // The first node of a cluster that this one met while it was empty: from then on it founds none, and joins no other.
+    // The first node with a cluster that this node met while it was empty. After that, it neither bootstraps nor joins another cluster.
     private PeerReport? _met;
     private NodeId _joins;
     private bool _isStopping;
@@ -53,7 +53,7 @@ internal sealed class PeerFinder
         _admission = new Admission(options.Self, port, _connections);
         _obstacles = new Obstacles(port);
 
-        // Whoever counted on this node's binding must be asked before it is left.
+        // Nodes that may rely on this node's binding must be probed before it switches to another proposal.
         foreach (string address in HasCluster(port.Status) ? [] : options.Bound?.Known ?? [])
             _contacts.Know(address, _now);
     }
@@ -69,22 +69,22 @@ internal sealed class PeerFinder
         Work();
     }
 
-    /// <summary>The node has begun to stop: it asks no more to be added.</summary>
+    /// <summary>Called when the node begins to stop, so that it no longer asks to be added.</summary>
     public void Stop() => _isStopping = true;
 
-    /// <summary>Discovery has answered.</summary>
-    /// <param name="addresses">What it shows.</param>
-    /// <param name="failure">Why that may not be all, in words; empty when nothing failed.</param>
+    /// <summary>Handles the result of a discovery lookup.</summary>
+    /// <param name="addresses">The discovered addresses.</param>
+    /// <param name="failure">Why the list may be incomplete. Empty if nothing failed.</param>
     public void Found(IReadOnlyList<string> addresses, string failure)
     {
         _deployment.Found(addresses, failure, _now);
         Work();
     }
 
-    /// <summary>Another node probes this one.</summary>
-    /// <param name="question">What it says.</param>
+    /// <summary>Handles a probe from another node.</summary>
+    /// <param name="question">The other node's report.</param>
     /// <param name="own">This node's address on that connection.</param>
-    /// <returns>The answer.</returns>
+    /// <returns>This node's report.</returns>
     public PeerReport Answer(PeerReport question, string own)
     {
         if (question.Run == _options.Run)
@@ -96,9 +96,9 @@ internal sealed class PeerFinder
         return Report(_port.Status) with { Route = new ProbeRoute(isDiscovered) { IsUnlisted = _deployment.IsUnlisted(_now) } };
     }
 
-    /// <summary>A probe has its answer.</summary>
-    /// <param name="address">Where it was sent.</param>
-    /// <param name="answer">What the node there says.</param>
+    /// <summary>Handles the response to a probe.</summary>
+    /// <param name="address">The address that was probed.</param>
+    /// <param name="answer">The report of the node at that address.</param>
     /// <param name="own">This node's address on that connection.</param>
     public void Answered(string address, PeerReport answer, string own)
     {
@@ -111,17 +111,17 @@ internal sealed class PeerFinder
         Work();
     }
 
-    /// <summary>A probe has no answer.</summary>
+    /// <summary>Handles a failed probe.</summary>
     public void Unanswered(string address, string reason) => _contacts.Find(address)!.Failed(reason);
 
-    /// <summary>A node that is no peer has connected to send messages. With a leader there is nothing to learn from it.</summary>
+    /// <summary>Handles a message connection from a node that is not a peer. It is ignored while a leader is known.</summary>
     public void Knocked(NodeId node, string address)
     {
         RaftStatus status = _port.Status;
         if (status.Leader != NodeId.None)
             return;
 
-        // Whoever has a member's number may be a copy of it, unless it is where that member is known to be.
+        // A node with a member's ID may be a copy of that member, unless it is at the member's known address.
         bool isWithheld = _connections.IsUnverified(node) || status.Configuration.AddressOf(node) != address;
         if (status.Configuration.IsMember(node) && isWithheld && !_deployment.LeadsTo(node, address, _now))
             return;
@@ -135,12 +135,12 @@ internal sealed class PeerFinder
         Work();
     }
 
-    /// <summary>Does what follows from the state of things.</summary>
+    /// <summary>Takes whatever action the current state requires.</summary>
     public void Work()
     {
         RaftStatus status = _port.Status;
 
-        // To hear a leader is not enough: the answers may go to an address that it has left.
+        // Receiving from a leader is not enough, because the responses may go to an address that it has left.
         if (status.Role == Role.Leader || _port.IsConnected(status.Leader))
             (_ledAt, _joins) = (_now, NodeId.None);
 
@@ -169,7 +169,7 @@ internal sealed class PeerFinder
 
     private void VerifyAddresses(RaftStatus status)
     {
-        // A copy of a directory does not run at the original's address, so a member that has not moved needs no discovery.
+        // A copy of a directory does not run at the original's address, so a member that has not moved can do without discovery.
         bool isAtHome = _contacts.Find(status.Configuration.AddressOf(_options.Self) ?? "")?.Answer?.Run == _options.Run;
         _connections.Verify((node, address) => _deployment.LeadsTo(node, address, _now) || (isAtHome && _deployment.IsDown(_now)));
     }
@@ -182,13 +182,14 @@ internal sealed class PeerFinder
         : _founder.HasBootstrapped ? _founder.Bound!.Identity
         : _met?.Cluster ?? 0;
 
-    // A cluster that ran without one gets it by an entry, which the next leader may replace. Whoever had heard of both would see two clusters.
+    // A cluster without an identity gets one through an entry, which the next leader may overwrite. A node that saw both identities would report two
+    // clusters.
     private bool MayLoseIdentity(RaftStatus status) =>
         status.Commit > LogIndex.Zero && status.ConfigurationIndex > status.Commit && !_port.HasCommittedIdentity;
 
     private bool IsForeign(PeerReport other, RaftStatus status) => Belonging.AreTwoClusters(ClusterOf(status), other.Cluster);
 
-    // Where either side knows no identity, as with formats that were never activated, the list of members must tell.
+    // If either side has no identity, as when formats were never activated, the configuration decides.
     private bool IsOwn(PeerReport other, RaftStatus status) => other.HasCluster && !IsForeign(other, status)
         && ((other.Cluster == ClusterOf(status) && (other.Cluster != 0 || _met is not null))
             || status.Configuration.IncarnationOf(other.Node) == other.Disk);
@@ -201,7 +202,8 @@ internal sealed class PeerFinder
         bool hasCluster = HasCluster(status);
         long cluster = hasCluster ? ClusterOf(status) : 0;
 
-        // The founders who have not begun may never hear of it otherwise, and this node keeps them from any other founding.
+        // Pass on a bootstrap that has begun. Initial members that have not begun might never learn of it otherwise, and this node blocks any other
+        // proposal.
         Configuration? begun = hasCluster ? null : _met?.Founding;
         return new PeerReport
         {
@@ -233,7 +235,7 @@ internal sealed class PeerFinder
     // A cluster that exists survives an outage of discovery.
     private bool IsPeerDuringOutage(string address) => _connections.HasPeerAt(address) && _deployment.IsDown(_now);
 
-    // A request can only make this node probe the sender, and delay a bootstrap until that has responded.
+    // An incoming probe can only make this node probe the sender, and delay a bootstrap until the sender has responded.
     private void HearQuestion(PeerReport question, string own)
     {
         _address.Probed(question.Route, own);
@@ -254,7 +256,7 @@ internal sealed class PeerFinder
             ReportConflict(question, status);
     }
 
-    // Release 4ad1ca47 does not say why it probes, and goes on probing any address that once responded. That must not delay a bootstrap forever.
+    // Release 4ad1ca47 does not say why it probes, and keeps probing any address that once responded. That must not delay a bootstrap forever.
     private bool IsReleasedProbeNew() => _now - (_firstReleasedProbeAt ??= _now) < Contacts.MemoryTicks;
 
     private void HearAnswer(Contact contact, PeerReport answer)
@@ -266,7 +268,7 @@ internal sealed class PeerFinder
             _probedLeaderAddress = contact.Address;
         if (contact.IsDiscovered || (isEmpty && !answer.HasCluster))
         {
-            // The advertised address is probed too. If this node reaches itself there, the response of long ago will do.
+            // Probe the advertised address too. If this node has reached itself there, that earlier response is enough.
             contact.KnownAt = isEmpty ? _now : contact.KnownAt;
             Contact? advertised = isEmpty || answer.Address != contact.Address ? _contacts.Advertise(answer, _now) : null;
             advertised?.IsDue |= advertised.Answer is { } former && former.Run != answer.Run && former.Run != _options.Run && contact.Streak == 1;
@@ -302,8 +304,8 @@ internal sealed class PeerFinder
         }
     }
 
-    // A node takes a member's place only if its own discovery leads to the cluster, so the leader goes by the other's word and needs no discovery.
-    // Without a leader this node may be the copy itself, and goes by its own.
+    // A node takes a member's place only if its own discovery leads to the cluster. The leader therefore trusts the node's report, and needs no
+    // discovery itself. A non-leader may itself be the copy, so it relies on its own discovery.
     private void Reached(Contact contact, PeerReport other, RaftStatus status)
     {
         bool leads = status.Role == Role.Leader;
@@ -325,7 +327,7 @@ internal sealed class PeerFinder
             _port.ReportDuplicate(other);
     }
 
-    // Once, when discovery has responded and the addresses that it shows have had the time to.
+    // Logged once, after discovery has responded and its addresses have had time to respond.
     private void TellWithheld()
     {
         if (_hasToldWithheld || _deployment.Failure.Length > 0 || _now < LookUpTicks)
@@ -335,7 +337,7 @@ internal sealed class PeerFinder
             _port.Tell(DiscoveryEvent.Decided, Obstacles.Withheld(_connections.Unverified));
     }
 
-    // Returns what is waited for.
+    // Returns a description of what the node is waiting for.
     private string Seek(RaftStatus status)
     {
         PeerReport own = Report(status) with { Address = _address.Best };
@@ -411,7 +413,7 @@ internal sealed class PeerFinder
         }
     }
 
-    // Behind a load balancer this node responds now and then, and the next probe may find another.
+    // Requires a streak, because behind a load balancer this node responds only sometimes, and the next probe may reach another.
     private bool IsSelf(Contact contact) => contact is { IsShared: false, Streak: >= SelfStreakMin } && contact.Answer?.Run == _options.Run;
 
     private bool IsDue(Contact contact)
@@ -420,7 +422,7 @@ internal sealed class PeerFinder
         return contact.IsDue || _now - contact.AskedAt >= (isKnown ? ConnectedTicks : AskTicks);
     }
 
-    // A follower looks only behind addresses that are no member's, such as a load balancer's.
+    // A follower probes only addresses that belong to no member, such as a load balancer's.
     private bool IsDueWithLeader(Contact contact, RaftStatus status)
     {
         if (status.Role != Role.Leader && status.Configuration.Addresses.ToArray().Any(member => member.Address == contact.Address))
@@ -430,7 +432,7 @@ internal sealed class PeerFinder
             || (_now - contact.AskedAt >= interval && _now - contact.KnownAt <= LeaderTicks && !_connections.IsConnectedAt(contact.Address));
     }
 
-    // What was answered before this node had its leader says nothing once that is lost.
+    // Responses from before this node had a leader are stale by the time that it loses the leader.
     private void Rest()
     {
         foreach (Contact contact in _contacts.All)

@@ -2,7 +2,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Discovery;
 
-/// <summary>What a <see cref="PeerFinder"/> needs to know of its node.</summary>
+/// <summary>The configuration of a <see cref="PeerFinder"/>.</summary>
 internal sealed class PeerFinderOptions
 {
     public required NodeId Self { get; init; }
@@ -10,22 +10,22 @@ internal sealed class PeerFinderOptions
     /// <inheritdoc cref="PeerReport.Run"/>
     public required long Run { get; init; }
 
-    /// <summary>How many found a cluster.</summary>
+    /// <summary>The number of initial members.</summary>
     public required int Voters { get; init; }
 
     public required bool MayFound { get; init; }
 
     public required LogFormatRange Formats { get; init; }
 
-    /// <summary>Whether a cluster begins with the newest format of commands that all founders speak, and not with the oldest.</summary>
+    /// <summary>Whether a new cluster starts with the newest command format that all initial members support, instead of the oldest.</summary>
     public required bool ActivatesFormats { get; init; }
 
-    /// <summary>Where the node listens; empty when that is on all addresses of its machine.</summary>
+    /// <summary>The address that the node listens on, or empty if it listens on all interfaces.</summary>
     public string Address { get; init; } = "";
 
     /// <summary>Whether <see cref="Address"/> is the setting of that name, which nothing overrides.</summary>
     public bool IsAddressConfigured { get; init; }
 
-    /// <summary>What <see cref="IPeerPort.Bind"/> was last given, in any run; null when nothing.</summary>
+    /// <summary>The last report passed to <see cref="IPeerPort.Bind"/> in any run, or null.</summary>
     public PeerReport? Bound { get; init; }
 }

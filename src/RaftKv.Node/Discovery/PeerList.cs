@@ -7,10 +7,10 @@ internal sealed class PeerList(IReadOnlyList<EndPoint> entries) : IPeerSource
 {
     public IReadOnlyList<EndPoint> Entries => entries;
 
-    /// <summary>Whether all are on this machine.</summary>
+    /// <summary>Whether all entries are loopback addresses.</summary>
     public bool IsLoopback => entries.All(static entry => Loopback(entry) is not null);
 
-    /// <summary>Reads a list with commas or semicolons; null when it is none.</summary>
+    /// <summary>Parses a list that is separated by commas or semicolons. Returns null if it is invalid.</summary>
     public static PeerList? Parse(string text)
     {
         List<EndPoint> entries = [];
@@ -35,9 +35,10 @@ internal sealed class PeerList(IReadOnlyList<EndPoint> entries) : IPeerSource
     public static bool IsAny(IPAddress address) => address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any);
 
     /// <summary>
-    /// Where a node may listen that was told no address; it takes the first that is free. So replicas on one machine need no setting of their own.
+    /// Returns the candidate listen addresses for a node that has none configured. The node uses the first free one, so replicas on one machine need
+    /// no individual settings.
     /// </summary>
-    /// <param name="any">The address that stands for all of the machine's.</param>
+    /// <param name="any">The wildcard address.</param>
     public IEnumerable<IPEndPoint> PlacesToListen(IPAddress any) => (IsLoopback
         ? entries.Select(static entry => Loopback(entry)!)
         : entries.Select(entry => new IPEndPoint(any, entry is IPEndPoint ip ? ip.Port : ((DnsEndPoint)entry).Port))).Distinct();

@@ -3,56 +3,59 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Discovery;
 
-/// <summary>What a node says of itself in a probe, as question and as answer.</summary>
+/// <summary>A node's description of itself, sent in a probe and in its response.</summary>
 internal sealed record PeerReport
 {
     public required NodeId Node { get; init; }
 
-    /// <summary>Its disk identity.</summary>
+    /// <summary>The node's incarnation.</summary>
     public required long Disk { get; init; }
 
-    /// <summary>Drawn by each process: tells a node's own answer from that of a copy of its directory.</summary>
+    /// <summary>A random number for each process. It distinguishes a node's own response from that of a copy of its directory.</summary>
     public required long Run { get; init; }
 
     public required LogFormatRange Formats { get; init; }
 
-    /// <summary>Where it listens. Empty until the connection that carries the report shows which of the machine's addresses that is.</summary>
+    /// <summary>The node's address. May be empty until the connection that carries the report determines the local address.</summary>
     public string Address { get; init; } = "";
 
-    /// <summary>Whether it has anything of a cluster: a log, or a leader.</summary>
+    /// <summary>Whether the node has a cluster's log or knows a leader.</summary>
     public bool HasCluster { get; init; }
 
-    /// <summary>The identity of that cluster; 0 when it knows none.</summary>
+    /// <summary>The identity of that cluster, or 0 if the node knows none.</summary>
     public long Cluster { get; init; }
 
     public LogPosition Last { get; init; }
 
     public NodeId Leader { get; init; }
 
-    /// <summary>Empty when it is not known, and when the node leads itself.</summary>
+    /// <summary>Empty if unknown, or if the node is the leader.</summary>
     public string LeaderAddress { get; init; } = "";
 
-    /// <summary>The leader by whom it wants to be added, unless it is a member; nobody for none.</summary>
+    /// <summary>The leader that the node asks to add it, if any. Ignored if the node is already a member.</summary>
     public NodeId Joins { get; init; }
 
-    /// <summary>Whether it may be a founder.</summary>
+    /// <summary>Whether the node may be an initial member.</summary>
     public bool MayFound { get; init; }
 
-    /// <summary>Why nobody who knows this node may found a cluster now, in words; empty when it has no objection.</summary>
+    /// <summary>Why no node that knows this one may bootstrap a cluster now. Empty if there is no objection.</summary>
     public string Objection { get; init; } = "";
 
-    /// <summary>The founding to which it is bound durably, as the first entry of the log to be; null for none.</summary>
+    /// <summary>The bootstrap proposal that the node is durably bound to, as the first entry of the future log. Null if there is none.</summary>
     public Configuration? Founding { get; init; }
 
-    /// <summary>Of an empty node: whether <see cref="Founding"/> is instead one whose log it has seen begun, by a founder that may be gone.</summary>
+    /// <summary>
+    /// For an empty node: whether <see cref="Founding"/> is instead a proposal that it has seen an initial member bootstrap with. That member may be
+    /// gone.
+    /// </summary>
     public bool HasSeenBegun { get; init; }
 
-    /// <summary>Of an empty node, the addresses that it knows at first hand.</summary>
+    /// <summary>For an empty node: the addresses that it knows first-hand.</summary>
     public IReadOnlyList<string> Known { get; init; } = [];
 
     /// <inheritdoc cref="ProbeRoute"/>
     public ProbeRoute? Route { get; init; }
 
-    /// <summary>Whether a configuration has this node, with this very disk, as a voter.</summary>
+    /// <summary>Whether a configuration has this node, with this incarnation, as a voter.</summary>
     public bool VotesIn(Configuration configuration) => configuration.IsVoter(Node) && configuration.IncarnationOf(Node) == Disk;
 }

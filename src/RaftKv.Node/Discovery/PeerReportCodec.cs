@@ -4,10 +4,10 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Discovery;
 
-/// <summary>The bytes of a <see cref="PeerReport"/>, on the wire and in the file <c>binding</c>: docs/internals/wire.md.</summary>
+/// <summary>Encodes a <see cref="PeerReport"/> for the wire and for the file <c>binding</c>; see docs/internals/wire.md.</summary>
 internal static class PeerReportCodec
 {
-    /// <summary>Holds <see cref="Contacts.CountMax"/> addresses of the greatest length.</summary>
+    /// <summary>Large enough for <see cref="Contacts.CountMax"/> addresses of the maximum length.</summary>
     public const int BytesMax = 512 * 1024;
 
     private const byte HasCluster = 1;
@@ -51,7 +51,7 @@ internal static class PeerReportCodec
         return bytes.ToArray();
     }
 
-    /// <summary>Reads a report back; null when it is none. What follows it is passed over, for later versions may append to it.</summary>
+    /// <summary>Returns null if the bytes are not a valid report. Trailing bytes are ignored, so that later versions can append fields.</summary>
     public static PeerReport? Decode(byte[] bytes)
     {
         using BinaryReader reader = new(new MemoryStream(bytes), Encoding.UTF8);

@@ -1,10 +1,10 @@
 namespace RaftKv.Node.Discovery;
 
-/// <summary>How the sender of a <see cref="PeerReport"/> came to its receiver. Release 4ad1ca47 sends none.</summary>
+/// <summary>How the sender of a <see cref="PeerReport"/> found its receiver. Release 4ad1ca47 does not send it.</summary>
 /// <param name="IsDiscovered">Whether the sender's own discovery leads to the receiver.</param>
 internal sealed record ProbeRoute(bool IsDiscovered)
 {
-    /// <summary>Whether the sender's discovery does not show the sender itself, so that no discovery can be expected to lead to it.</summary>
+    /// <summary>Whether the sender's discovery does not return the sender itself, so that no other replica's discovery can be expected to.</summary>
     public bool IsUnlisted { get; init; }
 
     /// <summary>In a request, the address that was dialed.</summary>

@@ -2,7 +2,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Discovery;
 
-/// <summary>Parts of the sentences that discovery writes.</summary>
+/// <summary>Formats parts of discovery's log messages.</summary>
 internal static class Words
 {
     private const int ListedMax = 7;
