@@ -35,8 +35,8 @@ public sealed class ClusterMembers
     {
     }
 
-    /// <param name="status">Tells the protocol's state.</param>
-    /// <param name="change">Carries a change out.</param>
+    /// <param name="status">Returns the Raft status.</param>
+    /// <param name="change">Executes a change.</param>
     internal ClusterMembers(Func<RaftStatus> status, Func<MembershipChange, CancellationToken, Task> change) =>
         (_status, _change) = (status, change);
 

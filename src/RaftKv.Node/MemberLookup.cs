@@ -24,7 +24,7 @@ public static class MemberLookup
         string clusterId, EndPoint through, EndPoint address, ICertificateSource? certificates = null,
         CancellationToken cancellationToken = default)
     {
-        // Nobody connects to it: the asker has an end that listens only because members have one.
+        // The transport's options require a listener, although a lookup accepts no connections.
         using Socket unused = new(SocketType.Stream, ProtocolType.Tcp);
         TcpTransportOptions options = new()
         {

@@ -24,7 +24,7 @@ public sealed class NodeHost : IAsyncDisposable
     private readonly Dictionary<GroupId, RaftNode?> _groups = [];
     private readonly TaskCompletionSource<RaftKvException?> _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    // Groups that are being opened or forgotten: they use the directory, so the host is open until they are done.
+    // Operations that open or forget groups. They use the directory, so the host stays open until they finish.
     private readonly HashSet<Task> _underWay = [];
     private Task? _disposing;
 
@@ -200,7 +200,7 @@ public sealed class NodeHost : IAsyncDisposable
         }
     }
 
-    // Begins what uses the directory, so that closing waits for it.
+    // Starts an operation that uses the directory, and tracks it so that closing waits for it.
     private Task<T> TrackAsync<T>(Func<T> act, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
@@ -214,7 +214,7 @@ public sealed class NodeHost : IAsyncDisposable
         }
     }
 
-    // The host may have been closed while the group was opened: then nobody would stop it.
+    // The host may have been closed while the group was opening, and nothing would then stop the group.
     private void Enter(GroupId group, RaftNode node)
     {
         lock (_lock)
@@ -250,7 +250,7 @@ public sealed class NodeHost : IAsyncDisposable
         }
         finally
         {
-            // A machine that throws while its group stops does not keep the host open. Whoever asked for what is under way is told how it ended.
+            // Close the host even if a state machine throws while stopping. Operations in flight report their errors to their own callers.
             await Task.WhenAll(underWay).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
             await _parts.CloseAsync().ConfigureAwait(true);
             _parts.Unlock();
@@ -258,7 +258,7 @@ public sealed class NodeHost : IAsyncDisposable
         }
     }
 
-    // Its next run would not know of a vote or an acknowledgement that leaves as soon as there is room, and could promise the contrary.
+    // The group's next run would not know of a queued vote or acknowledgement that is sent once there is space, and could contradict it.
     private static RaftKvException Unwritten(GroupId group) => new(
         $"The disk still has no space for the writes that group {group} had pending when it stopped. Free some space and try again.",
         WriteOutcome.NotApplied)

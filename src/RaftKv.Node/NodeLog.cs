@@ -4,10 +4,10 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node;
 
-/// <summary>Everything a node writes to its log. Event ids are never reused.</summary>
+/// <summary>A node's log messages. Event IDs are never reused.</summary>
 internal static partial class NodeLog
 {
-    /// <summary>The category of all of it.</summary>
+    /// <summary>The logger category of all these messages.</summary>
     public const string Category = "RaftKv.Node.RaftNode";
 
     [LoggerMessage(1, LogLevel.Information,

@@ -6,7 +6,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node;
 
-/// <summary>What an operator shows to the members of a cluster, on their port for members. It is what they show each other.</summary>
+/// <summary>An operator's credentials for the members' port. They are of the same kind as those that members use with each other.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class OperatorAccess
 {
@@ -19,16 +19,16 @@ public sealed class OperatorAccess
     /// <summary>A certificate that names the cluster, such as <c>raftkv://cluster/operator</c>; null when the members have none.</summary>
     public ICertificateSource? Certificates { get; init; }
 
-    /// <summary>Dials members that are not reached by TCP; null for those that are.</summary>
+    /// <summary>Dials members that do not use TCP, or null for TCP.</summary>
     public IConnectionProvider? Connections { get; init; }
 
-    /// <summary>Connects to whichever member is at an address, always by TLS. The calling thread waits.</summary>
-    /// <param name="address">Where other members reach it.</param>
-    /// <param name="patience">How long it may be silent once it is connected.</param>
-    /// <param name="cancellationToken">Gives up, and breaks the connection later on.</param>
+    /// <summary>Connects to the member at an address, always over TLS. Blocks the calling thread.</summary>
+    /// <param name="address">The address that other members use for it.</param>
+    /// <param name="patience">The timeout for each message once the connection is open.</param>
+    /// <param name="cancellationToken">Cancels the attempt, and closes the connection if it is cancelled later.</param>
     /// <exception cref="RaftKvException">
-    /// <see cref="RaftKvError.AccessDenied"/>: it lets nobody in with this. <see cref="RaftKvError.FormatNotSpoken"/>: it runs an older release.
-    /// <see cref="RaftKvError.Timeout"/>: it could not be reached. The message says what to do.
+    /// <see cref="RaftKvError.AccessDenied"/>: the member does not accept these credentials. <see cref="RaftKvError.FormatNotSpoken"/>: it runs an
+    /// older release. <see cref="RaftKvError.Timeout"/>: it is unreachable. The message says what to do.
     /// </exception>
     public IOperatorConnection Connect(EndPoint address, TimeSpan patience, CancellationToken cancellationToken = default)
     {
@@ -39,7 +39,7 @@ public sealed class OperatorAccess
         if (connection is not null)
             return connection;
 
-        // A member that does not speak TLS gives its reason to a plain handshake, which has no credentials and is never accepted.
+        // A member without TLS gives its reason only to a plain handshake, which has no credentials and is never accepted.
         bool lacksTls = refusal!.Code == RefusalCode.TlsFailed;
         if (lacksTls)
         {
@@ -52,7 +52,7 @@ public sealed class OperatorAccess
 
     private (OperatorConnection? Connection, Refusal? Refusal) Attempt(EndPoint address, TimeSpan patience, bool isSecured, CancellationToken token)
     {
-        // Nobody connects to it: the operator has an end that listens only because members have one.
+        // The transport's options require a listener, although an operator accepts no connections.
         using Socket unused = new(SocketType.Stream, ProtocolType.Tcp);
         // Members of release 0.1.0 accept only their exact secret, which may or may not have the line break of the operator's file.
         string? trimmed = SharedSecret?.TrimEnd('\r', '\n');

@@ -4,10 +4,10 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node;
 
-/// <summary>Finds mistakes in <see cref="RaftNodeOptions"/>, one sentence each, before anything is touched.</summary>
+/// <summary>Validates <see cref="RaftNodeOptions"/> before anything is touched, with one sentence for each mistake.</summary>
 internal static class OptionsCheck
 {
-    // Of an election timeout four ticks are lost to rounding and drift before a lease begins to hold.
+    // Rounding and clock drift take four ticks off the election timeout, so a shorter one leaves no usable lease.
     private const int LeaseElectionTicksMin = 6;
 
     internal const int LogSegmentBytesMin = 64 * 1024;
@@ -16,7 +16,7 @@ internal static class OptionsCheck
     private const int VotersMax = 9;
     private const int SecretLengthMin = 16;
 
-    /// <summary>Throws with every mistake when there is one.</summary>
+    /// <summary>Throws an exception that lists all mistakes, if there are any.</summary>
     /// <exception cref="RaftKvException">At least one option is wrong; the message has one sentence for each.</exception>
     public static void Require(RaftNodeOptions options)
     {
@@ -33,11 +33,11 @@ internal static class OptionsCheck
         [.. options.ConfigurationMistakes, .. Identity(options), .. Places(options), .. Destinations(options), .. Peers(options), .. Times(options),
             .. Bounds(options)];
 
-    /// <summary>Whether a text can be the name of a cluster.</summary>
+    /// <summary>Whether a text is a valid cluster name.</summary>
     public static bool IsClusterId(string? text) =>
         !string.IsNullOrEmpty(text) && text.Length <= ClusterIdLengthMax && text.All(c => c is > ' ' and <= '~');
 
-    /// <summary>One sentence for each mistake in where data and log are.</summary>
+    /// <summary>Returns one sentence for each mistake in the locations of the data and the log.</summary>
     public static IEnumerable<string> Directories(RaftNodeOptions options)
     {
         if (string.IsNullOrWhiteSpace(options.DataDirectory) == (options.Storage is null))

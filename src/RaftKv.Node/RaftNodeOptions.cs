@@ -135,7 +135,7 @@ public sealed class RaftNodeOptions
     public IReadOnlyDictionary<NodeId, EndPoint> Members
     {
         get => _members;
-        // The binder of configurations knows no such keys and puts null here, beside what MembersSection reads.
+        // The configuration binder cannot convert these keys and sets null here, which must not overwrite what MembersSection has read.
         init => _members = value ?? _members;
     }
 
@@ -388,16 +388,16 @@ public sealed class RaftNodeOptions
     /// </returns>
     public TimeProvider GetClock() => ThreadTime.For(TimeProvider);
 
-    /// <summary>Whether a fresh directory is that of a node without a configuration, which waits to be added.</summary>
+    /// <summary>Whether a node with an empty directory starts without a configuration and waits to be added.</summary>
     internal bool FoundsNothing => JoinsExisting || JoinThrough is not null || FindsPeers;
 
     /// <summary>Whether membership is automatic.</summary>
     internal bool FindsPeers => !_ignoresPeers && (Peers is not null || PeerSource is not null);
 
-    /// <summary><see cref="Peers"/>; null when it is not set, or cannot be read.</summary>
+    /// <summary>The parsed <see cref="Peers"/>, or null if it is not set or is invalid.</summary>
     internal PeerList? PeerList => Peers is null ? null : PeerList.Parse(Peers);
 
-    /// <summary>These options, but for a store that stands alone where they have <see cref="Peers"/>.</summary>
+    /// <summary>Returns a copy that ignores <see cref="Peers"/>, for a standalone store.</summary>
     internal RaftNodeOptions WithoutPeers()
     {
         RaftNodeOptions copy = (RaftNodeOptions)MemberwiseClone();
@@ -405,7 +405,7 @@ public sealed class RaftNodeOptions
         return copy;
     }
 
-    /// <summary>These options for the member whose number a directory has drawn.</summary>
+    /// <summary>Returns a copy with the member ID that is stored in the directory.</summary>
     internal RaftNodeOptions For(NodeId member)
     {
         RaftNodeOptions copy = (RaftNodeOptions)MemberwiseClone();
@@ -413,11 +413,11 @@ public sealed class RaftNodeOptions
         return copy;
     }
 
-    /// <summary>How long a connection may be silent: two election timeouts, for those are raised where pauses are long.</summary>
+    /// <summary>The connection idle timeout. It is at least two election timeouts, because users raise those where pauses are long.</summary>
     internal TimeSpan SilenceTimeout =>
         TimeSpan.FromTicks(Math.Max(TcpTransportOptions.SilenceTimeoutDefault.Ticks, 2 * ElectionTicks * TickInterval.Ticks));
 
-    /// <summary>The log formats that this build speaks.</summary>
+    /// <summary>The log formats that this build supports.</summary>
     internal LogFormatRange Formats { get => _formats ?? LibraryFormat.With(FormatMin, FormatMax); init => _formats = value; }
 
     /// <summary>How many members vote if membership is automatic, and otherwise 0.</summary>
@@ -432,7 +432,7 @@ public sealed class RaftNodeOptions
     /// <summary>The pod ordinal of a simulated member, which has no host name to read it from.</summary>
     internal int? Ordinal { get; init; }
 
-    /// <summary>The members' numbers, this one's at least.</summary>
+    /// <summary>Returns the configured member IDs, or only this member's if none are configured.</summary>
     internal NodeId[] AllMembers() => Members.Count > 0 ? [.. Members.Keys] : [NodeId];
 
     /// <summary><see cref="NodeId"/> in a configuration. Not for programs.</summary>
@@ -503,6 +503,6 @@ public sealed class RaftNodeOptions
         init => AttestationInterval = _configured.Duration(value, AttestationInterval);
     }
 
-    /// <summary>A sentence for each value that a configuration has and that cannot be read.</summary>
+    /// <summary>One sentence for each invalid value in the configuration.</summary>
     internal IEnumerable<string> ConfigurationMistakes => _configured.Mistakes;
 }

@@ -60,7 +60,7 @@ public sealed class RaftNodeStatus
     /// <summary>The cluster's health and fault tolerance, or null until a leader has reported them.</summary>
     public ClusterHealth? Health { get; init; }
 
-    /// <summary>Why no leader is to be expected, and what can be done; null when nothing is known of that.</summary>
+    /// <summary>Why no leader can be elected, and the remedy. Null if no such reason is known.</summary>
     internal string? Impasse { get; init; }
 
     /// <summary>Why the node stopped, or null while it runs.</summary>

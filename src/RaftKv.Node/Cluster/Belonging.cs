@@ -2,7 +2,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node;
 
-/// <summary>Decides whether two processes are of two clusters or claim to be one member, for probes and handshakes alike.</summary>
+/// <summary>Decides whether two processes belong to different clusters or claim to be the same member. Used by both probes and handshakes.</summary>
 internal static class Belonging
 {
     public const string DuplicateAdvice = "stop one of them, or give it its own NodeId (with Peers: an empty directory)";
@@ -10,7 +10,7 @@ internal static class Belonging
     /// <summary>Whether two cluster identities are known and differ. 0 is unknown.</summary>
     public static bool AreTwoClusters(long identity, long other) => identity != 0 && other != 0 && identity != other;
 
-    /// <summary>The finding that two members are of two clusters. It reads the same on both sides.</summary>
+    /// <summary>Describes that two members belong to different clusters. The text is the same on both sides.</summary>
     public static string TwoClusters(string clusterId, (NodeId Member, long Identity) one, (NodeId Member, long Identity) other)
     {
         if (one.CompareTo(other) > 0)

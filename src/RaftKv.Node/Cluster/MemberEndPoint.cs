@@ -59,7 +59,7 @@ public static class MemberEndPoint
         return members;
     }
 
-    /// <summary>Any address as people write it: the platform puts a name's family before it.</summary>
+    /// <summary>Formats any address as users write it. .NET's own ToString prefixes a host name with its address family.</summary>
     internal static string Text(EndPoint address) =>
         address is DnsEndPoint name ? string.Create(CultureInfo.InvariantCulture, $"{name.Host}:{name.Port}") : $"{address}";
 }

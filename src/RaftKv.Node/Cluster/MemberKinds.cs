@@ -3,7 +3,7 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node;
 
-/// <summary>Reads from a configuration what part a member plays.</summary>
+/// <summary>Derives a member's role from a configuration.</summary>
 internal static class MemberKinds
 {
     public static MemberKind Of(NodeId member, Configuration configuration)

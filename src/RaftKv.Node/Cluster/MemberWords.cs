@@ -2,7 +2,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node;
 
-/// <summary>Parts of the sentences about members.</summary>
+/// <summary>Formats lists of members for messages.</summary>
 internal static class MemberWords
 {
     /// <summary>"member 1", or "members 1, 2 and 3".</summary>

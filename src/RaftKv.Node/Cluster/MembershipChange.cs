@@ -7,16 +7,16 @@ namespace RaftKv.Node;
 /// <summary>A change of the cluster's membership. It describes a goal and not a step, so it is safe to repeat after a lost response.</summary>
 public sealed class MembershipChange
 {
-    // Beside the kinds of the configuration's own changes, which are about one member each.
+    // These kinds extend MemberChangeKind, whose own values each change one member.
     private const MemberChangeKind ActivationKind = (MemberChangeKind)6;
 
-    // No change but a question: who is reached at an address.
+    // Not a change but a query for the member at an address.
     private const MemberChangeKind LookupKind = (MemberChangeKind)7;
 
     // A promotion that is refused while the learner is behind.
     private const byte PromoteIfCaughtUpKind = 8;
 
-    // No change of the configuration, but it takes the same way to the leader: another member is to lead.
+    // A leadership transfer. It does not change the configuration, but is routed to the leader in the same way.
     private const MemberChangeKind HandOverKind = (MemberChangeKind)9;
 
     private const byte ForcedFlag = 0x80;
@@ -88,7 +88,7 @@ public sealed class MembershipChange
     public MembershipChange Force() => new(_kind, _node, _address, _replaced) { NeedsCaughtUp = NeedsCaughtUp, IsForced = true };
 
     /// <summary>
-    /// A learner more, unless it is a member of any kind. Its address may be on record for another member, which is gone or has moved.
+    /// Adds a learner, unless the node is already a member. Its address may still be recorded for another member that is gone or has moved.
     /// </summary>
     internal static MembershipChange Admit(NodeId node, string address) => new(MemberChangeKind.AddLearner, node, address) { IsAdmission = true };
 
@@ -96,7 +96,7 @@ public sealed class MembershipChange
 
     internal bool IsAdmission { get; private init; }
 
-    /// <summary>Asks who is reached at an address; changes nothing.</summary>
+    /// <summary>Queries which member is at an address. Changes nothing.</summary>
     internal static MembershipChange Lookup(EndPoint address) => new(LookupKind, NodeId.None, MemberEndPoint.Format(address));
 
     internal static MembershipChange HandOver(NodeId node) => new(HandOverKind, node);
@@ -109,7 +109,7 @@ public sealed class MembershipChange
 
     internal bool NeedsCaughtUp { get; private init; }
 
-    /// <summary>The kind as it is sent to a leader that judges changes.</summary>
+    /// <summary>The kind as sent to a leader that supports the quorum and catch-up checks.</summary>
     internal byte JudgedKind => (byte)((NeedsCaughtUp ? PromoteIfCaughtUpKind : (byte)_kind) | (IsForced ? ForcedFlag : 0));
 
     internal bool IsActivation => _kind == ActivationKind;
@@ -122,7 +122,7 @@ public sealed class MembershipChange
 
     internal string? Address => _address;
 
-    /// <summary>What came from another member; null when it is no change that can be asked for.</summary>
+    /// <summary>Creates a change from the fields of a request. Returns null if they are invalid.</summary>
     internal static MembershipChange? Read(byte kind, NodeId node, string? address, NodeId replaced)
     {
         if (kind >= ForcedFlag)
@@ -150,7 +150,7 @@ public sealed class MembershipChange
         return address is null || MemberAddress.IsValid(address) ? new MembershipChange(asked, node, address, replaced) : null;
     }
 
-    /// <summary>Whether it makes a member of a node, and nothing else.</summary>
+    /// <summary>Whether the change only adds the given node.</summary>
     internal bool IsAdditionOf(NodeId node) => _node == node && _replaced == NodeId.None && _address is not null
         && _kind is MemberChangeKind.Join or MemberChangeKind.AddLearner or MemberChangeKind.AddWitness;
 
@@ -166,7 +166,7 @@ public sealed class MembershipChange
     }
 
     /// <param name="current">The configuration.</param>
-    /// <param name="newest">The newest log format that this build speaks.</param>
+    /// <param name="newest">The newest log format that this build supports.</param>
     internal bool IsReached(Configuration current, LogFormat newest)
     {
         if (IsAdmission)
@@ -187,7 +187,7 @@ public sealed class MembershipChange
         };
     }
 
-    /// <summary>Why it makes no sense as things are, in words; null when it does.</summary>
+    /// <summary>Returns why the change is invalid for the current configuration, or null if it is valid.</summary>
     internal string? Contradiction(Configuration current)
     {
         if (IsAdmission)

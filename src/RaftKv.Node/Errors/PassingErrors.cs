@@ -1,6 +1,6 @@
 namespace RaftKv;
 
-/// <summary>Which failures go away by themselves, so that what runs for good waits and asks again.</summary>
+/// <summary>The transient errors, after which a long-running operation waits and retries.</summary>
 internal static class PassingErrors
 {
     public static bool Contains(RaftKvError error) => error is RaftKvError.Busy or RaftKvError.NoLeader or RaftKvError.Timeout

@@ -1,6 +1,6 @@
 namespace RaftKv.Diagnostics;
 
-/// <summary>Decides whether a quorum is lost, for the log, failed requests and <c>raftkv doctor</c> alike.</summary>
+/// <summary>Decides whether a quorum is lost, in the same way for the log, failed requests and <c>raftkv doctor</c>.</summary>
 internal static class QuorumLoss
 {
     /// <summary>The advice that is always safe.</summary>
@@ -8,8 +8,8 @@ internal static class QuorumLoss
 
     public static bool IsLost(int voters, int available) => 2 * available <= voters;
 
-    /// <summary>The advice that discards writes, for a loss that is permanent. It continues a sentence.</summary>
-    /// <param name="survivor">The member with the newest log, in words.</param>
+    /// <summary>The advice for a permanent loss, which discards writes. The text continues a sentence.</summary>
+    /// <param name="survivor">A description of the member with the newest log.</param>
     public static string Recovery(string survivor) =>
         $"stop {survivor}, recover the cluster from it (run raftkv force-new-cluster on its directory, or start it once with raftkv serve "
         + "--force-new-cluster; in a program, StoreRecovery.ForceNewCluster), empty the directories of all other members, including those that "

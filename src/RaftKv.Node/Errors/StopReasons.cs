@@ -3,7 +3,7 @@ using RaftKv.Storage;
 
 namespace RaftKv.Node;
 
-/// <summary>Why a node ends, in the words callers see.</summary>
+/// <summary>The errors that callers get when a node has stopped or cannot serve requests.</summary>
 internal static class StopReasons
 {
     public static RaftKvException Stopped() =>
@@ -16,15 +16,15 @@ internal static class StopReasons
         new($"Member {node} was removed from the cluster.", WriteOutcome.NotApplied) { Error = RaftKvError.Removed };
 
     /// <summary>
-    /// A leader names no more than a member has acknowledged to it, so a member that lacks it lost what it had promised to keep; that its
-    /// disk was made anew would show by its identity.
+    /// A leader never sends a commit index beyond what a member has acknowledged, so a member that lacks that index has lost acknowledged entries. A
+    /// wiped disk would have a new incarnation instead.
     /// </summary>
     public static RaftKvException OlderCopy(NodeId node) => new(
         $"The disk of member {node} holds less than the member acknowledged: it was replaced by an older copy, or it lost writes that it "
         + "had flushed. Restart the member. It then does not vote until the group readmits it, as after a lost disk.",
         WriteOutcome.NotApplied) { Error = RaftKvError.Storage };
 
-    /// <summary>What the group writes could be neither read nor written by this build.</summary>
+    /// <summary>This build can neither read nor write the group's log format.</summary>
     public static RaftKvException FormatNotSpoken(NodeId node, LogFormat format, LogFormatRange spoken)
     {
         string remedy = format.IsAtLeast(spoken.Min)
@@ -36,7 +36,7 @@ internal static class StopReasons
             WriteOutcome.NotApplied) { Error = RaftKvError.FormatNotSpoken };
     }
 
-    /// <summary>What is missing was never another member's, or too many members lost too much at once.</summary>
+    /// <summary>No other member has the missing entries, or too many members were damaged at once.</summary>
     public static RaftKvException Irreparable(string lost) => new(
         $"The log is damaged and lacks {lost}. No other member can repair it, or too few members are intact. Nothing was deleted. "
         + "Put back an intact copy of the file, start the intact members, or restore the cluster from a backup.",
@@ -52,12 +52,12 @@ internal static class StopReasons
         "The member's state is damaged or has diverged, and is being rebuilt from another member's. Send requests to another member meanwhile.",
         WriteOutcome.NotApplied) { Error = RaftKvError.Repairing };
 
-    /// <summary>To rebuild it for ever would hide what is wrong.</summary>
+    /// <summary>The state keeps diverging. Rebuilding it forever would hide the cause.</summary>
     /// <param name="node">The member.</param>
-    /// <param name="position">The entry as of which it was compared.</param>
-    /// <param name="slice">The slice, in words.</param>
-    /// <param name="isUnreadable">Whether its state could not be read.</param>
-    /// <param name="rebuilds">How often it was rebuilt.</param>
+    /// <param name="position">The entry at which the states were compared.</param>
+    /// <param name="slice">A description of the slice.</param>
+    /// <param name="isUnreadable">Whether the state could not be read.</param>
+    /// <param name="rebuilds">The number of rebuilds so far.</param>
     public static RaftKvException DivergesAgain(NodeId node, LogPosition position, string slice, bool isUnreadable, int rebuilds) => new(
         $"The state of member {node} differs from that of the majority as of entry {position}, in the slice that begins {slice}, and was rebuilt "
         + $"{rebuilds} times since it was last verified completely. Either the state machine is not deterministic, or the "
@@ -70,7 +70,7 @@ internal static class StopReasons
         + "the disk and the memory, and restart the member. It is then rebuilt once more.",
         WriteOutcome.NotApplied, null, damage) { Error = RaftKvError.Storage };
 
-    /// <summary>Only a machine whose state travels can be rebuilt.</summary>
+    /// <summary>A state machine without snapshots cannot be rebuilt.</summary>
     public static RaftKvException CannotRebuild(NodeId node) => new(
         $"The state of member {node} differs from that of the majority, and its state machine does not support snapshots. Restart the "
         + "member with an empty state machine if the log is complete. Otherwise, remove the member and add it again.",
@@ -81,7 +81,7 @@ internal static class StopReasons
         + "from. Start such a member, or restore the cluster from a backup.",
         WriteOutcome.NotApplied) { Error = RaftKvError.Storage };
 
-    /// <summary>Names what a worker met. Storage failures keep their own sentence, which names the file.</summary>
+    /// <summary>Wraps a worker's exception. A storage failure keeps its own message, which includes the file.</summary>
     public static RaftKvException From(Exception met) => met switch
     {
         RaftKvException named => named,

@@ -2,57 +2,59 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Limits;
 
-/// <summary>What the cores of all groups hold in memory, and how much each of them may. Only the loop shares out; all may look.</summary>
+/// <summary>
+/// Tracks the entries that the cores of all groups hold in memory, and sets each group's limits. Only the loop assigns limits, and any thread may
+/// read the totals.
+/// </summary>
 /// <remarks>
-/// A half is for whoever needs it: each group may take as much as is left of it for others, so that several of them which are stuck leave room.
-/// The other half is in equal parts for all: as much every group has in any case, to keep entries for followers and to have a page with its
-/// machine, of one entry at least.
+/// Half of the budget is shared on demand. A group may take only as much of it as it leaves for others, so several stuck groups still leave some
+/// free. The other half is divided equally, and guarantees that each group can keep entries for its followers and apply a page of at least one entry.
 /// </remarks>
-/// <param name="heldBytesMax">How many bytes the cores may hold that the disk has.</param>
-/// <param name="unwrittenBytesMax">How many may be on their way to the disk.</param>
-/// <param name="pieceBytesMax">How many a core takes at a time, of which none are refused if there is room for one.</param>
+/// <param name="heldBytesMax">The limit for entries that are already on disk.</param>
+/// <param name="unwrittenBytesMax">The limit for entries that are not yet on disk.</param>
+/// <param name="pieceBytesMax">The most that a core accepts at a time. It accepts all of that if any memory is left.</param>
 internal sealed class EntryMemory(long heldBytesMax, long unwrittenBytesMax, long pieceBytesMax)
 {
-    // What is kept in memory is copied by every collection: with 32 MiB here the pauses of a busy node were eight times as long as
-    // with 1 MiB. A follower further behind is served from the log's files, which the system still has in memory then.
+    // Every garbage collection copies the entries in memory: with 32 MiB here, a busy node's pauses were eight times as long as with 1 MiB. A
+    // follower that is further behind is served from the log files, which are then still in the page cache.
     private const long WindowBytesMax = 1024 * 1024;
 
-    // A group has pages with its machine, and beside its window as much that waits for it.
+    // A group holds the pages that are being applied, and, in addition to its window, as many bytes that wait to be applied.
     private const int PartsOfApply = 2;
 
-    // What a group may have that is alone.
+    // The apply limit of a group that has the host to itself.
     private readonly long _applyBytesMax = Math.Min(8 * 1024 * 1024, heldBytesMax / 4 / PartsOfApply);
     private readonly MemoryShare _held = new(heldBytesMax);
     private readonly MemoryShare _unwritten = new(unwrittenBytesMax);
     private int _groups;
 
-    /// <summary>How many bytes the cores may hold that the disk has.</summary>
+    /// <summary>The limit for entries that are already on disk, in bytes.</summary>
     public long HeldBytesMax => _held.BytesMax;
 
-    /// <summary>How many they do.</summary>
+    /// <summary>The bytes held of entries that are already on disk.</summary>
     public long Held => _held.Used;
 
-    /// <summary>How many bytes may be on their way to the disk.</summary>
+    /// <summary>The limit for entries that are not yet on disk, in bytes.</summary>
     public long UnwrittenBytesMax => _unwritten.BytesMax;
 
-    /// <summary>How many are.</summary>
+    /// <summary>The bytes of entries that are not yet on disk.</summary>
     public long Unwritten => _unwritten.Used;
 
-    /// <summary>Whether the disk has so much to do that no group takes entries.</summary>
+    /// <summary>Whether the disk's backlog is so large that no group accepts entries.</summary>
     public bool IsFull => Unwritten >= UnwrittenBytesAlone;
 
-    /// <summary>How many may be on their way to the disk of a group that is alone, before it takes no more.</summary>
+    /// <summary>The unwritten bytes at which a sole group stops accepting entries.</summary>
     public long UnwrittenBytesAlone => UnwrittenBytesMax - pieceBytesMax;
 
-    /// <summary>Whether some is left of what is for whoever needs it.</summary>
+    /// <summary>Whether any of the on-demand half is left.</summary>
     public bool HasRoom => Held < heldBytesMax / 2;
 
     public void GroupJoined() => Interlocked.Increment(ref _groups);
 
     public void GroupLeft() => Interlocked.Decrement(ref _groups);
 
-    /// <summary>What a group may hold at this moment.</summary>
-    /// <param name="own">What it holds.</param>
+    /// <summary>Returns a group's current limits.</summary>
+    /// <param name="own">The group's current usage.</param>
     public EntryLimits LimitsFor(in GroupEntries own)
     {
         int groups = Math.Max(1, Volatile.Read(ref _groups));
@@ -66,10 +68,10 @@ internal sealed class EntryMemory(long heldBytesMax, long unwrittenBytesMax, lon
             Math.Max(0, groups == 1 ? unwritten : unwritten / 2));
     }
 
-    /// <summary>Whether a group was told less than it could use.</summary>
+    /// <summary>Whether a group's limit is lower than it would be without other groups.</summary>
     public bool IsCut(in EntryLimits told) => told.ApplyBytes < _applyBytesMax;
 
-    /// <summary>A group holds another amount than before.</summary>
+    /// <summary>Updates a group's usage.</summary>
     public void Report(ref GroupEntries own, in GroupEntries now)
     {
         if (now.Held != own.Held)

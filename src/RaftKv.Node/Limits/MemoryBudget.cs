@@ -1,17 +1,17 @@
 namespace RaftKv.Node.Limits;
 
-/// <summary>What a host may hold in memory for requests, messages and entries, of all groups and peers together, in shares by what for.</summary>
+/// <summary>A host's memory budget for requests, messages and entries across all groups and peers, divided into shares by purpose.</summary>
 /// <remarks>
-/// No share is ever waited for by the holder of another one, so they cannot wait for each other in a circle. Requests beyond theirs are
-/// refused, messages to peers are dropped, and entries for which the disk has no time are refused or taken for lost. What waits, waits for
-/// something that frees itself: a connection for the loop, which waits for nobody; a page of committed entries for the machine that has
-/// earlier ones, or for other machines while its group has a page already; a read for reads that end. What is durable and waits
-/// to be applied holds no memory beyond its group's share: it is read back from the log. So a machine that is stuck, a peer or a quorum
-/// that is gone hold what they hold and nothing more, for however long.
+/// No holder of one share ever waits for another share, so they cannot deadlock. When a share is exhausted, requests are rejected, messages to peers
+/// are dropped, and entries that the disk cannot keep up with are rejected or treated as lost.
+/// <para>Every remaining wait ends on its own. A connection waits for the loop, which never blocks. A page of committed entries waits for its own
+/// state machine, or for other state machines while its group already has a page. A read waits for other reads.</para>
+/// <para>Durable entries that wait to be applied hold no memory beyond their group's share, because they are read back from the log. So a stuck state
+/// machine, a lost peer or a lost quorum holds a bounded amount of memory, however long it lasts.</para>
 /// </remarks>
 internal sealed class MemoryBudget
 {
-    // Of the whole; what the shares have in parts of this adds up to it.
+    // The shares are sixteenths of the budget.
     private const int Whole = 16;
 
     /// <summary>Divides a budget.</summary>
@@ -27,21 +27,21 @@ internal sealed class MemoryBudget
         Entries = new EntryMemory(heldBytesMax: 3 * part, unwrittenBytesMax: 2 * part, MemoryMinimum.PieceBytes(payloadBytesMax));
     }
 
-    /// <summary>Requests without a result: proposals with their commands, and reads.</summary>
+    /// <summary>Pending requests: proposals with their commands, and reads.</summary>
     public MemoryShare Requests { get; }
 
-    /// <summary>What waits for the peers' connections.</summary>
+    /// <summary>The limit for the peers' send queues.</summary>
     public long PeersBytesMax { get; }
 
     /// <summary>Messages that were received and not yet handled.</summary>
     public MemoryShare Received { get; }
 
-    /// <summary>What is being read back from the log.</summary>
+    /// <summary>Entries that are being read from the log.</summary>
     public MemoryShare Reads { get; }
 
-    /// <summary>What the groups' cores hold.</summary>
+    /// <summary>Entries that the groups' cores hold.</summary>
     public EntryMemory Entries { get; }
 
-    /// <summary>The smallest budget under which everything has room that comes in one piece.</summary>
+    /// <summary>Returns the smallest budget in which every share can hold the largest payload.</summary>
     public static long Least(int payloadBytesMax, int peers) => MemoryMinimum.Bytes(payloadBytesMax, peers);
 }

@@ -1,12 +1,12 @@
 namespace RaftKv;
 
-/// <summary>The least memory that a member needs, counted in pieces: the largest payload with the small things around it.</summary>
+/// <summary>The minimum memory of a member, counted in pieces. A piece is the largest payload plus an allowance for smaller entries.</summary>
 internal static class MemoryMinimum
 {
-    // What comes in one piece beside a payload: a message, or a batch, of smaller ones.
+    // The allowance for a message or batch of smaller entries that arrives with a payload.
     private const long SmallPiecesBytes = 1024 * 1024;
 
-    // How many such pieces the whole needs to have at least: two for the smallest share, and one for each peer.
+    // Enough pieces that the smallest share holds two, and each peer's queue holds one.
     private const int PiecesMin = 16;
     private const int PiecesPerPeer = 6;
 

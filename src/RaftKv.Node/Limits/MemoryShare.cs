@@ -1,17 +1,20 @@
 namespace RaftKv.Node.Limits;
 
-/// <summary>One part of what a host may hold in memory: how much of it is in use. Thread-safe.</summary>
+/// <summary>Tracks the usage of one share of a host's memory budget. Thread-safe.</summary>
 internal sealed class MemoryShare(long bytesMax)
 {
     private long _used;
 
-    /// <summary>How many bytes may be in use.</summary>
+    /// <summary>The limit in bytes.</summary>
     public long BytesMax => bytesMax;
 
-    /// <summary>How many bytes are, as of some moment.</summary>
+    /// <summary>The approximate number of bytes in use.</summary>
     public long Used => Volatile.Read(ref _used);
 
-    /// <summary>Takes bytes unless that would be too many. At no moment is more in use, for that would be measured, and others refused.</summary>
+    /// <summary>
+    /// Reserves bytes unless that would exceed the limit. It never overshoots, even briefly, because metrics would show that and other callers would
+    /// be rejected.
+    /// </summary>
     public bool TryTake(long bytes)
     {
         long used = Used;
@@ -25,7 +28,7 @@ internal sealed class MemoryShare(long bytesMax)
         return false;
     }
 
-    /// <summary>Takes bytes that are in use already; the caller has seen to it that there is room.</summary>
+    /// <summary>Accounts for bytes that are already in use. The caller has ensured that they fit.</summary>
     public void Take(long bytes) => Interlocked.Add(ref _used, bytes);
 
     public void Give(long bytes) => Interlocked.Add(ref _used, -bytes);

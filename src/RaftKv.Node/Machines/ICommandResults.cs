@@ -7,7 +7,7 @@ public interface ICommandResults
     /// <param name="index">The command's index in the batch, or the number of commands for work that concerns the whole batch.</param>
     void Begin(int index)
     {
-        // Only of interest to those who name entries.
+        // Optional: used only for error messages.
     }
 
     /// <summary>

@@ -12,6 +12,6 @@ public sealed class WholeSlice(ReadOnlyMemory<byte> state) : IMachineSlice
     /// <inheritdoc/>
     public void Dispose()
     {
-        // The copy is the collector's.
+        // There is nothing to release, because the copy is garbage-collected.
     }
 }

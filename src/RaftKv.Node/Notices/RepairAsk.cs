@@ -4,12 +4,12 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>A member with a damaged log asks for entries.</summary>
+/// <summary>A request for entries from a member with a damaged log.</summary>
 /// <param name="group">The group.</param>
-/// <param name="hole">What it lacks.</param>
+/// <param name="hole">The missing entries.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class RepairAsk(GroupId group, LogHole hole) : RepairNotice(group)
 {
-    /// <summary>What it lacks.</summary>
+    /// <summary>The missing entries.</summary>
     public LogHole Hole { get; } = hole;
 }

@@ -3,7 +3,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>What members tell each other so that a damaged log is mended, outside of the protocol. A closed family.</summary>
+/// <summary>A message outside Raft by which members repair a damaged log. The set of subclasses is closed.</summary>
 /// <param name="group">The group.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public abstract class RepairNotice(GroupId group)

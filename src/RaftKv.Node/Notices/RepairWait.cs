@@ -4,8 +4,7 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Driver;
 
 /// <summary>
-/// A member tells that nobody can put right what its log lost: it keeps silent until the group has gone on without it, and is then
-/// admitted anew.
+/// Reports that the sender's log cannot be repaired. The sender stays out of Raft until the group has a leader without it, and is then readmitted.
 /// </summary>
 /// <param name="group">The group.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]

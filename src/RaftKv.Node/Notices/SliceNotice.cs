@@ -3,15 +3,15 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>A member tells the leader what it holds; the digest is empty when it cannot read its state.</summary>
+/// <summary>A member's digest of a slice, sent to the leader. The digest is empty if the member cannot read its state.</summary>
 /// <param name="group">The group.</param>
-/// <param name="position">The entry that names the slice.</param>
-/// <param name="incarnation">The member's disk identity.</param>
-/// <param name="digest">Its digest.</param>
+/// <param name="position">The attestation entry that specifies the slice.</param>
+/// <param name="incarnation">The member's incarnation.</param>
+/// <param name="digest">The member's digest.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class SliceNotice(GroupId group, LogPosition position, long incarnation, ReadOnlyMemory<byte> digest)
     : AttestationNotice(group, position, digest)
 {
-    /// <summary>The member's disk identity.</summary>
+    /// <summary>The member's incarnation, which identifies its disk.</summary>
     public long Incarnation { get; } = incarnation;
 }

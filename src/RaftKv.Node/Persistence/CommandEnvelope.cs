@@ -8,9 +8,9 @@ namespace RaftKv.Node.Persistence;
 /// header to return the result to the caller.
 /// </summary>
 /// <remarks>
-/// <code>version: 1 byte (1), origin: 8 bytes, session: 8 bytes, request id: 8 bytes, the command. Little-endian.</code> The library's own entries
-/// have another version, and are written only once format <see cref="LibraryFormat.Attestations"/> is active: <code>version: 1 byte (2), the start of
-/// the slice that every member hashes as of this entry.</code>
+/// <code>version: 1 byte (1), origin: 8 bytes, session: 8 bytes, request id: 8 bytes, the command. Little-endian.</code>
+/// The library's own entries have another version, and are written only once format <see cref="LibraryFormat.Attestations"/> is active:
+/// <code>version: 1 byte (2), the start of the slice that every member hashes as of this entry.</code>
 /// </remarks>
 internal static class CommandEnvelope
 {

@@ -10,13 +10,15 @@ namespace RaftKv.Node.Persistence;
 /// </summary>
 /// <remarks>
 /// <code>
-/// version: 1 byte (3), flags: 1 byte (1: doubtful, 2: distrusted, times 4: how often the machine's state was rebuilt), epoch, moved to,
-/// term, voted for, commit, base term, base index: 8 bytes each, how many entries carry configurations: 4 bytes, their indexes: 8 bytes
-/// each, ascending, length of a position with its configuration whose state is being installed, 0 for none: 4 bytes, its term and index:
-/// 8 bytes each, its configuration, then the configuration as of the base. Little-endian.
+/// version (3): 1 byte
+/// flags: 1 byte (1: doubtful, 2: distrusted, plus 4 times the number of rebuilds)
+/// epoch, moved to, term, voted for, commit, base term, base index: 8 bytes each
+/// number of configuration entries: 4 bytes; their indexes, ascending: 8 bytes each
+/// length of the pending installation, or 0: 4 bytes; its term and index: 8 bytes each; its configuration
+/// the configuration at the base
 /// </code>
-/// Version 1 had nothing between the base and its configuration, and like version 2 neither flags nor epoch. The log's own checksum
-/// covers it.
+/// Numbers are little-endian. Version 1 had nothing between the base and its configuration. Versions 1 and 2 had no flags, epoch or
+/// "moved to". The log's own checksum covers the blob.
 /// </remarks>
 internal sealed record NodeState(HardState HardState, LogPosition Base, Configuration Configuration)
 {

@@ -23,7 +23,7 @@ internal sealed class ConfiguredOptions
         return TryNumber(text, out NodeId id) ? id : Refuse(section!, text, "a member's number, such as 1", otherwise);
     }
 
-    /// <summary>An address of this machine, which has no name to look up.</summary>
+    /// <summary>Reads a local listen address, which must be an IP address and not a host name.</summary>
     public IPEndPoint? Listen(IConfigurationSection? section, IPEndPoint? otherwise)
     {
         const string Wanted = "an IP address with a port, such as 127.0.0.1:7001";
@@ -46,7 +46,7 @@ internal sealed class ConfiguredOptions
     public T? Value<T>(IConfigurationSection? section, Func<string, T?> parse, string wanted)
         where T : struct => Text(section, wanted) is { } text ? parse(text) ?? Refuse<T?>(section!, text, wanted, null) : null;
 
-    /// <summary>A section with the members' numbers as keys and their addresses as values, or all of them in one text.</summary>
+    /// <summary>Reads the members from a section that maps IDs to addresses, or from a single string.</summary>
     public IReadOnlyDictionary<NodeId, EndPoint> Members(IConfigurationSection? section, IReadOnlyDictionary<NodeId, EndPoint> otherwise)
     {
         const string Wanted = "each member's number and address, such as 1=127.0.0.1:7001,2=127.0.0.1:7002, or a section with the numbers as keys";
@@ -91,7 +91,7 @@ internal sealed class ConfiguredOptions
         return text;
     }
 
-    /// <summary>What is an object of the program cannot be written down.</summary>
+    /// <summary>Records a mistake if a configuration sets an option that can be set only in code.</summary>
     public void Refuse(IConfigurationSection? section)
     {
         if (section.Exists())
@@ -105,7 +105,7 @@ internal sealed class ConfiguredOptions
         return isNumber;
     }
 
-    // An empty value is none, as environment variables have it.
+    // An empty value counts as unset, as is usual for environment variables.
     private string? Text(IConfigurationSection? section, string wanted)
     {
         if (section?.GetChildren().Any() == true)

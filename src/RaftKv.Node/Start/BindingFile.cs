@@ -5,7 +5,9 @@ using RaftKv.Storage.Disk;
 
 namespace RaftKv.Node.Start;
 
-/// <summary>The file <c>binding</c>: to which founding an empty node has bound itself, and whom it knew then.</summary>
+/// <summary>
+/// The file <c>binding</c>, which stores the bootstrap proposal that an empty node is bound to, and the addresses that it knew then.
+/// </summary>
 /// <remarks>
 /// Magic ("RKBD") in 4 bytes, a <see cref="PeerReport"/>, and the CRC-32C of both. It is written under another name, flushed and renamed.
 /// </remarks>
@@ -23,8 +25,8 @@ internal static class BindingFile
         TemporaryFile.Write(directory, TemporaryName, Name, bytes, replaces: true);
     }
 
-    /// <summary>Reads it; null when there is none.</summary>
-    /// <exception cref="StorageCorruptException">The file is not what was written.</exception>
+    /// <summary>Returns null if the file does not exist.</summary>
+    /// <exception cref="StorageCorruptException">The file is damaged.</exception>
     public static PeerReport? Read(IStorageDirectory directory)
     {
         if (!directory.Exists(Name))

@@ -7,10 +7,10 @@ using RaftKv.Storage.Wal;
 
 namespace RaftKv.Node.Start;
 
-/// <summary>A node's directory: taken for this process, and known to be this node's.</summary>
+/// <summary>A node's data directory, locked by this process and verified to belong to this node.</summary>
 /// <remarks>
-/// <c>identity</c> and <c>LOCK</c> lie in it, the log in <c>wal</c> unless it has a place of its own, the files of group 0's machine in
-/// <c>store</c>, those of group N in <c>groups/N</c>.
+/// It contains <c>identity</c> and <c>LOCK</c>, the log in <c>wal</c> unless that is stored elsewhere, group 0's state machine in <c>store</c>, and
+/// group N's in <c>groups/N</c>.
 /// </remarks>
 internal sealed class DataDirectory : IDisposable
 {
@@ -28,8 +28,10 @@ internal sealed class DataDirectory : IDisposable
         _lock = lockHeld;
     }
 
-    /// <summary>Opens, locks and checks a directory. One without an identity becomes this node's with <see cref="Claim"/>.</summary>
-    /// <exception cref="RaftKvException">Another process holds it, or it is another node's; nothing in it was touched.</exception>
+    /// <summary>Opens, locks and verifies a directory. A directory without an identity gets one from <see cref="Claim"/>.</summary>
+    /// <exception cref="RaftKvException">
+    /// Another process has locked the directory, or it belongs to another node. Nothing in it was changed.
+    /// </exception>
     public static DataDirectory Open(RaftNodeOptions options)
     {
         if (options.Storage is null)
@@ -54,10 +56,10 @@ internal sealed class DataDirectory : IDisposable
         }
     }
 
-    /// <summary>Locks a directory, whatever it holds.</summary>
+    /// <summary>Locks a directory without verifying its content.</summary>
     /// <param name="root">The directory.</param>
-    /// <param name="owns">Whether it is closed with the result, or when it cannot be locked.</param>
-    /// <exception cref="RaftKvException">Another process holds it.</exception>
+    /// <param name="owns">Whether the result owns the directory object. If so, it is also disposed of when locking fails.</param>
+    /// <exception cref="RaftKvException">Another process has locked the directory.</exception>
     public static DataDirectory Take(IStorageDirectory root, bool owns)
     {
         try
@@ -75,7 +77,7 @@ internal sealed class DataDirectory : IDisposable
     /// <summary>The directory itself.</summary>
     public IStorageDirectory Root => _root;
 
-    /// <summary>Reads the node's identity; writes one into a directory that has none.</summary>
+    /// <summary>Returns the node's identity, and creates one if the directory has none.</summary>
     public NodeIdentity Claim(RaftNodeOptions options)
     {
         if (IdentityFile.Read(_root) is { } found)
@@ -86,9 +88,9 @@ internal sealed class DataDirectory : IDisposable
         return drawn;
     }
 
-    /// <summary>Looks whether this member's log is at a place, or may be put there. No log is changed.</summary>
-    /// <param name="options">They name the place.</param>
-    /// <exception cref="RaftKvException">It is missing, or another's is there.</exception>
+    /// <summary>Checks that this member's log is at the configured location, or may be put there. No log is changed.</summary>
+    /// <param name="options">The options that specify the location.</param>
+    /// <exception cref="RaftKvException">The log is missing, or another member's log is there.</exception>
     public void FindLog(RaftNodeOptions options)
     {
         NodeIdentity? identity = IdentityFile.Read(_root);
@@ -98,18 +100,20 @@ internal sealed class DataDirectory : IDisposable
             _ownLog = OwnLog.Open(_root, identity, options);
     }
 
-    /// <summary>Brings the log to the place that <see cref="FindLog"/> looked at, and puts that on record.</summary>
+    /// <summary>Moves the log to the location that <see cref="FindLog"/> has checked, and records that location.</summary>
     public void PlaceLog(NodeIdentity identity, WalOptions options)
     {
         _log?.Claim(identity, options);
         _ownLog?.Claim(identity);
     }
 
-    /// <summary>Opens the log for a member that is to run, after <see cref="PlaceLog"/>. The caller closes it before this.</summary>
+    /// <summary>Opens the log for a starting member, after <see cref="PlaceLog"/>. The caller closes the log before this directory.</summary>
     public OpenedLog OpenLog(WalOptions options, int others, long number) =>
         _ownLog is null ? OpenedLog.Open(_log!.Files, options, others, number) : OpenedLog.Of(_ownLog.OpenLog(), others, number);
 
-    /// <summary>Opens the log where it is now, with whatever is sound in it: what was damaged and repaired since is no obstacle.</summary>
+    /// <summary>
+    /// Opens the log at its current location with all intact records, so that damage that was already repaired does not fail the call.
+    /// </summary>
     public WriteAheadLog OpenPresentLog()
     {
         WalOptions options = new() { KeepWhatFollowsDamage = true };
@@ -118,7 +122,7 @@ internal sealed class DataDirectory : IDisposable
         return _ownLog?.OpenLog() ?? WriteAheadLog.Open(_log!.Files, options);
     }
 
-    /// <summary>The directory of a group's machine; it belongs to the machine, which outlives the node.</summary>
+    /// <summary>Opens the directory of a group's state machine. The state machine owns it, and outlives the node.</summary>
     public IStorageDirectory OpenStore(GroupId group)
     {
         if (group == default)
@@ -127,14 +131,14 @@ internal sealed class DataDirectory : IDisposable
         return groups.OpenDirectory(group.ToString());
     }
 
-    /// <summary>Whether there are files of a group's machine.</summary>
+    /// <summary>Whether a group's state machine has any files.</summary>
     public bool HoldsStore(GroupId group)
     {
         using IStorageDirectory store = OpenStore(group);
         return store.List().Count > 0;
     }
 
-    /// <summary>Deletes the files of a group's machine, which is not open.</summary>
+    /// <summary>Deletes the files of a group's state machine, which must not be open.</summary>
     public void DeleteStore(GroupId group)
     {
         using IStorageDirectory store = OpenStore(group);
@@ -167,13 +171,13 @@ internal sealed class DataDirectory : IDisposable
             throw Wrong($"The directory {_root.Path} belongs to cluster {found.ClusterId}, not to {options.ClusterId}.");
         if (found.NodeId != options.NodeId && !options.FindsPeers)
         {
-            // Nobody types such a number.
+            // Such a large ID was generated, not configured.
             string advice = found.NodeId.Value > int.MaxValue ? " If it was used with Peers, set that again." : "";
             throw Wrong($"The directory {_root.Path} belongs to node {found.NodeId}, not to node {options.NodeId}.{advice}");
         }
     }
 
-    // Twelve digits: people can read them, JavaScript can hold them, and two of a hundred members share them once in 10^8 clusters.
+    // Twelve digits are readable, fit a JavaScript number, and collide in about one of 10^8 clusters of 100 members.
     private static NodeId DrawNodeId() =>
         new((RandomNumberGenerator.GetInt32(100_000, 1_000_000) * 1_000_000L) + RandomNumberGenerator.GetInt32(1_000_000));
 

@@ -3,7 +3,7 @@ using RaftKv.Storage.Disk;
 
 namespace RaftKv.Node.Start;
 
-/// <summary>Why a directory is refused.</summary>
+/// <summary>The errors for a directory that cannot be used.</summary>
 internal static class DirectoryErrors
 {
     public static RaftKvException LogMissing(IStorageDirectory root, LogPlace place, string finding) => Wrong(
@@ -12,8 +12,8 @@ internal static class DirectoryErrors
 
     public static RaftKvException Wrong(string message) => new(message, WriteOutcome.NotApplied) { Error = RaftKvError.WrongDirectory };
 
-    /// <summary>Takes a directory for this process.</summary>
-    /// <exception cref="RaftKvException">Another one holds it.</exception>
+    /// <summary>Locks a directory for this process.</summary>
+    /// <exception cref="RaftKvException">Another process has locked the directory.</exception>
     public static IDisposable Lock(IStorageDirectory directory)
     {
         try

@@ -7,17 +7,16 @@ using RaftKv.Storage.Wal;
 namespace RaftKv.Node.Start;
 
 /// <summary>
-/// Lets a directory pass into another cluster in which its member is the only one. The file that announces the new identity is the one
-/// step that decides: before it the directory is the old member's, after it the new one's, and whoever opens the directory next does
-/// what is left, which may be done twice.
+/// Moves a directory to a new cluster in which its member is the only one. Writing the file with the next identity is the commit point. Before it,
+/// the directory belongs to the old cluster. After it, the next process to open the directory completes the remaining steps, which are idempotent.
 /// </summary>
 internal static class ForcedStart
 {
-    /// <summary>What a group of the directory comes to.</summary>
+    /// <summary>The result of inspecting one group.</summary>
     public readonly record struct Finding(GroupId Group, EntryStore Store, RaftRestore Restored, string? Obstacle);
 
-    /// <summary>Does what is left when a crash came after the decision; does nothing otherwise.</summary>
-    /// <param name="directory">The directory, whose log was found.</param>
+    /// <summary>Completes a move that a crash interrupted after the commit point. Does nothing otherwise.</summary>
+    /// <param name="directory">The directory, whose log has been located.</param>
     public static void Finish(DataDirectory directory)
     {
         if (IdentityFile.ReadNext(directory.Root) is not { } next)
@@ -26,18 +25,18 @@ internal static class ForcedStart
         Take(directory.Root, log, next.NodeId, [.. Look(log, next.NodeId, machineApplied: null)]);
     }
 
-    /// <summary>Announces the new identity and lets the directory pass.</summary>
+    /// <summary>Writes the next identity and completes the move.</summary>
     public static void Begin(IStorageDirectory root, WriteAheadLog log, NodeIdentity next, IReadOnlyList<Finding> groups)
     {
         IdentityFile.Announce(root, next);
         Take(root, log, next.NodeId, groups);
     }
 
-    /// <summary>Looks at every group in a log.</summary>
+    /// <summary>Inspects every group in a log.</summary>
     /// <param name="log">The log.</param>
     /// <param name="self">The member.</param>
-    /// <param name="machineApplied">Tells how far a group's machine has applied; null when that was asked before.</param>
-    /// <exception cref="RaftKvException">A group's log is damaged, or does not fit its machine.</exception>
+    /// <param name="machineApplied">Returns a group's last applied entry. Null if that was already checked.</param>
+    /// <exception cref="RaftKvException">A group's log is damaged, or does not match its state machine.</exception>
     public static IEnumerable<Finding> Look(WriteAheadLog log, NodeId self, Func<GroupId, LogPosition>? machineApplied)
     {
         foreach (long number in log.Groups)
@@ -80,7 +79,7 @@ internal static class ForcedStart
         IdentityFile.TakeNext(root);
     }
 
-    // A witness is looked at no further: it has no machine to ask.
+    // A witness is not inspected further, because it has no state machine to query.
     private static string? Obstacle(EntryStore store, NodeId self) =>
         store.Configuration.IsWitness(self) ? Obstacle(store.Configuration, self) : null;
 

@@ -9,21 +9,21 @@ using RaftKv.Storage.Wal;
 namespace RaftKv.Node.Start;
 
 /// <summary>
-/// Makes a member's directory around states that exist: the log of each group begins after its own. The identity is written last and decides:
-/// before it the directory holds no member, and making it begins anew.
+/// Creates a member's directory from existing state, so that each group's log begins after that group's state. Writing the identity is the commit
+/// point. Before it, the directory has no member, and a new call starts over.
 /// </summary>
 internal static class FoundedDirectory
 {
-    // Says that what lies here without an identity is the rest of an interrupted call, and whose state that may be: a group's number a line.
+    // Marks a directory without an identity as the remains of an interrupted call. It lists the groups that may have files, one ID per line.
     private const string MarkName = DirectoryEntries.BootstrapMark;
 
     private static readonly string[] Harmless = [DirectoryEntries.Lock, MarkName, IdentityFile.TemporaryName];
 
-    /// <summary>Makes the directory.</summary>
+    /// <summary>Creates the directory's content.</summary>
     /// <param name="directory">The directory, locked.</param>
-    /// <param name="options">Whose it is to be.</param>
-    /// <param name="groups">What it is to begin with, each group once.</param>
-    /// <exception cref="RaftKvException">Something lies there that must not be overwritten.</exception>
+    /// <param name="options">The options of the member that will own it.</param>
+    /// <param name="groups">The initial groups, without duplicates.</param>
+    /// <exception cref="RaftKvException">The directory contains something that must not be overwritten.</exception>
     public static void Make(DataDirectory directory, RaftNodeOptions options, IReadOnlyCollection<FoundedGroup> groups)
     {
         IStorageDirectory root = directory.Root;
@@ -34,7 +34,7 @@ internal static class FoundedDirectory
             .. groups.Select(group => FoundingConfiguration.Of(group, options)),
         ];
         directory.FindLog(options);
-        // Made here and moved afterwards, so that an interrupted call leaves nothing elsewhere.
+        // The log is created here and moved afterwards, so that an interrupted call leaves nothing elsewhere.
         using IStorageDirectory files = root.OpenDirectory(LogDirectory.InnerName);
         ClearWay(directory, files, groups);
         using (WriteAheadLog log = WriteAheadLog.Open(files, new WalOptions()))
@@ -54,15 +54,15 @@ internal static class FoundedDirectory
         directory.PlaceLog(identity, new WalOptions());
     }
 
-    /// <summary>Refuses a directory whose making failed or was interrupted: a member would begin there without its state.</summary>
-    /// <exception cref="RaftKvException">It is one.</exception>
+    /// <summary>Rejects a directory whose creation failed or was interrupted, because a member would start there without its state.</summary>
+    /// <exception cref="RaftKvException">The directory is unfinished.</exception>
     public static void RequireFinished(IStorageDirectory root)
     {
         if (root.Exists(MarkName) && !root.Exists(IdentityFile.Name))
             throw Occupied($"A restore into {root.Path} has failed or was interrupted. Repeat it, or delete the directory to start empty.");
     }
 
-    // Takes away what an interrupted call left, and nothing else; marks what this one may leave.
+    // Deletes only what an interrupted call has left, and writes the marker for this call.
     private static void ClearWay(DataDirectory directory, IStorageDirectory files, IReadOnlyCollection<FoundedGroup> groups)
     {
         IStorageDirectory root = directory.Root;
@@ -83,7 +83,7 @@ internal static class FoundedDirectory
         root.Flush();
     }
 
-    // Nothing was placed before the mark was durable: a line without an end is of no account.
+    // No state is placed before the marker is durable, so an incomplete last line can be ignored.
     private static IEnumerable<GroupId> Marked(IStorageDirectory root)
     {
         using IStorageFile mark = root.Open(MarkName);

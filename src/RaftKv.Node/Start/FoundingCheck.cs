@@ -4,22 +4,22 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Start;
 
 /// <summary>
-/// Compares the members that the options name with those on record in a directory that is in use. A list is refused that could found a second
-/// cluster beside the one on record: where at least half of it never belonged there.
+/// Compares the configured members with those recorded in an existing directory. It rejects a list that could bootstrap a second cluster, which is a
+/// list in which at least half of the members are not recorded.
 /// </summary>
 /// <remarks>
-/// Only while those who founded the group are its members. Once anybody was added or removed the list is not asked any more: it may be the
-/// founding one, or that of some moment since.
+/// The check applies only while the group still has its initial members. After any addition or removal the list is ignored, because it may be the
+/// initial one or any later one.
 /// </remarks>
 internal static class FoundingCheck
 {
-    /// <summary>Refuses options that do not fit the directory.</summary>
-    /// <param name="record">Who is on record; null for nobody.</param>
-    /// <param name="named">The members that the options name for the group.</param>
+    /// <summary>Rejects options that do not match the directory.</summary>
+    /// <param name="record">The recorded members, or null if there are none.</param>
+    /// <param name="named">The group's configured members.</param>
     /// <param name="options">The options.</param>
-    /// <param name="disk">The identity of this member's disk.</param>
-    /// <param name="tellUnknown">Hears of members that are named and not on record, where that does no harm.</param>
-    /// <exception cref="RaftKvException">They do not fit; nothing was changed.</exception>
+    /// <param name="disk">This member's incarnation.</param>
+    /// <param name="tellUnknown">Receives the configured members that are not recorded, if they are too few to do harm.</param>
+    /// <exception cref="RaftKvException">The options do not match the directory. Nothing was changed.</exception>
     public static void Require(MembersOnRecord? record, NodeId[] named, RaftNodeOptions options, long disk, Action<string> tellUnknown)
     {
         if (record is not { AreFounders: true } || options.AutomaticVoters > 0)

@@ -5,14 +5,14 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Start;
 
-/// <summary>Whom a node with an empty directory takes for the members.</summary>
+/// <summary>Builds the initial configuration of a node with an empty directory.</summary>
 internal static class FoundingConfiguration
 {
-    /// <summary>The founding members of a group of a host.</summary>
+    /// <summary>Returns the initial members of one of a host's groups.</summary>
     /// <param name="group">The group.</param>
-    /// <param name="members">Those named for it; empty for all hosts.</param>
-    /// <param name="options">The host's.</param>
-    /// <exception cref="RaftKvException">There can be no such group here.</exception>
+    /// <param name="members">The members specified for the group, or empty for all hosts.</param>
+    /// <param name="options">The host's options.</param>
+    /// <exception cref="RaftKvException">The group's ID or members are invalid for this host.</exception>
     public static NodeId[] Members(GroupId group, IReadOnlyCollection<NodeId> members, RaftNodeOptions options)
     {
         ArgumentNullException.ThrowIfNull(members);
@@ -26,8 +26,8 @@ internal static class FoundingConfiguration
         return founding.Contains(options.NodeId) ? founding : throw Wrong($"Host {options.NodeId} is not a member of group {group}.");
     }
 
-    /// <summary>Refuses numbers that no group can have.</summary>
-    /// <exception cref="RaftKvException">It is one.</exception>
+    /// <summary>Rejects an invalid group ID.</summary>
+    /// <exception cref="RaftKvException">The ID is out of range.</exception>
     public static void RequireNumber(GroupId group)
     {
         if (group.Value is < 0 or >= GroupNumbers.ReservedFrom)
@@ -35,8 +35,8 @@ internal static class FoundingConfiguration
     }
 
     /// <summary>
-    /// The members of a group that begins with a state. Where they go on with a former log all of them are founded by a build that knows how, so the
-    /// newest format counts at once.
+    /// Returns the configuration of a group that starts from existing state. If it continues another system's log, all members were prepared by a
+    /// build that supports that, so the newest format is active immediately.
     /// </summary>
     public static Configuration Of(FoundedGroup group, RaftNodeOptions options)
     {
@@ -51,7 +51,9 @@ internal static class FoundingConfiguration
                 format: group.Follows is null ? options.Formats.Min : options.Formats.Max);
     }
 
-    /// <summary>The members given, with the addresses that the options have for them; nobody for a node that waits to be added.</summary>
+    /// <summary>
+    /// Returns a configuration of the given members with their configured addresses, or an empty one for a node that waits to be added.
+    /// </summary>
     public static Configuration Of(NodeId[] members, RaftNodeOptions options)
     {
         if (options.FoundsNothing)

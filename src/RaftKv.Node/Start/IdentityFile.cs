@@ -16,14 +16,14 @@ namespace RaftKv.Node.Start;
 ///      8      8  node id
 ///     16      8  incarnation
 ///     24      n  the cluster's name in ASCII
-///   24+n      1  version 2 only: 1 for the built-in log, 2 for a store of the application's
+///   24+n      1  version 2 only: 1 for the built-in log, 2 for a custom log store
 ///   25+n      8  version 2 only: the identity of the log in such a store, else 0
 ///   33+n      m  version 2 only: the log's directory in UTF-8
 ///    end      4  CRC-32C of everything before
 /// </code>
-/// It is written under another name, flushed and renamed, so it is there whole or not at all: a crash during a first start leaves
-/// a directory that starts afresh. <c>identity.next</c> has the same form: there is one while the directory passes into another cluster
-/// (<see cref="ForcedStart"/>).
+/// The file is written under a temporary name, flushed and renamed, so it is either complete or absent. A crash during the first start
+/// therefore leaves a directory that starts fresh. <c>identity.next</c> has the same format, and exists while the directory is being moved
+/// to another cluster (<see cref="ForcedStart"/>).
 /// </remarks>
 internal static class IdentityFile
 {
@@ -35,7 +35,7 @@ internal static class IdentityFile
 
     private const uint Magic = 0x44494B52;
     private const ushort Version = 1;
-    // Builds that know only version 1 would begin a new log beside the store.
+    // A separate version, because builds that know only version 1 would start a new, empty log in the data directory.
     private const ushort VersionWithLogPlace = 2;
     private const int PlaceBytes = 9;
     private const byte BuiltInLog = 1;
@@ -47,13 +47,13 @@ internal static class IdentityFile
     /// <summary>Writes the identity of a directory that has none.</summary>
     public static void Create(IStorageDirectory directory, NodeIdentity identity) => Write(directory, identity, Name);
 
-    /// <summary>Writes the identity again, with another place of the log.</summary>
+    /// <summary>Rewrites the identity with a new log location.</summary>
     public static void Replace(IStorageDirectory directory, NodeIdentity identity) => Write(directory, identity, Name, replaces: true);
 
-    /// <summary>Says durably which identity is to take the place of the present one.</summary>
+    /// <summary>Durably writes the identity that will replace the current one.</summary>
     public static void Announce(IStorageDirectory directory, NodeIdentity next) => Write(directory, next, NextName);
 
-    /// <summary>Puts the identity that was announced in the place of the present one.</summary>
+    /// <summary>Replaces the current identity with the announced one.</summary>
     public static void TakeNext(IStorageDirectory directory)
     {
         directory.Rename(NextName, Name);
@@ -61,16 +61,16 @@ internal static class IdentityFile
     }
 
     /// <summary>Reads the identity of a directory; null when it has none yet.</summary>
-    /// <exception cref="StorageCorruptException">The file is not what was written.</exception>
+    /// <exception cref="StorageCorruptException">The file is damaged.</exception>
     /// <exception cref="RaftKvException">The directory was written by a later version.</exception>
     public static NodeIdentity? Read(IStorageDirectory directory) => Read(directory, Name);
 
     /// <summary>Reads the identity that was announced; null when none was.</summary>
-    /// <exception cref="StorageCorruptException">The file is not what was written.</exception>
+    /// <exception cref="StorageCorruptException">The file is damaged.</exception>
     /// <exception cref="RaftKvException">The directory was written by a later version.</exception>
     public static NodeIdentity? ReadNext(IStorageDirectory directory) => Read(directory, NextName);
 
-    /// <summary>When the identity was written, in Unix seconds; 0 where the directory is none of the file system.</summary>
+    /// <summary>Returns when the identity was written, in Unix seconds, or 0 if the directory is not on a real file system.</summary>
     public static long WrittenAt(IStorageDirectory directory) =>
         new FileInfo(Path.Combine(directory.Path, Name)) is { Exists: true } file ? new DateTimeOffset(file.LastWriteTimeUtc).ToUnixTimeSeconds() : 0;
 

@@ -3,11 +3,11 @@ using RaftKv.Storage.Wal;
 
 namespace RaftKv.Node.Start;
 
-/// <summary>The directory with the files of a member's log, known to belong to its data directory.</summary>
+/// <summary>The directory with a member's log files, verified to belong to its data directory.</summary>
 /// <remarks>
-/// A member that began a new log because a disk was not mounted would forget what it promised. So the identity in the data directory says that
-/// the log is elsewhere, and <see cref="LogOwner"/> there says whose it is. Writing the identity is the one step that decides a move: before it
-/// the log in <c>wal</c> counts, after it the copy.
+/// A member that started a new log because a disk was not mounted would forget its votes and acknowledgements. So the identity in the data directory
+/// records that the log is elsewhere, and <see cref="LogOwner"/> records there whose log it is. Writing the identity is the commit point of a move:
+/// before it the log in <c>wal</c> is valid, and after it the copy.
 /// </remarks>
 internal sealed class LogDirectory : IDisposable
 {
@@ -22,14 +22,14 @@ internal sealed class LogDirectory : IDisposable
 
     private LogDirectory(IStorageDirectory root, IStorageDirectory files, bool isInner) => (_root, Files, _isInner) = (root, files, isInner);
 
-    /// <summary>The directory; closed with this.</summary>
+    /// <summary>The directory. It is disposed of with this instance.</summary>
     public IStorageDirectory Files { get; }
 
-    /// <summary>Opens the directory that the options name. No log is changed.</summary>
+    /// <summary>Opens the configured log directory. No log is changed.</summary>
     /// <param name="root">The data directory.</param>
-    /// <param name="identity">Its identity; null while it has none.</param>
-    /// <param name="path">Where the log is to be; null for <c>wal</c>.</param>
-    /// <exception cref="RaftKvException">The log is not there, or another's is.</exception>
+    /// <param name="identity">The data directory's identity, or null if it has none yet.</param>
+    /// <param name="path">The log's location, or null for <c>wal</c>.</param>
+    /// <exception cref="RaftKvException">The log is missing, or another member's log is there.</exception>
     public static LogDirectory Open(IStorageDirectory root, NodeIdentity? identity, string? path)
     {
         if (identity?.Log is { StoreIdentity: not null })
@@ -43,19 +43,21 @@ internal sealed class LogDirectory : IDisposable
         return Take(root, identity, files, isInner: files.Path == Path.Combine(root.Path, InnerName));
     }
 
-    /// <summary>Opens a directory, and makes it only for a log that is not there yet: it may lie on a disk that is not mounted.</summary>
+    /// <summary>
+    /// Opens an external log directory. It is created only if no log is recorded there, because it may be on a disk that is not mounted.
+    /// </summary>
     public static IStorageDirectory OpenOutside(IStorageDirectory root, NodeIdentity? identity, string path) => identity?.Log is null
         ? OsDirectory.Open(path)
         : OsDirectory.OpenExisting(path) ?? throw DirectoryErrors.LogMissing(root, identity.Log, $"{Path.GetFullPath(path)} does not exist");
 
-    /// <summary>Checks a directory, which belongs to the result, and locks it unless the data directory's lock covers it.</summary>
-    /// <exception cref="RaftKvException">The log is not there, or another's is.</exception>
+    /// <summary>Verifies a directory and takes ownership of it. Locks it, unless the data directory's lock covers it.</summary>
+    /// <exception cref="RaftKvException">The log is missing, or another member's log is there.</exception>
     public static LogDirectory Take(IStorageDirectory root, NodeIdentity? identity, IStorageDirectory files, bool isInner)
     {
         LogDirectory directory = new(root, files, isInner);
         try
         {
-            // Before the lock too, to say whose it is while that one runs.
+            // Check before locking too, so that the error identifies the owner even while that member is running.
             directory.Check(identity);
             if (isInner)
                 return directory;
@@ -70,18 +72,18 @@ internal sealed class LogDirectory : IDisposable
         }
     }
 
-    /// <summary>Where the log of a member is, for tools that are given the data directory alone; null for <c>wal</c>.</summary>
-    /// <exception cref="RaftKvException">The data directory is not where it was when the log was last used.</exception>
+    /// <summary>Returns the recorded log directory, for tools that are given only the data directory. Null means <c>wal</c>.</summary>
+    /// <exception cref="RaftKvException">The data directory has been moved or copied since the log was last used.</exception>
     public static string? Recorded(IStorageDirectory root, NodeIdentity identity)
     {
         if (identity.Log is not { StoreIdentity: null } place)
             return null;
         using IStorageDirectory inner = root.OpenDirectory(InnerName);
         using IStorageDirectory? files = OsDirectory.OpenExisting(place.Path);
-        // It was put back by hand.
+        // An operator has moved the log back into the data directory.
         if (LogOwner.Read(inner) is not null && (files is null || LogOwner.Read(files) is null))
             return null;
-        // What is done to a copy must not reach the log of the original.
+        // Operations on a copy of a data directory must not touch the original's log.
         if (files is not null && LogOwner.Read(files) is { } owner && owner.Incarnation == identity.Incarnation && owner.DataDirectory != root.Path)
         {
             throw DirectoryErrors.Wrong($"The log in {place.Path} was last used with {owner.DataDirectory}, of which {root.Path} is a copy or the "
@@ -90,11 +92,11 @@ internal sealed class LogDirectory : IDisposable
         return place.Path;
     }
 
-    /// <summary>Deletes a log in <c>wal</c> that was copied to its place.</summary>
+    /// <summary>Deletes the log in <c>wal</c> after it has been copied to its new location.</summary>
     public static void DeleteInner(IStorageDirectory root)
     {
         using IStorageDirectory inner = root.OpenDirectory(InnerName);
-        // With an owner it is a link to the log directory itself.
+        // If it has an owner file, it is a link to the log directory itself.
         if (LogOwner.Read(inner) is null)
             DeleteLog(inner);
     }
@@ -103,9 +105,9 @@ internal sealed class LogDirectory : IDisposable
     public static string[] LogFiles(IStorageDirectory directory) =>
         [.. directory.List().Where(name => name.Contains(".wal", StringComparison.Ordinal))];
 
-    /// <summary>Puts on record that the log is here; one that is in <c>wal</c> is moved first, and where there is none it is created.</summary>
-    /// <param name="identity">The data directory's.</param>
-    /// <param name="options">How a log is created.</param>
+    /// <summary>Records that the log is here. A log in <c>wal</c> is moved here first, and a missing log is created.</summary>
+    /// <param name="identity">The data directory's identity.</param>
+    /// <param name="options">The options for creating a log.</param>
     public void Claim(NodeIdentity identity, WalOptions options)
     {
         LogOwner owner = new(identity.Incarnation, _root.Path, IsFinal: true);

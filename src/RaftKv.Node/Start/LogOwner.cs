@@ -5,12 +5,12 @@ using RaftKv.Storage.Disk;
 
 namespace RaftKv.Node.Start;
 
-/// <summary>The file <c>owner</c> of a log directory: to which data directory the log belongs.</summary>
+/// <summary>The file <c>owner</c> of a log directory, which records the data directory that the log belongs to.</summary>
 /// <remarks>
 /// Magic ("RKLO") in 4 bytes, the incarnation in 8, the path in UTF-8, and the CRC-32C of these. It is called <c>owner.next</c> until the
 /// identity in the data directory says that the log is here.
 /// </remarks>
-/// <param name="Incarnation">That of the data directory's identity.</param>
+/// <param name="Incarnation">The incarnation in the data directory's identity.</param>
 /// <param name="DataDirectory">Where the data directory was when the log was last used.</param>
 /// <param name="IsFinal">False while the files beside it may be an unfinished copy.</param>
 internal sealed record LogOwner(ulong Incarnation, string DataDirectory, bool IsFinal)
@@ -23,8 +23,8 @@ internal sealed record LogOwner(ulong Incarnation, string DataDirectory, bool Is
 
     private static ReadOnlySpan<byte> Magic => "RKLO"u8;
 
-    /// <summary>Reads it; null when there is none.</summary>
-    /// <exception cref="StorageCorruptException">The file is not what was written.</exception>
+    /// <summary>Returns null if the file does not exist.</summary>
+    /// <exception cref="StorageCorruptException">The file is damaged.</exception>
     public static LogOwner? Read(IStorageDirectory directory)
     {
         if (Array.Find([Name, NextName], directory.Exists) is not { } name)
@@ -41,7 +41,7 @@ internal sealed record LogOwner(ulong Incarnation, string DataDirectory, bool Is
         return new LogOwner(BinaryPrimitives.ReadUInt64LittleEndian(bytes.AsSpan(Magic.Length)), path, name == Name);
     }
 
-    /// <summary>Removes it, durably.</summary>
+    /// <summary>Deletes the file durably.</summary>
     public static void Delete(IStorageDirectory directory)
     {
         foreach (string name in Array.FindAll([Name, NextName], directory.Exists))
@@ -49,7 +49,7 @@ internal sealed record LogOwner(ulong Incarnation, string DataDirectory, bool Is
         directory.Flush();
     }
 
-    /// <summary>Writes it whole or not at all.</summary>
+    /// <summary>Writes the file atomically.</summary>
     public void Write(IStorageDirectory directory)
     {
         byte[] bytes = [.. Magic, .. new byte[sizeof(ulong)], .. Encoding.UTF8.GetBytes(DataDirectory), .. new byte[sizeof(uint)]];

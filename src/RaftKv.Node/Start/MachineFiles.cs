@@ -5,24 +5,24 @@ using RaftKv.Storage.Disk;
 
 namespace RaftKv.Node.Persistence;
 
-/// <summary>Opens the machine of a group whose files may be damaged beyond opening.</summary>
+/// <summary>Opens a group's state machine, and recovers if its files are too damaged to open.</summary>
 /// <remarks>
-/// Such files are set aside, and the state is got anew: from another member, or from the log where that holds every entry. The log notes first
-/// that the state is not to be trusted; so whatever is opened after a crash is replaced as well.
+/// Such files are set aside, and the state is rebuilt from another member, or from the log if that is complete. The log first marks the state as
+/// untrusted, so whatever is opened after a crash is replaced too.
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public static class MachineFiles
 {
-    /// <summary>What is added to the names of files that were set aside. One set stays; the next one takes its place.</summary>
+    /// <summary>The suffix of files that were set aside. Only the latest set is kept.</summary>
     public const string AsideSuffix = ".damaged";
 
-    /// <summary>Opens a machine.</summary>
+    /// <summary>Opens a state machine.</summary>
     /// <param name="store">The group's part of the log.</param>
     /// <param name="self">The member.</param>
-    /// <param name="directory">Opens the machine's directory, for each try anew.</param>
-    /// <param name="open">Opens the machine in it, to which the directory belongs from then on; it is closed when this throws.</param>
-    /// <param name="setAside">Is told of the damage when files were set aside.</param>
-    /// <exception cref="StorageCorruptException">The files are damaged, and the state is nowhere else; they were left alone.</exception>
+    /// <param name="directory">Opens the state machine's directory. Called for each attempt.</param>
+    /// <param name="open">Opens the state machine, which then owns the directory. If it throws, the directory is disposed of.</param>
+    /// <param name="setAside">Called with the damage after the files have been set aside.</param>
+    /// <exception cref="StorageCorruptException">The files are damaged, and the state cannot be rebuilt. They were not changed.</exception>
     public static IStateMachine Open(
         EntryStore store,
         NodeId self,

@@ -2,18 +2,18 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Start;
 
-/// <summary>Whose directory this is: written once when a node first starts in it, checked at every start after.</summary>
+/// <summary>The owner of a data directory. It is written at the node's first start, and checked at every later one.</summary>
 /// <param name="ClusterId">The cluster's name.</param>
-/// <param name="NodeId">The member's number.</param>
-/// <param name="Incarnation">A number drawn when the directory was first used, so that a wiped member can be told from itself.</param>
+/// <param name="NodeId">The member's ID.</param>
+/// <param name="Incarnation">
+/// A random number generated when the directory was first used, which distinguishes a wiped member from its former self.
+/// </param>
 internal sealed record NodeIdentity(string ClusterId, NodeId NodeId, ulong Incarnation)
 {
-    /// <summary>Where the log is; null in the folder <c>wal</c>.</summary>
+    /// <summary>The log's location, or null for the folder <c>wal</c>.</summary>
     public LogPlace? Log { get; init; }
 
-    /// <summary>
-    /// The disk identity that the protocol states: another one when either the directory or the log in it was lost and made anew.
-    /// </summary>
+    /// <summary>Returns the incarnation that Raft messages carry. It changes if either the directory or its log is lost and recreated.</summary>
     /// <param name="log">The log's own identity.</param>
     public long WithLog(long log) => (long)Incarnation == log ? log : (long)Incarnation ^ log;
 }

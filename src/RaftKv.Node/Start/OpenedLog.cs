@@ -5,9 +5,9 @@ using RaftKv.Storage.Wal;
 
 namespace RaftKv.Node.Persistence;
 
-/// <summary>Opens the log of a member that others can help when the log is damaged.</summary>
+/// <summary>Opens a member's log, which other members may have to repair.</summary>
 /// <param name="Log">The log.</param>
-/// <param name="Unreadable">What made the log before it unreadable, whose files were set aside now; null when none were.</param>
+/// <param name="Unreadable">Why the previous log was unreadable and has just been set aside, or null if none was.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record OpenedLog(WriteAheadLog Log, StorageCorruptException? Unreadable)
 {
@@ -15,13 +15,13 @@ public sealed record OpenedLog(WriteAheadLog Log, StorageCorruptException? Unrea
     private const string AsideSuffix = ".wal.damaged";
 
     /// <summary>
-    /// Opens a log with whatever is sound in it, and notes what damage left in doubt. One of which not even the end can be told is set
-    /// aside, its files renamed, and the log begins anew; its groups then wait to be admitted again.
+    /// Opens a log with all intact records, and marks the groups that may have lost data. If not even the log's end can be determined, its files are
+    /// renamed and a new log is started. Its groups then wait to be readmitted.
     /// </summary>
-    /// <param name="directory">Holds the log.</param>
-    /// <param name="options">How it is set up.</param>
-    /// <param name="others">How many other members there are; with fewer than two, nobody could help and nothing is set aside.</param>
-    /// <param name="number">A number drawn for this opening.</param>
+    /// <param name="directory">The log's directory.</param>
+    /// <param name="options">The log's options.</param>
+    /// <param name="others">The number of other members. With fewer than two, they could not readmit this one, so nothing is set aside.</param>
+    /// <param name="number">A random number for this opening of the log.</param>
     /// <exception cref="StorageException">The log cannot be opened.</exception>
     public static OpenedLog Open(IStorageDirectory directory, WalOptions options, int others, long number)
     {
@@ -41,16 +41,16 @@ public sealed record OpenedLog(WriteAheadLog Log, StorageCorruptException? Unrea
         return Begin(log, unreadable, number, () => directory.List().Any(name => name.Contains(AsideSuffix, StringComparison.Ordinal)));
     }
 
-    /// <summary>The same for a log in an application's store, of which nothing can be set aside. It is closed when this throws.</summary>
+    /// <summary>The same for a log in a custom log store, which cannot be set aside. The log is closed if this throws.</summary>
     /// <param name="log">The log, just opened.</param>
     /// <param name="others">How many other members there are.</param>
-    /// <param name="number">A number drawn for this opening.</param>
+    /// <param name="number">A random number for this opening of the log.</param>
     /// <exception cref="RaftKvException">The log has lost something, and too few other members exist to repair it.</exception>
     public static OpenedLog Of(WriteAheadLog log, int others, long number)
     {
         ArgumentNullException.ThrowIfNull(log);
 
-        // Noting the doubt would write over what somebody might still put right by hand.
+        // Recording the damage would overwrite data that an operator might still recover by hand.
         if (others < 2 && log.Recovery.Damage.FirstOrDefault(damage => !damage.LossIsKnown) is { } lost)
         {
             log.Dispose();
@@ -74,7 +74,7 @@ public sealed record OpenedLog(WriteAheadLog Log, StorageCorruptException? Unrea
         }
     }
 
-    // The last one first: what a crash leaves over is then no whole log, and is set aside next time.
+    // Rename the newest file first. After a crash, the remaining files are then an incomplete log, and are set aside at the next start.
     private static void SetAside(IStorageDirectory directory)
     {
         foreach (string name in directory.List().Where(name => name.EndsWith(Suffix, StringComparison.Ordinal)).Reverse())

@@ -12,7 +12,7 @@ internal static class Opening
         return true;
     });
 
-    /// <summary>Names what storage met, in its own sentence, as the callers of a node know it.</summary>
+    /// <summary>Converts a storage exception to a RaftKvException with the same message.</summary>
     public static T Guard<T>(Func<T> open)
     {
         try

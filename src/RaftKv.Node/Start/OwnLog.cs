@@ -6,10 +6,10 @@ using RaftKv.Storage.Wal;
 
 namespace RaftKv.Node.Start;
 
-/// <summary>The application's <see cref="ILogStore"/>, known to belong to a data directory.</summary>
+/// <summary>The application's <see cref="ILogStore"/>, verified to belong to a data directory.</summary>
 /// <remarks>
-/// The identity in the data directory names the log in the store, for the same reason as with a <see cref="LogDirectory"/>. Writing that decides
-/// a move: before it the log in <c>wal</c> counts, after it the copy.
+/// The identity in the data directory records the log in the store, for the same reason as with a <see cref="LogDirectory"/>. Writing it is the
+/// commit point of a move: before it the log in <c>wal</c> is valid, and after it the copy.
 /// </remarks>
 internal sealed class OwnLog : IDisposable
 {
@@ -21,7 +21,7 @@ internal sealed class OwnLog : IDisposable
     private IDisposable? _lock;
     private ILogStore? _store;
 
-    // Opening reads every entry, so what the check opened is used.
+    // The log that the check opened is reused, because opening reads every entry.
     private WriteAheadLog? _found;
 
     private OwnLog(IStorageDirectory root, IStorageDirectory folder, ILogger logger) => (_root, _folder, _logger) = (root, folder, logger);
@@ -30,9 +30,9 @@ internal sealed class OwnLog : IDisposable
 
     /// <summary>Opens the store. No log is changed.</summary>
     /// <param name="root">The data directory.</param>
-    /// <param name="identity">Its identity; null while it has none.</param>
-    /// <param name="options">They have <see cref="RaftNodeOptions.OpenLog"/>.</param>
-    /// <exception cref="RaftKvException">The log is not there, or another's is.</exception>
+    /// <param name="identity">The data directory's identity, or null if it has none yet.</param>
+    /// <param name="options">The options, with <see cref="RaftNodeOptions.OpenLog"/> set.</param>
+    /// <exception cref="RaftKvException">The log is missing, or another member's log is there.</exception>
     public static OwnLog Open(IStorageDirectory root, NodeIdentity? identity, RaftNodeOptions options)
     {
         if (identity?.Log is { StoreIdentity: null } files)
@@ -59,7 +59,7 @@ internal sealed class OwnLog : IDisposable
         }
     }
 
-    /// <summary>Puts on record that the log is in the store; one that is in <c>wal</c> is moved first, and where there is none it is begun.</summary>
+    /// <summary>Records that the log is in the store. A log in <c>wal</c> is moved there first, and a missing log is created.</summary>
     public void Claim(NodeIdentity identity)
     {
         if (identity.Log is null)
@@ -70,7 +70,7 @@ internal sealed class OwnLog : IDisposable
         LogDirectory.DeleteInner(_root);
     }
 
-    /// <summary>The log, which the caller closes before this.</summary>
+    /// <summary>Opens the log. The caller closes it before this instance.</summary>
     public WriteAheadLog OpenLog()
     {
         (WriteAheadLog? found, _found) = (_found, null);
@@ -87,7 +87,7 @@ internal sealed class OwnLog : IDisposable
         }
         catch (Exception e)
         {
-            // All that was acknowledged was flushed, and the reason for which the member stops matters more.
+            // Only logged: everything acknowledged was flushed, and this error must not hide the reason why the member stops.
             NodeLog.LogStoreNotClosed(_logger, _root.Path, e);
         }
         _lock?.Dispose();
@@ -142,7 +142,7 @@ internal sealed class OwnLog : IDisposable
 
     private bool Copy(WriteAheadLog inner)
     {
-        // The copy would look sound.
+        // A copy of a damaged log would look intact.
         if (inner.Recovery.DoubtfulGroups.Count > 0 || inner.Recovery.MayLackGroups)
         {
             throw new StorageIoException(
@@ -152,7 +152,7 @@ internal sealed class OwnLog : IDisposable
         return true;
     }
 
-    // False when there is no log in wal.
+    // Returns false if there is no log in the folder wal.
     private bool UseInner(Func<WriteAheadLog, bool> use)
     {
         using IStorageDirectory files = _root.OpenDirectory(LogDirectory.InnerName);

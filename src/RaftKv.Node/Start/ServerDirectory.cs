@@ -1,12 +1,12 @@
 namespace RaftKv.Node.Start;
 
-/// <summary>Keeps a node from beginning empty beside the data of a server or of etcd, which whoever named the directory means it to have.</summary>
+/// <summary>Keeps a node from starting empty next to the data of a server or of etcd, which the user presumably meant it to use.</summary>
 internal static class ServerDirectory
 {
     private const int FoldersMax = 64;
     private const string ServerIdentity = "raftkv-member.json";
 
-    /// <exception cref="RaftKvException">It holds no node but such data; nothing in it was touched.</exception>
+    /// <exception cref="RaftKvException">The directory has such data and no node identity. Nothing in it was changed.</exception>
     public static void Refuse(string path)
     {
         if (!Directory.Exists(path) || Holds(path, IdentityFile.Name))

@@ -2,15 +2,15 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Telemetry;
 
-/// <summary>How long it takes a group's batches from the disk's queue to the machine's: written here and on a majority. The loop owns it.</summary>
+/// <summary>Measures commit latency, from queuing a batch for the disk to passing it to the state machine. Owned by the loop.</summary>
 internal sealed class CommitTimer(NodeMetrics metrics)
 {
-    // While no majority answers, later batches are not timed.
+    // Bounds the queue while there is no quorum. Later batches are not timed.
     private const int BatchesMax = 256;
 
     private readonly Queue<Batch> _batches = new();
 
-    /// <summary>A batch is handed to the disk.</summary>
+    /// <summary>Called when a batch is queued for the disk.</summary>
     public void Handed(Ready ready)
     {
         if (ready.Persist is not { Entries.Length: > 0 } persist || !metrics.WantsCommits || _batches.Count == BatchesMax)
@@ -18,7 +18,7 @@ internal sealed class CommitTimer(NodeMetrics metrics)
         _batches.Enqueue(new Batch(persist.Entries.Span[^1].Index, metrics.Start()));
     }
 
-    /// <summary>Entries are handed to the machine.</summary>
+    /// <summary>Called when entries are passed to the state machine.</summary>
     public void Committed(LogIndex through)
     {
         while (_batches.TryPeek(out Batch batch) && batch.Last <= through)

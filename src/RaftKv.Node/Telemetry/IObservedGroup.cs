@@ -2,7 +2,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Telemetry;
 
-/// <summary>What the figures of one group are read from, whenever somebody looks.</summary>
+/// <summary>The source of one group's observable metrics.</summary>
 internal interface IObservedGroup
 {
     GroupId Id { get; }
@@ -10,7 +10,7 @@ internal interface IObservedGroup
     /// <summary>The last published state.</summary>
     RaftNodeStatus Status { get; }
 
-    /// <summary>Whether the disk has so little room that only commands are taken that make some.</summary>
+    /// <summary>Whether disk space is so short that only commands that free space are accepted.</summary>
     bool IsShortOfRoom { get; }
 
     /// <summary>Pages of committed entries that wait for the machine.</summary>

@@ -2,7 +2,7 @@ using RaftKv.Node.Limits;
 
 namespace RaftKv.Node.Telemetry;
 
-/// <summary>What the figures of a host are read from, whenever somebody looks.</summary>
+/// <summary>The source of a host's observable metrics.</summary>
 internal interface IObservedHost
 {
     /// <summary>The groups that run here.</summary>
@@ -14,9 +14,9 @@ internal interface IObservedHost
     /// <summary>How many jobs wait for the log's thread.</summary>
     int WaitingWrites { get; }
 
-    /// <summary>Whether a write waits for room on the disk.</summary>
+    /// <summary>Whether a write is waiting for disk space.</summary>
     bool IsLogFull { get; }
 
-    /// <summary>What is in use of the memory budget.</summary>
+    /// <summary>Returns the usage of each part of the memory budget.</summary>
     IReadOnlyList<MemoryPart> MemoryParts();
 }

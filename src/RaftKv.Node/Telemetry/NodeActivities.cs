@@ -3,15 +3,15 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Telemetry;
 
-/// <summary>Traces of requests, under the source <c>RaftKv.Node</c>. Costs nothing while nobody listens.</summary>
+/// <summary>Traces requests under the activity source <c>RaftKv.Node</c>. It costs nothing without a listener.</summary>
 internal static class NodeActivities
 {
     private static readonly ActivitySource Source = new(NodeMetrics.Name);
 
-    /// <summary>Whether anybody listens.</summary>
+    /// <summary>Whether there is a listener.</summary>
     public static bool Wanted => Source.HasListeners();
 
-    /// <summary>Runs a request inside an activity that ends with it and says how it ended.</summary>
+    /// <summary>Runs a request inside an activity, and records any error.</summary>
     public static async ValueTask<T> TraceAsync<T>(string name, NodeId node, GroupId group, Func<ValueTask<T>> request)
     {
         using Activity? activity = Begin(name, node, group);
@@ -26,7 +26,7 @@ internal static class NodeActivities
         }
     }
 
-    /// <summary>As the other one, for a request without a result.</summary>
+    /// <summary>The overload for a request without a result.</summary>
     public static async ValueTask TraceAsync(string name, NodeId node, GroupId group, Func<ValueTask> request)
     {
         using Activity? activity = Begin(name, node, group);

@@ -5,12 +5,12 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Telemetry;
 
 /// <summary>
-/// The figures of one host and its groups, under the meter <c>RaftKv.Node</c>. docs/operating/metrics.md describes each. While nobody listens a
-/// request costs a look at the clock.
+/// The metrics of one host and its groups, under the meter <c>RaftKv.Node</c>. docs/operating/metrics.md describes each. Without a listener, a
+/// request costs only reading the clock.
 /// </summary>
 /// <remarks>
-/// Every figure carries the cluster and the node. States carry their group too; counts and distributions do not, for a host may carry
-/// thousands.
+/// Every metric is tagged with the cluster and the node. Gauges are also tagged with the group. Counters and histograms are not, because a host may
+/// run thousands of groups.
 /// </remarks>
 internal sealed class NodeMetrics : IDisposable
 {
@@ -75,13 +75,13 @@ internal sealed class NodeMetrics : IDisposable
 
     public RecentFlushes Flushes { get; }
 
-    /// <summary>Whether anybody wants to know how long a batch takes to be committed.</summary>
+    /// <summary>Whether the commit latency has a listener.</summary>
     public bool WantsCommits => _commitSeconds.Enabled;
 
-    /// <summary>Now, to be handed back when something ends.</summary>
+    /// <summary>Returns a timestamp to pass back when the operation ends.</summary>
     public long Start() => _time.GetTimestamp();
 
-    /// <summary>Observes the states of a host.</summary>
+    /// <summary>Registers the gauges of a host.</summary>
     public void Observe(IObservedHost host)
     {
         _meter.CreateObservableGauge("raftkv.groups", () => host.Groups.Count(), "{group}");
@@ -129,7 +129,7 @@ internal sealed class NodeMetrics : IDisposable
         _readSeconds.Record(Since(start), tag);
     }
 
-    /// <summary>A request was turned away before it began.</summary>
+    /// <summary>Counts a request that was rejected before it began.</summary>
     public void Refused(RaftKvError error) => _refusals.Add(1, new KeyValuePair<string, object?>("raftkv.error", error.ToString()));
 
     public void Elected() => _elections.Add(1);
@@ -187,7 +187,7 @@ internal sealed class NodeMetrics : IDisposable
         }
     }
 
-    // What is not known is not measured.
+    // A null value produces no measurement.
     private void Each(string name, string unit, IObservedHost host, Func<IObservedGroup, long?> value) => _meter.CreateObservableGauge(
         name,
         () => host.Groups.Select(group => (group.Id, Value: value(group))).Where(known => known.Value is not null)

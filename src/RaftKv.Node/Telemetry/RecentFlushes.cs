@@ -1,6 +1,6 @@
 namespace RaftKv.Node.Telemetry;
 
-/// <summary>The times of the log's last flushes, kept whether or not anybody listens to metrics.</summary>
+/// <summary>The durations of the log's latest flushes, kept even if metrics have no listener.</summary>
 internal sealed class RecentFlushes(TimeProvider time)
 {
     private const int FlushesMax = 64;
@@ -11,7 +11,7 @@ internal sealed class RecentFlushes(TimeProvider time)
     private readonly (long Start, long End)[] _flushes = new (long, long)[FlushesMax];
     private long _count;
 
-    /// <summary>A flush has just ended.</summary>
+    /// <summary>Records a flush that has just ended.</summary>
     public void Add(long start)
     {
         long end = time.GetTimestamp();
@@ -19,7 +19,7 @@ internal sealed class RecentFlushes(TimeProvider time)
             _flushes[_count++ % FlushesMax] = (start, end);
     }
 
-    /// <summary>How many there were lately, and their median. One pause of the machine does not move it.</summary>
+    /// <summary>Returns the number of recent flushes and their median duration, which a single pause does not affect.</summary>
     public (int Count, TimeSpan Median) Summarize()
     {
         (long Start, long End)[] flushes;

@@ -14,18 +14,18 @@ namespace RaftKv.Node.Transport;
 /// offset  bytes  what
 ///      0      8  from
 ///      8      8  to
-///     16      1  oldest version spoken
-///     17      1  newest version spoken
+///     16      1  oldest supported version
+///     17      1  newest supported version
 ///     18      1  features offered
-///     19      1  what the connection is for (ConnectionPurpose)
+///     19      1  purpose (ConnectionPurpose)
 ///     20      1  length of the cluster's name
 ///     21      n  the cluster's name in ASCII
 ///   21+n      1  length of the address
-///   22+n      m  where the sender is reached, in ASCII
-/// 22+n+m      8  the log formats that the sender's build speaks (FormatsField)
-/// 30+n+m      k  which process it is, and to which clusters its directory belongs (MemberStatement)
+///   22+n      m  the sender's address in ASCII
+/// 22+n+m      8  the log formats that the sender's build supports (FormatsField)
+/// 30+n+m      k  the sender's process and the clusters of its directory (MemberStatement)
 /// </code>
-/// Earlier builds left out what is after the name, the formats or the statement. Later ones may append to it; what follows is passed over.
+/// Earlier builds end after the name, the address or the formats. Trailing bytes are ignored, so that later builds can append fields.
 /// </remarks>
 internal sealed class Handshake
 {

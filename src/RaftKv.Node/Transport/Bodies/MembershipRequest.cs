@@ -9,10 +9,9 @@ namespace RaftKv.Node.Transport;
 /// <param name="Change">The requested change.</param>
 /// <remarks>
 /// <code>group: 8, kind: 1, member: 8, member replaced or 0: 8, length of the address or 0: 1, the address in ASCII</code>
-/// The kinds are those of the configuration's changes: 1 learner, 2 remove, 3 witness, 4 join, 5 move; and 6
-/// to activate the newest log format, without a member; and 7 to ask who is reached at the address, which the answer names as the leader.
-/// Where both sides judge changes: 8 to promote a learner that has caught up, and 0x80 added to force a change.
-/// 9 makes the member the leader.
+/// Kinds 1 to 5 are configuration changes: add a learner, remove, add a witness, join and move. Kind 6 activates the newest log format and
+/// has no member. Kind 7 looks up the member at the address, which the response returns in its leader field. Kind 9 makes the member the
+/// leader. If both sides support the leader's checks, kind 8 promotes a learner that has caught up, and the flag 0x80 forces a change.
 /// </remarks>
 internal sealed record MembershipRequest(GroupId Group, MembershipChange Change)
 {

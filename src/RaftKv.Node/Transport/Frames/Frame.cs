@@ -16,8 +16,7 @@ namespace RaftKv.Node.Transport;
 ///      8      4  length of the body in bytes
 ///     12      4  CRC-32C of bytes 0 to 11 and of the body
 /// </code>
-/// The length is checked against the bound before a byte of the body is waited for, so that a peer that announces two gigabytes
-/// costs nothing.
+/// The length is checked against the limit before the body is read, so a peer that announces two gigabytes costs nothing.
 /// </remarks>
 internal static class Frame
 {
