@@ -68,19 +68,19 @@ public interface IRaftNode
     /// <inheritdoc cref="RaftNode.SendDatagram"/>
     void SendDatagram(NodeId to, ReadOnlyMemory<byte> datagram)
     {
-        // As one that was lost.
+        // By default the datagram is dropped, as the network may do.
     }
 
     /// <inheritdoc cref="RaftNode.ReceiveDatagrams"/>
     void ReceiveDatagrams(Action<NodeId, ReadOnlyMemory<byte>> receiver)
     {
-        // None ever comes.
+        // By default no datagram arrives.
     }
 
     /// <inheritdoc cref="RaftNode.ServeOperators"/>
     [EditorBrowsable(EditorBrowsableState.Never)]
     void ServeOperators(OperatorHandler handler)
     {
-        // None ever connects.
+        // By default no operator connects.
     }
 }

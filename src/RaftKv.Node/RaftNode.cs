@@ -88,7 +88,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     {
         OptionsCheck.Require(options);
         ArgumentNullException.ThrowIfNull(openMachine);
-        // Opening reads the whole log, which may take seconds: not on the caller's thread.
+        // Opening reads the whole log, which may take seconds, so it does not run on the caller's thread.
         cancellationToken.ThrowIfCancellationRequested();
         GroupParts parts = await OwnThread.RunAsync("RaftKv opening", () => Open(options, openMachine)).InPlace();
         parts.Host.Start();
@@ -259,7 +259,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
 
     void IRaftNode.ContinueRead(Action continuation) => _parts.Host.ReadThreads.Add(continuation);
 
-    // A host that carries this group alone.
+    // Opens a host that runs only this group.
     private static GroupParts Open(RaftNodeOptions options, Func<IStorageDirectory, IStateMachine> openMachine)
     {
         HostParts? host = null;
@@ -280,7 +280,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
         }
     }
 
-    // Apart from their callers, who would allocate what the closures hold even while nobody listens.
+    // Separate methods, because the callers would otherwise allocate the closures even without a listener.
     private ValueTask<CommandResult> TraceProposal(ReadOnlyMemory<byte> payload, bool endsCommitted, CancellationToken cancellationToken) =>
         NodeActivities.TraceAsync("raftkv.propose", NodeId, Group, () => Propose(payload, endsCommitted, cancellationToken));
 
@@ -327,7 +327,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
         return ended;
     }
 
-    // The inner exception tells a full disk from a store that has reached its quota.
+    // The inner exception distinguishes a full disk from a store that has reached its quota.
     private RaftKvException DiskRefusal(string message) => Refusal(RaftKvError.NoSpace, message, new Storage.StorageFullException(message));
 
     private RaftKvException Refusal(RaftKvError error, string message, Exception? inner = null)

@@ -1,17 +1,16 @@
 namespace RaftKv.Node.Limits;
 
 /// <summary>
-/// Counts a group's requests under way and their bytes. At either bound the next one is refused before it costs anything.
+/// Limits the number and total size of a group's requests in flight. At either limit, the next request is rejected before it uses resources.
 /// </summary>
 /// <remarks>
-/// The bytes are those of the host's share, of which no group may hold more than it leaves to others: a group that is stuck leaves
-/// half, a second one half of that. While requests wait for too long the bounds shrink, so that whoever is let in gets a result in time and
-/// the others are told at once; else a queue longer than what is served within a time-out would let everything in it time out. They grow
-/// back as waiting ends.
+/// The bytes come from the host's share. No group may hold more of it than it leaves to others, so one stuck group leaves half and a second leaves a
+/// quarter. While requests wait too long, the limits shrink, so that admitted requests complete in time and the rest fail immediately. Otherwise
+/// every request in a long queue would time out. The limits grow back when the backlog clears.
 /// </remarks>
 internal sealed class RequestLimit(long countMax, MemoryShare memory)
 {
-    /// <summary>What a request takes beside its payload.</summary>
+    /// <summary>The memory that a request uses in addition to its payload.</summary>
     public const int OverheadBytes = 256;
 
     private const int Whole = 64;
@@ -20,10 +19,10 @@ internal sealed class RequestLimit(long countMax, MemoryShare memory)
     private long _bytes;
     private long _count;
 
-    // Of the bounds, in parts of Whole.
+    // The fraction of the limits that currently applies, in parts of Whole.
     private int _share = Whole;
 
-    /// <summary>Requests under way, as of some moment.</summary>
+    /// <summary>The approximate number of requests in flight.</summary>
     public long Count => Volatile.Read(ref _count);
 
     public bool TryEnter(int payloadBytes)
@@ -47,7 +46,7 @@ internal sealed class RequestLimit(long countMax, MemoryShare memory)
         memory.Give(bytes);
     }
 
-    /// <summary>Once a tick: narrows the bounds by a quarter while requests wait for too long, else widens them again.</summary>
+    /// <summary>Called once per tick. Shrinks the limits by a quarter while requests wait too long, and otherwise grows them again.</summary>
     public void Adapt(bool isBehind) =>
         Volatile.Write(ref _share, isBehind ? Math.Max(1, _share * 3 / 4) : Math.Min(Whole, _share + GrowthPerTick));
 
