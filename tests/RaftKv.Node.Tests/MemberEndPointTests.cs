@@ -3,7 +3,9 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Tests;
 
-/// <summary>Source: <see cref="MemberEndPoint"/>: what a configuration or a stranger names is an address or none, and never a failure.</summary>
+/// <summary>
+/// Source: <see cref="MemberEndPoint"/>: parsing text from a configuration or an untrusted peer succeeds or returns false, and never throws.
+/// </summary>
 public sealed class MemberEndPointTests
 {
     [Theory]

@@ -7,8 +7,8 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Node.Tests.Discovery;
 
 /// <summary>
-/// The founding alone, in orders that a network with a clock rarely makes: any question or answer may wait for any time, processes stand still and
-/// start anew, and discovery shows each node only a few others, and one that all have in common.
+/// Tests only the bootstrap, with schedules that a timed network rarely produces. Any probe or response may be delayed indefinitely, processes pause
+/// and restart, and discovery returns only a few nodes, one of which all have in common.
 /// </summary>
 public sealed class FoundingScheduleTests
 {
@@ -103,7 +103,7 @@ public sealed class FoundingScheduleTests
 
         public void Run()
         {
-            // Shorter than the time after which an address that discovery hides is forgotten, which is the limit.
+            // Stay below the time after which an address that discovery omits is forgotten. The guarantee holds only that long.
             for (int round = 0; round < 40 && (Ended.Count == 0 || Random.Chance(0.9)); round++)
             {
                 Replica[] awake = [.. _replicas.Where(replica => Random.Chance(replica.Address == Common ? 0.9 : 0.3 + (round / 100.0)))];
@@ -233,22 +233,22 @@ public sealed class FoundingScheduleTests
 
         public void Connect(IReadOnlyDictionary<NodeId, string> peers)
         {
-            // No messages of the protocol travel here.
+            // This test sends no Raft messages.
         }
 
         public void Tell(DiscoveryEvent happening, string sentence)
         {
-            // What ended is counted.
+            // The test checks only which proposals completed.
         }
 
         public void ReportClusters(PeerReport one, PeerReport other)
         {
-            // What ended is counted.
+            // The test checks only which proposals completed.
         }
 
         public void ReportDuplicate(PeerReport other) => Assert.Fail("No directory is copied.");
 
-        // What comes for a process that has ended is lost.
+        // A result for a process that has since restarted is dropped.
         private void Unless(PeerFinder asker, Action act)
         {
             if (asker == Finder)

@@ -57,7 +57,7 @@ internal sealed class FullShutdown(PeersWorld world)
         });
     }
 
-    // As a store with backups closes. The backup takes time, and only a leader saves it.
+    // Closes like a store with backups. The backup takes time, and only a leader saves it.
     private void Close(SimulatedReplica replica)
     {
         world.Note($"{replica.Node.Id} has drained");

@@ -2,7 +2,7 @@ using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Node.Tests.Discovery;
 
-/// <summary><c>Peers</c> on the node alone, around a machine that lives in memory and gives no state to others.</summary>
+/// <summary><c>Peers</c> on a bare node, with an in-memory state machine that has no snapshots.</summary>
 public sealed class OwnMachineTests
 {
     [Fact]

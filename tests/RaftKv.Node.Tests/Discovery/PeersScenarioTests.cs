@@ -17,7 +17,7 @@ public sealed class PeersScenarioTests
         (SimulatedReplica first, SimulatedReplica[] founders, SimulatedReplica bystander) = (replicas[0], replicas[1..3], replicas[3]);
         world.AnchorNode = bystander.Node.Id;
 
-        // A founder begins only when all have responded after its own binding. The first one does not respond to the other two.
+        // An initial member bootstraps only when all nodes have responded after its own binding. The first does not respond to the other two.
         world.LosesProbe = (asker, asked) => (asked == first && founders.Contains(asker) && BindingFile.Read(asker.Node.Disk.Root) is not null)
             || (asker == first && founders.Contains(asked) && world.Founded is not null);
         world.RunUntil(() => world.Founded is not null, "the first founder has begun");

@@ -18,7 +18,7 @@ public sealed class PeersSimulationTests
     [Fact]
     public void Replicas_that_come_go_and_move_stay_one_cluster_and_lose_no_acknowledged_write() => Run(1, Seeds.Rounds(15), Steps, threads: 1);
 
-    /// <summary>RAFTKV_SEEDS=FROM..TO names others.</summary>
+    /// <summary>Set RAFTKV_SEEDS=FROM..TO to run other seeds.</summary>
     [Fact(Explicit = true)]
     public void So_it_is_for_ten_thousand_seeds()
     {

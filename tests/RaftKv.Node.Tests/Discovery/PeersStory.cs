@@ -6,13 +6,13 @@ using RaftKv.Testing.World;
 namespace RaftKv.Node.Tests.Discovery;
 
 /// <summary>
-/// The life of a service as a seed tells it, by starting and stopping replicas alone: a founding under faults, then scaling, rollouts and moves
-/// under writes, and sometimes a second deployment. It destroys a majority of the voters only by orderly shutdowns with a learner for each,
-/// and in the end demands one cluster of all that run, with every acknowledged write.
+/// A seeded life cycle of a service that only starts and stops replicas: a bootstrap under faults, then scaling, rollouts and moves under writes, and
+/// sometimes a second deployment. It destroys a majority of the voters only through graceful shutdowns with a learner for each. At the end, all
+/// running replicas must form one cluster that has every acknowledged write.
 /// </summary>
 internal sealed class PeersStory(ulong seed) : IDisposable
 {
-    /// <summary>How many things happen in a whole story.</summary>
+    /// <summary>The number of steps in a full run.</summary>
     public const int Steps = 6;
 
     private const int GraceMillis = 30_000;
@@ -26,11 +26,11 @@ internal sealed class PeersStory(ulong seed) : IDisposable
 
     private SplittableRandom Random => _world.Random;
 
-    /// <summary>Whether anybody left one founding for another, or a founding never ended.</summary>
+    /// <summary>Whether more than one bootstrap proposal was made.</summary>
     public bool HadRivalFoundings => _world.Foundings.Count > 1;
 
-    /// <exception cref="SimulationException">Something that must hold does not.</exception>
-    /// <param name="steps">How many things happen after the founding.</param>
+    /// <exception cref="SimulationException">An invariant was violated.</exception>
+    /// <param name="steps">The number of steps after the bootstrap.</param>
     public void Run(int steps)
     {
         try
@@ -67,7 +67,7 @@ internal sealed class PeersStory(ulong seed) : IDisposable
                 Fail(replica);
         };
 
-        // Numbers are drawn, so the replica that proposes the founders may come at any time.
+        // IDs are random, so the replica that proposes the initial members may start at any time.
         List<SimulatedNode> empty = [.. Enumerable.Range(0, _world.Voters + Random.Next(_world.Voters + 3)).Select(_ => _world.Cluster.AddNode())];
         empty.ForEach(static node => node.Kill());
         int pauseMax = Random.Chance(0.5) ? 1500 : 6000;
@@ -281,7 +281,7 @@ internal sealed class PeersStory(ulong seed) : IDisposable
         }
     }
 
-    // An orchestrator starts another in its place, soon or late.
+    // Crashes a replica. An orchestrator starts a replacement after a random delay.
     private void Fail(SimulatedReplica replica)
     {
         Down(replica, keepsVolume: Random.Chance(0.5));
@@ -314,7 +314,7 @@ internal sealed class PeersStory(ulong seed) : IDisposable
         _destroyed.Add(node);
     }
 
-    // Any member may be given a vote before its loss is noticed. Discovery shows another member in the anchor's place only once there is a cluster.
+    // Any member may be promoted before its loss is noticed. The anchor can be replaced only once a cluster exists.
     private bool MayDestroy(NodeId node)
     {
         IEnumerable<Configuration> lists = _members is { } members ? [members] : _world.Foundings;
@@ -342,7 +342,7 @@ internal sealed class PeersStory(ulong seed) : IDisposable
         if (_world.Running.FirstOrDefault(static replica => !replica.Node.IsWorking && !replica.IsStopping) is { } stopped)
             throw new SimulationException($"Member {stopped.Node.Id} stopped: {stopped.Node.Driver!.StopReason}");
 
-        // By the leader's list, because a member that is removed may not hear of it, and soon joins again. A paused one seems to have exited.
+        // Use the leader's configuration, because a removed member may not notice and soon rejoins. A paused member looks as if it had exited.
         foreach (SimulatedReplica replica in _world.Running)
         {
             if (replica is { IsDraining: true, IsStopping: false, WasPaused: false } && !_members!.IsMember(replica.Node.Id))

@@ -10,8 +10,8 @@ using RaftKv.Testing.World;
 namespace RaftKv.Node.Tests.Discovery;
 
 /// <summary>
-/// A simulated cluster whose members have addresses. A message passes only where the sender looks for the receiver at its true address and the
-/// receiver does the same, as over TCP. Probes are lost, late, or answered in vain.
+/// A simulated cluster whose members have addresses. As over TCP, a message is delivered only if sender and receiver both know each other's true
+/// address. Probes and their responses can be lost or delayed.
 /// </summary>
 internal sealed class PeersWorld : IDisposable
 {
@@ -85,10 +85,10 @@ internal sealed class PeersWorld : IDisposable
 
     public int ProbeMillisMax { get; set; } = 20;
 
-    /// <summary>The one founding that has ended; null before.</summary>
+    /// <summary>The bootstrap proposal that has completed, or null.</summary>
     public Configuration? Founded { get; private set; }
 
-    /// <summary>All foundings to which anybody was ever bound.</summary>
+    /// <summary>All bootstrap proposals that any node was ever bound to.</summary>
     public HashSet<Configuration> Foundings { get; } = [];
 
     /// <summary>Called soon after a replica has bound itself, or has begun its log.</summary>
@@ -97,7 +97,7 @@ internal sealed class PeersWorld : IDisposable
     /// <summary>Called with each tick.</summary>
     public Action? Ticked { get; set; }
 
-    /// <summary>The last things that happened.</summary>
+    /// <summary>The most recent events.</summary>
     public string Notes => string.Join('\n', _notes);
 
     /// <summary>From now on both advance together, and no replica of one may join or connect to the other.</summary>
@@ -135,7 +135,7 @@ internal sealed class PeersWorld : IDisposable
         Link();
     }
 
-    /// <summary>An address that nobody has now; there are few, so that members get each other's.</summary>
+    /// <summary>Returns an unused address. The range is small, so that members reuse each other's addresses.</summary>
     public string FreeAddress()
     {
         string[] free = [.. Enumerable.Range(1, Everybody.Count() + 4).Select(static host => $"10.0.0.{host}:7001")
@@ -171,7 +171,7 @@ internal sealed class PeersWorld : IDisposable
         RunUntil(() => (write is { IsFaulted: false } ? write : write = replica.Store.PutAsync("last", "").AsTask()).IsCompletedSuccessfully, what);
     }
 
-    /// <summary>Plans something that does not happen if a replica's run is over by then.</summary>
+    /// <summary>Schedules an action, which is skipped if the given replica has exited by then.</summary>
     public void After(int millis, SimulatedReplica? of, Action act) => _events.Enqueue((of, act), (_millis + 1 + millis, _planned++));
 
     public void Probe(SimulatedReplica asker, string address, PeerReport question) => After(Random.Next(ProbeMillisMax), null, () =>
@@ -275,7 +275,7 @@ internal sealed class PeersWorld : IDisposable
         {
             foreach (SimulatedReplica to in _running.Where(to => Reaches(from, to) && !to.Peers.ContainsKey(from.Node.Id)))
             {
-                // A transport lets in nobody who is empty and unknown.
+                // The real transport rejects an unknown node with an empty log.
                 if (from.Status.Last.Index > LogIndex.Zero)
                     to.Finder.Knocked(from.Node.Id, from.Peers.GetValueOrDefault(from.Node.Id, from.Local));
             }

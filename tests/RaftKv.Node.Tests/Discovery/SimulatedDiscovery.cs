@@ -3,8 +3,8 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Tests.Discovery;
 
 /// <summary>
-/// Discovery at its worst within the limit: it fails, is empty, is seconds old, leaves addresses out, or shows each replica only its own island.
-/// The limit is that an answer with any address has the one of the <see cref="PeersWorld.Anchor"/>, which may be down or cut off.
+/// The worst discovery that is still supported: it fails, is empty or stale, omits addresses, or shows each replica only its own island. The only
+/// guarantee is that a non-empty result includes the <see cref="PeersWorld.Anchor"/>, which may be down or partitioned.
 /// </summary>
 internal sealed class SimulatedDiscovery(PeersWorld world)
 {

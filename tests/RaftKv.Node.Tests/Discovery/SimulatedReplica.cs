@@ -8,7 +8,7 @@ using RaftKv.Testing.World;
 
 namespace RaftKv.Node.Tests.Discovery;
 
-/// <summary>One run of a simulated member with the <see cref="PeerFinder"/> of production beside it.</summary>
+/// <summary>One run of a simulated member, with the production <see cref="PeerFinder"/>.</summary>
 internal sealed class SimulatedReplica : IPeerPort
 {
     private readonly PeersWorld _world;
@@ -35,10 +35,10 @@ internal sealed class SimulatedReplica : IPeerPort
 
     public SimulatedNode Node { get; }
 
-    /// <summary>Where the others reach it.</summary>
+    /// <summary>The address at which other replicas reach this one.</summary>
     public string Address { get; }
 
-    /// <summary>The address that its own connections show.</summary>
+    /// <summary>The local address of this replica's connections.</summary>
     public string Local { get; }
 
     public KeyValueStore Store { get; }
@@ -59,18 +59,18 @@ internal sealed class SimulatedReplica : IPeerPort
 
     public bool HasReportedDuplicate { get; private set; }
 
-    /// <summary>Whom its transport knows, and where it looks for them.</summary>
+    /// <summary>The transport's peers and their addresses.</summary>
     public IReadOnlyDictionary<NodeId, string> Peers { get; private set; } = new Dictionary<NodeId, string>();
 
-    /// <summary>Those of its peers that let it in.</summary>
+    /// <summary>The peers that have accepted this replica's connection.</summary>
     public HashSet<NodeId> Connected { get; } = [];
 
-    /// <summary>As a node publishes it: at most a tick old.</summary>
+    /// <summary>At most one tick old, like the status that a node publishes.</summary>
     public RaftStatus Status => _status ??= Node.Driver!.Status;
 
     public bool IsRepairing => Node.Driver!.IsRepairing;
 
-    /// <summary>Every cluster here is founded by discovery, and so has its identity from the first entry on.</summary>
+    /// <summary>Every cluster here is bootstrapped by discovery, so it has an identity from its first entry.</summary>
     public bool HasCommittedIdentity => Status.Commit > LogIndex.Zero;
 
     public long Disk => Node.Driver!.Incarnation;

@@ -6,7 +6,7 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Tests.Driver;
 
-/// <summary>Source: <see cref="CommandApplier"/>: what becomes of entries that name a slice of the state.</summary>
+/// <summary>Source: <see cref="CommandApplier"/>: how attestation entries are applied.</summary>
 public sealed class AttestationEntryTests
 {
     private static readonly LogFormatRange Spoken = new(LogFormat.First, new LogFormat(2, 1));
@@ -25,7 +25,7 @@ public sealed class AttestationEntryTests
         Assert.Equal(3, _machine.Count);
     }
 
-    // The log of a member that began anew may not reach back to the configuration that names the format.
+    // A log that was reset may lack the configuration that specifies the format.
     [Fact]
     public void Where_the_format_is_not_known_a_slice_is_passed_over()
     {

@@ -3,10 +3,10 @@ using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Node.Tests.Driver;
 
-/// <summary>Source: <see cref="EnvelopePool"/>: a leader uses the memory of commands again, and never too early.</summary>
+/// <summary>Source: <see cref="EnvelopePool"/>: a leader reuses command buffers, but never too early.</summary>
 public sealed class CommandMemoryTests
 {
-    // What the core forgets it forgets in stretches of this many entries.
+    // The core drops entries from memory in blocks of this size.
     private const int Stretch = 512;
 
     private readonly LoneLeader _leader = new();

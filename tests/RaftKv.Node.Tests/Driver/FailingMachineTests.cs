@@ -4,7 +4,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Tests.Driver;
 
-/// <summary>Source: <see cref="CommandApplier"/>: what is said of a machine that throws.</summary>
+/// <summary>Source: <see cref="CommandApplier"/>: the error when a state machine throws.</summary>
 public sealed class FailingMachineTests
 {
     private static readonly NodeId Self = new(1);

@@ -4,7 +4,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Tests.Driver;
 
-/// <summary>Source: <see cref="PendingProposals"/>: what is believed of a forwarded proposal, and when.</summary>
+/// <summary>Source: <see cref="PendingProposals"/>: when a forwarded proposal completes, fails or is retried.</summary>
 public sealed class ForwardedProposalTests
 {
     private readonly ScriptedMember _member = new();
@@ -23,7 +23,7 @@ public sealed class ForwardedProposalTests
     [Fact]
     public void A_forwarded_proposal_refused_after_it_was_appended_is_applied_once()
     {
-        // The message came twice: the first copy was appended, the leader fell, the second copy was refused.
+        // The message was duplicated: the first copy was appended, the leader was deposed, and the second copy was rejected.
         Forward();
         _member.ReceiveAnswer(1, ProposeStatus.NotLeader);
         Assert.False(_proposal.HasEnded);

@@ -4,7 +4,7 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Tests.Driver;
 
-/// <summary>When the log's beginning is given up. Member 2 has applied everything, and member 3 is away.</summary>
+/// <summary>When the log's prefix is released. Member 2 has applied everything, and member 3 is down.</summary>
 public sealed class LogRetentionTests
 {
     private static readonly LogIndex Last = new(10);

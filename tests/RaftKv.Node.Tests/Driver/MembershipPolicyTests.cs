@@ -10,7 +10,8 @@ public sealed class MembershipPolicyTests
     private const long Replace = 100;
     private const long Remove = 1000;
 
-    // A word for each member, numbered from 1, of which the first leads: V votes, L learns; then its state, then its zone and ordinal after colons.
+    // One word per member, numbered from 1; the first is the leader. V is a voter and L a learner, followed by the state, and by the zone and ordinal
+    // after colons.
     [Theory]
     [InlineData(3, "V V V L", "")]
     [InlineData(3, "V V Vabsent L", "")]

@@ -6,7 +6,7 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Node.Tests.Driver;
 
-/// <summary>Source: <see cref="StateRebuild"/>: whom a member asks for a state. Its log names members 1, 2 and 3.</summary>
+/// <summary>Source: <see cref="StateRebuild"/>: which members a snapshot is fetched from. The local log lists members 1, 2 and 3.</summary>
 public sealed class RebuildSourceTests
 {
     private static readonly NodeId Four = new(4);
@@ -28,7 +28,7 @@ public sealed class RebuildSourceTests
         Assert.Same(Replaced.Configuration, _member.Peers);
     }
 
-    // The others may need its vote, so no leader will come.
+    // The others may need this member's vote, so no leader can be elected.
     [Fact]
     public void Without_a_leader_it_learns_the_members_from_one_that_knows_newer_ones() =>
         Assert.Equal([Four, Five], SourcesAfter(Replaced, isLed: false));

@@ -4,7 +4,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Tests.Driver;
 
-/// <summary>Source: <see cref="RaftNode.CommitAsync"/>: when a command ends whose answer nobody needs.</summary>
+/// <summary>Source: <see cref="RaftNode.CommitAsync"/>: when a command that needs no result completes.</summary>
 public sealed class UnaskedProposalTests
 {
     private readonly AwaitedProposal _proposal = new(42) { IsUnasked = true };

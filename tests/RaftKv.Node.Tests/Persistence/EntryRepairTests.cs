@@ -6,7 +6,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Node.Tests.Persistence;
 
-/// <summary>Source: <see cref="EntryRepair"/>: what a group goes on with that gave up a damaged log.</summary>
+/// <summary>Source: <see cref="EntryRepair"/>: how a group continues after it has discarded a damaged log.</summary>
 public sealed class EntryRepairTests
 {
     private const int Raises = 3;
@@ -19,7 +19,7 @@ public sealed class EntryRepairTests
 
     private readonly SimulatedDisk _disk = new(new SplittableRandom(1));
 
-    // A machine that is told another format than the one in which a command was written makes something else of it.
+    // A state machine would misread a command if it were given a different format than the command was written in.
     [Theory]
     [InlineData(2, false)]
     [InlineData(Raises, true)]
@@ -38,7 +38,7 @@ public sealed class EntryRepairTests
             Assert.Equal(new LogFormat(2, 2), store.Restore(new NodeId(1), Machine).Configuration.Format);
     }
 
-    // The disk may lose the last page of what a power cut interrupted, and show the state before it.
+    // A power cut may lose the last page of an installation, and expose the state before it.
     [Theory]
     [InlineData(0, false)]
     [InlineData(57, true)]
@@ -58,7 +58,7 @@ public sealed class EntryRepairTests
             Assert.Equal(new LogIndex(holds), store.Restore(new NodeId(1), machine).Applied);
     }
 
-    // Its log may be cut behind its admission to be mended, and then nothing in it would tell any more that it ever belonged to the group.
+    // A repair may truncate the log past the member's admission, and nothing would then show that it ever belonged to the group.
     [Theory]
     [InlineData(4, false, true)]
     [InlineData(4, true, false)]
@@ -99,7 +99,7 @@ public sealed class EntryRepairTests
 
     private static byte[] Payload(int index) => [.. Enumerable.Repeat((byte)(100 + index), 40)];
 
-    // Entry by entry, for the last batch looks as after a crash when it is damaged.
+    // One batch per entry, because damage in the last batch looks like a torn write.
     private void Write()
     {
         using WriteAheadLog log = WriteAheadLog.Open(_disk.Root, Options);

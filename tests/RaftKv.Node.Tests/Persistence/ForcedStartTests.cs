@@ -9,7 +9,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Node.Tests.Persistence;
 
-/// <summary>Source: <see cref="ForcedStart"/>: a directory passes into another cluster as a whole, whenever the process dies.</summary>
+/// <summary>Source: <see cref="ForcedStart"/>: a directory moves to a new cluster atomically, whenever the process dies.</summary>
 public sealed class ForcedStartTests
 {
     private static readonly NodeId Self = new(2);
@@ -146,7 +146,7 @@ public sealed class ForcedStartTests
         log.Append(batch);
     }
 
-    // Opens the directory as a start does. Whatever it is, it is that in every group, and nothing of the log is missing.
+    // Opens the directory as a start does. All groups must be in the same cluster, old or new, and no entry may be missing.
     private static bool IsNew(IStorageDirectory root, LogPosition applied = default)
     {
         using (DataDirectory directory = DataDirectory.Take(root, owns: false))

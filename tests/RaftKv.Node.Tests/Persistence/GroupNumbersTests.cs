@@ -7,7 +7,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Node.Tests.Persistence;
 
-/// <summary>Source: <see cref="GroupNumbers"/>: what the log gives back of groups, and what it goes on to know of them.</summary>
+/// <summary>Source: <see cref="GroupNumbers"/>: which data of a group the log releases, and which it keeps.</summary>
 public sealed class GroupNumbersTests
 {
     private const long Forgotten = 5;
@@ -94,7 +94,7 @@ public sealed class GroupNumbersTests
         log.Append(batch);
     }
 
-    // A group that writes, and whose machine makes checkpoints.
+    // Simulates a group that writes entries and checkpoints.
     private static void Work(WriteAheadLog log, int from)
     {
         WalBatch batch = new();

@@ -25,7 +25,7 @@ public sealed class LogMoveTests
 
         explorer.Watch(crashed =>
         {
-            // Whoever gives the plan up and goes on with the log inside may come back to it later.
+            // An operator may abandon the move, continue with the inner log, and move it later.
             bool wasDecided = IdentityFile.Read(crashed.Root.OpenDirectory("data"))!.Log is not null;
             Use(crashed, isOutside: wasDecided, log => Append(log, 1));
             Use(crashed, isOutside: true, log => Assert.Equal(entries + 1, ReadAll(log)));

@@ -41,7 +41,7 @@ public sealed class ApplyQueueTests
             },
             "a command was applied on a connection's thread");
 
-        // Nothing asks the followers, so the timer applies their last commands.
+        // The followers get no requests, so the timer applies their last commands.
         await Until.True(() => cluster.Nodes.All(node => cluster.Machine(node.Status.NodeId.Value).Count == count), "all have applied everything");
         Assert.DoesNotContain(HintingList.Slow, elsewhere);
         Assert.All(cluster.Nodes, node => Assert.Equal(

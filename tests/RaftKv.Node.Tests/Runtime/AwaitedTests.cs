@@ -5,7 +5,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Tests.Runtime;
 
-/// <summary>Source: <see cref="Awaited{T}"/>: requests whose objects serve the next caller.</summary>
+/// <summary>Source: <see cref="Awaited{T}"/>: pooled request objects.</summary>
 public sealed class AwaitedTests
 {
     private const int Clients = 8;
@@ -63,7 +63,7 @@ public sealed class AwaitedTests
         other.Join();
     }
 
-    /// <summary>Cancelled at any moment, and answered by other threads meanwhile.</summary>
+    /// <summary>Requests are cancelled at random moments while other threads complete them.</summary>
     [Long]
     [Fact]
     public async Task Each_caller_gets_his_own_answer_or_none()
@@ -76,7 +76,7 @@ public sealed class AwaitedTests
         Assert.All(answered, count => Assert.InRange(count, 1, RequestsEach));
     }
 
-#pragma warning disable CA2012 // A value task is asked before it is over: that is what is tested.
+#pragma warning disable CA2012 // The test deliberately reads a value task before it has completed.
     private static int TakeAtOnce(ValueTask<int> task) => task.GetAwaiter().GetResult();
 #pragma warning restore CA2012
 
@@ -100,13 +100,13 @@ public sealed class AwaitedTests
             }
             catch (OperationCanceledException)
             {
-                // The next request's object must not be this one's.
+                // Expected. The next request must not reuse this request's object.
             }
         }
         return answered;
     }
 
-    /// <summary>Answers with the command.</summary>
+    /// <summary>Returns each command as its result.</summary>
     private sealed class Echo : IStateMachine
     {
         public LogPosition Applied { get; private set; }

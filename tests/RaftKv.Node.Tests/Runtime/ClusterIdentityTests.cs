@@ -4,7 +4,7 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Tests.Runtime;
 
-/// <summary>Source: docs/internals/members.md, one cluster, one identity: one cluster is one truth, whatever its directories are called.</summary>
+/// <summary>Source: docs/internals/members.md, one cluster, one identity: clusters with the same name never mix their data.</summary>
 public sealed class ClusterIdentityTests
 {
     private const int PeerLost = 21;
@@ -50,7 +50,7 @@ public sealed class ClusterIdentityTests
         Assert.Empty(cluster.Machine(1).Commands);
         Assert.Null(cluster[1].Leader);
 
-        // What the sentence says to do.
+        // Follow the error's advice.
         await cluster.StopAsync(1);
         Directory.Delete(cluster.DirectoryOf(1), recursive: true);
         await cluster.StartAsync(1);

@@ -5,7 +5,7 @@ namespace RaftKv.Node.Tests.Runtime;
 /// <summary>Source: <see cref="ContinuousClock"/>.</summary>
 public sealed class ContinuousClockTests
 {
-    // The system's own account of the time since it started, sleep included, in hundredths of a second.
+    // /proc/uptime has the time since boot, including sleep, to a hundredth of a second.
     [Fact]
     public void It_shows_the_time_since_the_machine_was_started_with_that_in_which_it_slept()
     {

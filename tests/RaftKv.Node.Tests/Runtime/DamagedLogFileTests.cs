@@ -14,7 +14,7 @@ public sealed class DamagedLogFileTests
     [Fact]
     public async Task A_member_fetches_the_entries_that_its_log_lost_while_the_others_write()
     {
-        // How long a member looks for its entries before it gives its log up is counted in ticks.
+        // Long ticks, because the time that a member tries to fetch its entries before it discards its log is counted in ticks.
         await using TestCluster cluster = await WrittenAsync(tickMilliseconds: 100);
         await cluster.StopAsync(3);
         Damage(cluster, 3, "Entry", count: 40);
@@ -71,7 +71,7 @@ public sealed class DamagedLogFileTests
         Assert.Single(cluster.Log.Lines(44));
     }
 
-    // The machine keeps no checkpoint here, so that the log alone brings it back.
+    // The state machine writes no checkpoint here, so it is restored from the log alone.
     private static async Task<TestCluster> WrittenAsync(int tickMilliseconds = 10)
     {
         TestCluster cluster = new(3) { CommandsPerCheckpoint = int.MaxValue, TickInterval = TimeSpan.FromMilliseconds(tickMilliseconds) };

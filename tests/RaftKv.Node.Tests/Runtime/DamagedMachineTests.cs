@@ -9,10 +9,10 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Node.Tests.Runtime;
 
-/// <summary>Source: <see cref="MachineFiles"/>: a machine whose files cannot be opened gets its state from elsewhere, or is left alone.</summary>
+/// <summary>Source: <see cref="MachineFiles"/>: a state machine whose files cannot be opened is rebuilt, or its files are left unchanged.</summary>
 public sealed class DamagedMachineTests
 {
-    // So many that the log gives the first of them up.
+    // Enough commands for the log to release its prefix.
     private const int Before = 6000;
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;

@@ -3,7 +3,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Tests.Runtime;
 
-/// <summary>Source: <see cref="EntryMemory"/>: how a host shares out what its groups' cores may hold.</summary>
+/// <summary>Source: <see cref="EntryMemory"/>: how a host divides entry memory among its groups.</summary>
 public sealed class EntryMemoryTests
 {
     private const long Held = 48L << 20;

@@ -3,7 +3,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Tests.Runtime;
 
-/// <summary>Source: <see cref="ClusterRecovery"/>: a survivor goes on alone, and the members it left behind cannot reach it.</summary>
+/// <summary>Source: <see cref="ClusterRecovery"/>: a survivor continues alone, and its former peers cannot connect to it.</summary>
 public sealed class ForcedClusterTests
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;

@@ -6,7 +6,7 @@ using RaftKv.Testing.Disk;
 namespace RaftKv.Node.Tests.Runtime;
 
 /// <summary>
-/// Source: <see cref="ClusterRecovery.Found(RaftNodeOptions, IReadOnlyCollection{FoundedGroup})"/>: each group begins with a state of its own.
+/// Source: <see cref="ClusterRecovery.Found(RaftNodeOptions, IReadOnlyCollection{FoundedGroup})"/>: each group starts from its own state.
 /// </summary>
 public sealed class FoundedGroupsTests
 {

@@ -4,7 +4,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Node.Tests.Runtime;
 
-/// <summary>Source: <see cref="Workers.DiskWorker"/>: disks without room for the log.</summary>
+/// <summary>Source: <see cref="Workers.DiskWorker"/>: disks without space for the log.</summary>
 public sealed class FullDiskTests
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;
@@ -89,8 +89,8 @@ public sealed class FullDiskTests
         Assert.Equal(WriteOutcome.Unknown, unknown.Outcome);
     }
 
-    // What the disk still waits to write of the run before, a vote maybe, leaves as soon as it is written: a run that began from the log as it
-    // was before that could vote again in the same term.
+    // A pending write of the previous run, such as a vote, is acknowledged as soon as it is written. A new run that started from the log before that
+    // write could vote again in the same term.
     [Fact]
     public async Task A_group_that_stopped_without_room_starts_again_only_when_the_log_has_what_it_wrote()
     {
@@ -122,7 +122,7 @@ public sealed class FullDiskTests
         Assert.Equal([[1], [2]], after.Commands);
     }
 
-    // A leader takes it before it knows of the disk, unless what an election writes finds no room before: then it is refused in words.
+    // A leader accepts the command before it notices the full disk, unless an election's write has hit the disk first. Then it rejects it.
     private static async Task<bool> IsTakenAsync(RaftNode node, byte command)
     {
         try

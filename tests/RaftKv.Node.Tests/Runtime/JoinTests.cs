@@ -5,7 +5,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Tests.Runtime;
 
-/// <summary>Source: <see cref="Joining"/> and <see cref="MembershipRoute"/>: one member is enough to know.</summary>
+/// <summary>Source: <see cref="Joining"/> and <see cref="MembershipRoute"/>: knowing one member is enough.</summary>
 public sealed class JoinTests
 {
     private const int JoinDone = 30;
@@ -141,14 +141,15 @@ public sealed class JoinTests
     [Fact]
     public async Task A_change_asked_where_no_leader_can_be_had_ends_at_its_deadline_as_not_made()
     {
-        // Two of three do not run, and time stands still: a tick waits, and the connections to the two.
+        // Two of three members are down and time is frozen. Three timers are pending: the tick, and one reconnection for each of the two.
         const int Waiting = 3;
         ManualTime time = new();
         await using TestCluster cluster = new(3) { Time = time };
         await cluster.StartAsync(1);
         await Until.True(() => time.Waiting == Waiting, "the others cannot be reached");
         Task change = cluster[1].Members.RemoveAsync(new NodeId(3), Token);
-        // What ends in the middle of an attempt might still be made, so it is to end between two of them: then a pause waits beside the deadline.
+        // A change that times out during an attempt has an unknown outcome, so time out between attempts, when the backoff and deadline timers are
+        // both pending.
         await Until.True(() => time.Waiting == Waiting + 2, "it pauses before it tries again");
         time.Advance(cluster.RequestTimeout);
         RaftKvException refused = await Assert.ThrowsAsync<RaftKvException>(() => change);
@@ -156,7 +157,7 @@ public sealed class JoinTests
         Assert.Equal((RaftKvError.NotLeader, WriteOutcome.NotApplied), (refused.Error, refused.Outcome));
     }
 
-    // Other reasons may come first: that nobody leads just then, for one.
+    // Other reasons may be logged first, such as a missing leader.
     private static bool IsToldWhyNot(TestCluster cluster, string reason) =>
         cluster.Log.Lines(JoinRefused).Any(line => line.Contains(reason, StringComparison.Ordinal));
 

@@ -25,7 +25,7 @@ public sealed class LeaseClockTests
         Assert.Equal(30, lease.TakeDue());
     }
 
-    // The heartbeat that the lease counts from has left when the process pauses: the other's promise runs out meanwhile.
+    // The process pauses after sending the heartbeat that the lease starts from, and the follower's promise not to vote expires meanwhile.
     [Theory]
     [InlineData(0, false, true)]
     [InlineData(5, false, false)]

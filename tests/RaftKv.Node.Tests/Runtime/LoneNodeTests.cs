@@ -91,7 +91,7 @@ public sealed class LoneNodeTests : IDisposable
                 }
                 catch (OperationCanceledException)
                 {
-                    // It happens all the same.
+                    // Only the wait was cancelled. The write is still applied.
                 }
             }
             return answers;
@@ -190,7 +190,7 @@ public sealed class LoneNodeTests : IDisposable
     public async Task A_machine_that_throws_faults_the_node_with_the_entry_named_and_the_process_lives()
     {
         ListMachine machine = new() { ThrowOn = command => command.Payload.Span[0] == 13 };
-        // With so few ticks a disk that takes its time is no reason to lead anew, in another term.
+        // With such long ticks, a slow disk does not cause a new election.
         RaftNodeOptions options = new() { DataDirectory = _directory.Path, RequestTimeout = RequestTime, TickInterval = TimeSpan.FromSeconds(10) };
         await using RaftNode node = await RaftNode.StartAsync(options, machine, Token);
         await node.ProposeAsync(new byte[] { 1 }, Token);

@@ -12,10 +12,10 @@ public sealed class MemberRegisterTests
 
     [Theory]
     [InlineData("0:7:22", true)]            // the same identity, whatever the disk
-    [InlineData("0:8:22", false)]           // another cluster of the name
-    [InlineData("0:0:22", true)]            // a member that lags, with the disk on record
-    [InlineData("0:0:23", false)]           // a history under a disk that nobody knows
-    [InlineData("5:8:22", true)]            // a group that is not carried here tells nothing
+    [InlineData("0:8:22", false)] // another cluster with the same name
+    [InlineData("0:0:22", true)] // a lagging member with a recorded incarnation
+    [InlineData("0:0:23", false)] // data under an unknown incarnation
+    [InlineData("5:8:22", true)] // a group that does not run here proves nothing
     [InlineData("0:8:22 1:9:22", true)]     // one group in common
     [InlineData("", true)]                  // a member that lost its disk
     public void A_member_is_judged_by_the_groups_that_both_sides_hold(string stated, bool belongs)

@@ -4,7 +4,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Tests.Runtime;
 
-/// <summary>Source: <see cref="RaftNodeOptions.Members"/>: what is compared with a directory that is in use.</summary>
+/// <summary>Source: <see cref="RaftNodeOptions.Members"/>: how the option is checked against an existing directory.</summary>
 public sealed class MembersGivenLaterTests
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;
@@ -38,7 +38,7 @@ public sealed class MembersGivenLaterTests
         await cluster.StopAsync(1);
         await Assert.ThrowsAsync<RaftKvException>(() => cluster.StartAsync(1));
 
-        // What the sentence says to do.
+        // Follow the error's advice.
         await (await cluster.StartOtherwiseAsync(1, 1, cluster.AddressOf(1), 1)).Members.MoveAsync(new NodeId(1), cluster.AddressOf(1), Token);
         await cluster.StartJoiningAsync(2, through: 1);
         await cluster.StartJoiningAsync(3, through: 1);

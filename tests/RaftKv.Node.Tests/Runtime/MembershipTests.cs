@@ -49,7 +49,7 @@ public sealed class MembershipTests
         Assert.Equal(RaftKvError.Removed, ended?.Error);
     }
 
-    // It ends as soon as it is removed, often before its answer is on the way.
+    // The leader stops as soon as it is removed, often before it has sent its response.
     [Fact]
     public async Task A_leader_is_removed_through_another_member()
     {

@@ -31,15 +31,15 @@ public sealed class MemoryTests
 
         long refused = 0;
         int rounds = 0;
-        // On a busy machine it takes more rounds until much is in use at a moment at which it is looked at.
+        // On a busy machine it takes more rounds until a sample catches high usage.
         for (; rounds < 10 || (watch.MostInAll < BudgetBytes / 4 && rounds < 100); rounds++)
         {
-            // Each round's requests time out in the end, and their entries stay behind.
+            // Each round's requests eventually time out, and their entries remain.
             List<Task<bool>> flood = [.. Enumerable.Range(0, 20 * Groups).Select(n => TryProposeAsync(nodes[n % Groups / 2 * 2], PayloadBytes))];
             watch.Look();
             for (int group = 1; group < Groups; group += 20)
             {
-                // It may be refused while the disk has so much to do, and try again.
+                // The write may be rejected while the disk is overloaded, so retry.
                 await Until.True(() => TryLookingAsync(nodes[group], 100, watch), "a group with a healthy machine goes on");
             }
             refused += (await Task.WhenAll(flood)).Count(applied => !applied);
@@ -50,7 +50,7 @@ public sealed class MemoryTests
         Assert.InRange(watch.MostInAll, BudgetBytes / 4, BudgetBytes);
 
         gate.Open();
-        // What the machines were kept from is applied by all of them at once, which may take longer than a request waits.
+        // All state machines now apply their backlogs at once, which may take longer than a request timeout.
         foreach (RaftNode node in nodes)
             await Until.True(() => TryAsync(node.ReadBarrierAsync(Token).AsTask()), "a group reads what it applied");
         Assert.All(nodes, node => Assert.False(node.Stopped.IsCompleted));
@@ -78,7 +78,7 @@ public sealed class MemoryTests
         using MemoryWatch stuck = new("hanging", 3, cluster.MemoryBytesMax);
         bool isStuck = true;
         slow.Faults = operation => Volatile.Read(ref isStuck) && operation.Kind == DiskOperationKind.Write ? DiskFault.Full : DiskFault.None;
-        // On a busy machine it takes more rounds until much of what is sent waits there at a moment at which it is looked at.
+        // On a busy machine it takes more rounds until a sample catches a large backlog.
         for (int round = 0; round < 10 || (stuck.Most["unwritten"] < 1024 * 1024 && round < 100); round++)
         {
             for (long group = 1; group <= Groups; group++)

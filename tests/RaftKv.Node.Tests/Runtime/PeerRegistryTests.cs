@@ -6,7 +6,7 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Tests.Runtime;
 
-/// <summary>Whom a process with many groups is connected with.</summary>
+/// <summary>The peers of a process with many groups.</summary>
 public sealed class PeerRegistryTests
 {
     private static readonly NodeId One = new(1);

@@ -8,7 +8,7 @@ namespace RaftKv.Node.Tests.Runtime;
 /// <summary>Source: <see cref="RaftNode"/>: three members with real sockets, threads and files.</summary>
 public sealed class RealClusterTests
 {
-    // With elections that take as long as they usually do, leadership seldom changes hands because the machine is busy.
+    // With the default election timeout, a busy machine rarely causes a leader change.
     private static readonly TimeSpan UsualTick = TimeSpan.FromMilliseconds(100);
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
@@ -219,7 +219,7 @@ public sealed class RealClusterTests
         await Until.True(() => node.Status.Raft.Role == Role.PreCandidate, "it asks whether it may campaign");
     }
 
-    // Whoever leads hands over, to the member that is named, until it has: leadership may change hands by itself meanwhile.
+    // Retries the transfer from the current leader until it succeeds, because leadership may also change on its own.
     private static Task HandOverAsync(TestCluster cluster, NodeId? target) => Until.True(
         async () =>
         {
@@ -239,7 +239,7 @@ public sealed class RealClusterTests
         },
         "leadership is handed over");
 
-    // Writes numbers of its own, each until it is applied, through the members in turn; returns how many.
+    // Writes unique numbers through the members in turn, retrying each until it is applied. Returns how many.
     private static async Task<int> WriteAllAsync(TestCluster cluster, int writer, CancellationToken enough)
     {
         int written = 0;
@@ -254,19 +254,19 @@ public sealed class RealClusterTests
             }
             catch (RaftKvException e) when (e.Outcome == WriteOutcome.NotApplied)
             {
-                // The next member is asked.
+                // Try the next member.
             }
         }
         return written;
     }
 
-    // Writes numbers of its own through the members in turn; returns those that were acknowledged.
+    // Writes unique numbers through the members in turn. Returns those that were acknowledged.
     private static async Task<List<int>> WriteAsync(TestCluster cluster, int writer, CancellationToken enough)
     {
         List<int> acknowledged = [];
         for (int number = writer; !enough.IsCancellationRequested; number += 6)
         {
-            // Each number goes to the next member: while one is away, the others are asked.
+            // Each number goes to the next member, skipping any that is down.
             if (cluster.Find(1 + number / 6 % 3) is not { } node)
                 continue;
             try

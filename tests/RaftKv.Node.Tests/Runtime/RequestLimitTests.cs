@@ -4,7 +4,7 @@ using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Node.Tests.Runtime;
 
-/// <summary>Source: <see cref="RequestLimit"/> and what narrows it.</summary>
+/// <summary>Source: <see cref="RequestLimit"/> and the condition that shrinks it.</summary>
 public sealed class RequestLimitTests
 {
     private const int Overhead = RequestLimit.OverheadBytes;

@@ -4,7 +4,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Tests.Runtime;
 
-/// <summary>Source: docs/operating/operations.md: settings are copied, and two processes use one number.</summary>
+/// <summary>Source: docs/operating/operations.md: settings are copied, and two processes use the same member ID.</summary>
 public sealed class SameNodeIdTests
 {
     private const int SameNodeId = 26;
@@ -39,7 +39,7 @@ public sealed class SameNodeIdTests
         await using TestCluster cluster = new(3);
         await cluster.StartAsync(1);
         await cluster.StartAsync(2);
-        // Its settings are those of member 2, but for the address it listens at.
+        // It has the settings of member 2, except for its listen address.
         await cluster.StartOtherwiseAsync(3, 2, cluster.AddressOf(3), 1, 2, 3);
         await cluster[1].ProposeAsync(BitConverter.GetBytes(1), Token);
         await cluster[2].ReadBarrierAsync(Token);

@@ -2,7 +2,7 @@ using RaftKv.Node.Threads;
 
 namespace RaftKv.Node.Tests.Runtime;
 
-/// <summary>Source: <see cref="Signal"/>: no wake-up is lost, and none is made up.</summary>
+/// <summary>Source: <see cref="Signal"/>: no wakeup is lost, and none is spurious.</summary>
 public sealed class SignalTests
 {
     [Fact]

@@ -33,7 +33,7 @@ public sealed class SlowDiskTests
         Assert.Contains("took 1300 ms", log.Lines(55)[0], StringComparison.Ordinal);
     }
 
-    // Only flushes take time by it. Its timers are the system's.
+    // This clock advances only during flushes. Its timers are the system's.
     private sealed class FlushClock : TimeProvider
     {
         private long _milliseconds;

@@ -4,14 +4,14 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Tests.Runtime;
 
-/// <summary>An application that waits in all threads of the process's pool: the most common way in which services misbehave.</summary>
+/// <summary>An application that blocks all threads of the .NET thread pool, which is the most common way for services to misbehave.</summary>
 [Collection(nameof(StarvedPoolTests))]
 [CollectionDefinition(nameof(StarvedPoolTests), DisableParallelization = true)]
 public sealed class StarvedPoolTests
 {
     private static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(5);
 
-    // What a request may take beyond its time-out on a busy machine; without threads of its own it took as long as the pool was held up.
+    // The allowed delay beyond a request's timeout on a busy machine. Without dedicated threads, it would last as long as the starvation.
     private static readonly TimeSpan Grace = TimeSpan.FromSeconds(2);
 
     [Theory]

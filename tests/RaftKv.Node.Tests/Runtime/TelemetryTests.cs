@@ -28,7 +28,7 @@ public sealed class TelemetryTests : IDisposable
             ClusterId = _cluster,
             PayloadBytesMax = 10,
             RequestTimeout = RequestTime,
-            TickInterval = TimeSpan.FromSeconds(2),     // a disk that takes its time makes nobody lead anew
+            TickInterval = TimeSpan.FromSeconds(2), // so that a slow disk causes no new election
         };
         await using RaftNode node = await RaftNode.StartAsync(options, new ListMachine(), Token);
         for (int i = 0; i < 5; i++)
@@ -79,7 +79,7 @@ public sealed class TelemetryTests : IDisposable
 
     public void Dispose() => _directory.Dispose();
 
-    // Sums what this test's cluster records, by name and outcome; of states it keeps the last.
+    // Sums the measurements of this test's cluster by name and outcome. For gauges it keeps the last value.
     private MeterListener Listen(ConcurrentDictionary<string, double> seen)
     {
         MeterListener listener = new()

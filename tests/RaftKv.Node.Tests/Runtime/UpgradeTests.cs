@@ -6,7 +6,7 @@ namespace RaftKv.Node.Tests.Runtime;
 /// <summary>Source: docs/internals/members.md, mixed versions: members with real sockets, restarted with other builds.</summary>
 public sealed class UpgradeTests
 {
-    // What this build's library writes, with a machine that speaks its first and its second format.
+    // This build's library format, combined with the state machine's first and second format.
     private static readonly LogFormat First = new(3, 1);
     private static readonly LogFormat Second = new(3, 2);
 

@@ -2,7 +2,7 @@ using RaftKv.Node.Threads;
 
 namespace RaftKv.Node.Tests.Runtime;
 
-/// <summary>Source: <see cref="WorkQueue{T}"/>: work in order, by one thread at a time, of whichever pool.</summary>
+/// <summary>Source: <see cref="WorkQueue{T}"/>: items are processed in order, by one thread at a time.</summary>
 public sealed class WorkQueueTests
 {
     private readonly WorkerPool _pool = new("work queue test", 2);

@@ -1,5 +1,5 @@
 namespace RaftKv.Node.Tests.Support;
 
-/// <summary>Tests of what the whole process has, such as its memory: they run one after another when all others have ended.</summary>
+/// <summary>Tests that measure process-wide state, such as memory. They run one at a time after all other tests.</summary>
 [CollectionDefinition(nameof(Alone), DisableParallelization = true)]
 public sealed class Alone;

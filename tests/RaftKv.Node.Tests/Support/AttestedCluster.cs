@@ -4,7 +4,7 @@ using RaftKv.Testing.World;
 
 namespace RaftKv.Node.Tests.Support;
 
-/// <summary>Simulated members that compare their states while they are written to; ends with every write in its place on all of them.</summary>
+/// <summary>Simulated members that compare their states under writes. Disposing verifies that all of them have every write.</summary>
 internal sealed class AttestedCluster : IDisposable
 {
     public static readonly LogFormatRange Formats = new(LogFormat.First, new LogFormat(2, 1));
@@ -42,7 +42,7 @@ internal sealed class AttestedCluster : IDisposable
 
     public static AttestedList Machine(SimulatedNode node) => (AttestedList)node.Machine!;
 
-    /// <summary>How often a member has noted something of itself, by the first two words.</summary>
+    /// <summary>How often a member has traced a line that begins with the given two words.</summary>
     public int Told(SimulatedNode node, string what) => _told.GetValueOrDefault(($"n{node.Id}", what));
 
     public SimulatedNode Follower(int which = 0) => Cluster.Nodes.Where(node => node.IsUp && node != Cluster.Leader).ElementAt(which);
@@ -61,7 +61,7 @@ internal sealed class AttestedCluster : IDisposable
         }
     }
 
-    /// <summary>Writes on, ten times in a second, until something holds, which is looked at after every step.</summary>
+    /// <summary>Keeps writing ten times a second until a condition holds. The condition is checked after every step.</summary>
     public void WriteUntil(Func<bool> condition)
     {
         long next = Cluster.NowMicros;
@@ -80,7 +80,7 @@ internal sealed class AttestedCluster : IDisposable
     public bool IsWhole(SimulatedNode node) => node is { IsWorking: true, Driver: { IsRebuilding: false, IsRepairing: false } }
         && ((ListMachine)node.Machine!).Count == Cluster.History.Count;
 
-    /// <summary>A member that is to end with another list than the others.</summary>
+    /// <summary>Excludes a member from the final check.</summary>
     public void Except(SimulatedNode node) => _exceptions.Add(node);
 
     /// <summary>Every acknowledged write is on every member, once and unchanged, in the order of the log.</summary>
@@ -109,7 +109,7 @@ internal sealed class AttestedCluster : IDisposable
         _underWay.Add((_next++, write, Cluster.Leader, Cluster.Leader.Driver));
     }
 
-    // Nobody answers for a run that is gone.
+    // A proposal to a driver that has since been replaced never completes.
     private void Settle()
     {
         foreach ((long number, SimulatedProposal write, _, _) in _underWay)

@@ -10,7 +10,7 @@ internal sealed class AttestedList(IStorageDirectory directory, int commandsPerC
 {
     private const int SliceCommands = 8;
 
-    /// <summary>Looks at each digest before it is given away, and may change it or throw.</summary>
+    /// <summary>Intercepts each digest before it is returned, and may change it or throw.</summary>
     public Func<byte[], byte[]>? Alters { get; set; }
 
     public int SlicesOpened { get; private set; }

@@ -2,7 +2,7 @@ using RaftKv.Node.Driver;
 
 namespace RaftKv.Node.Tests.Support;
 
-/// <summary>A proposal whose end a test looks at; it ends once.</summary>
+/// <summary>A proposal whose outcome a test inspects. It asserts that it completes only once.</summary>
 internal sealed class AwaitedProposal(byte[] payload, EnvelopePool? pool) : ProposalInput(payload, pool)
 {
     public AwaitedProposal(params byte[] payload)
@@ -10,7 +10,7 @@ internal sealed class AwaitedProposal(byte[] payload, EnvelopePool? pool) : Prop
     {
     }
 
-    /// <summary>Whether it only matters that it is committed.</summary>
+    /// <summary>Whether the proposal completes on commit, without a result.</summary>
     public bool IsUnasked { get; init; }
 
     public CommandResult? Result { get; private set; }

@@ -4,18 +4,18 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace RaftKv.Node.Tests.Support;
 
-/// <summary>A certificate with its key and its issuer, for chains with intermediates. Each is for this machine.</summary>
+/// <summary>A certificate with its key and its issuer, for chains with intermediates. Each is issued for the loopback address.</summary>
 internal sealed class CertificateChain
 {
     private readonly ECDsa _key;
     private readonly CertificateChain? _issuer;
 
     /// <param name="name">Its common name.</param>
-    /// <param name="issuer">Who signs it; null for itself.</param>
+    /// <param name="issuer">The issuer, or null for a self-signed certificate.</param>
     /// <param name="isAuthority">Whether it may sign others.</param>
-    /// <param name="isExpired">Whether its time is over.</param>
-    /// <param name="onlyServes">Whether it is good for servers alone.</param>
-    /// <param name="key">Another public key than its own.</param>
+    /// <param name="isExpired">Whether it has expired.</param>
+    /// <param name="onlyServes">Whether it is valid only for server authentication.</param>
+    /// <param name="key">A public key to use instead of its own.</param>
     public CertificateChain(
         string name, CertificateChain? issuer = null, bool isAuthority = false, bool isExpired = false, bool onlyServes = false,
         PublicKey? key = null)

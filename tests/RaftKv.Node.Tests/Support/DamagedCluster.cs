@@ -3,7 +3,7 @@ using RaftKv.Testing.World;
 
 namespace RaftKv.Node.Tests.Support;
 
-/// <summary>Three simulated members that are written to while the log of one of them is damaged; ends with every write in its place.</summary>
+/// <summary>Three simulated members under writes, one of which has a damaged log. Disposing verifies that no write was lost.</summary>
 internal sealed class DamagedCluster : IDisposable
 {
     /// <summary>How many writes there are before anything is damaged: enough to fill several segments.</summary>
@@ -26,7 +26,7 @@ internal sealed class DamagedCluster : IDisposable
         Member = Cluster.Nodes[(int)(seed % 3)];
     }
 
-    /// <summary>Members that have written for a while, of which the one that the seed chose has then gone down in good order.</summary>
+    /// <summary>Creates a cluster, writes for a while, and then gracefully stops the member that the seed selects.</summary>
     public static DamagedCluster WithOneDown(ulong seed, bool checkpoints = false)
     {
         DamagedCluster world = new(seed, checkpoints);
@@ -38,13 +38,13 @@ internal sealed class DamagedCluster : IDisposable
 
     public SimulatedCluster Cluster { get; }
 
-    /// <summary>Whom the seed chose.</summary>
+    /// <summary>The member that the seed selects.</summary>
     public SimulatedNode Member { get; }
 
-    /// <summary>The disk identity of that member that was on record before it went down.</summary>
+    /// <summary>That member's recorded incarnation before it went down.</summary>
     public long Identity { get; private set; }
 
-    /// <summary>The disk identity of that member that is on record.</summary>
+    /// <summary>That member's currently recorded incarnation.</summary>
     public long RecordedIdentity => Cluster.Leader!.Driver!.Status.Configuration.IncarnationOf(Member.Id);
 
     /// <summary>Writes, waiting for each; the payloads fill several segments.</summary>
@@ -60,7 +60,7 @@ internal sealed class DamagedCluster : IDisposable
         }
     }
 
-    /// <summary>Stops a member in good order, so that its log ends with a mark.</summary>
+    /// <summary>Stops a member gracefully, so that its log ends with a mark.</summary>
     public void GoDown(SimulatedNode node)
     {
         node.Stop();
@@ -72,7 +72,7 @@ internal sealed class DamagedCluster : IDisposable
     public static bool Damage(SimulatedNode node, string kind, bool inHeader) =>
         LogBytes.Damage(node.Disk, record => record.Type == kind && record.Group is 0, inHeader);
 
-    /// <summary>Takes the latest term and vote that the log holds.</summary>
+    /// <summary>Damages the log's latest term and vote.</summary>
     public static void DamageLastState(SimulatedNode node) =>
         Assert.True(LogBytes.Damage(node.Disk, record => record.Type is "State" or "GroupStart" && record.Group is 0, inHeader: false));
 
@@ -124,7 +124,8 @@ internal sealed class DamagedCluster : IDisposable
         Assert.All(_acknowledged, write => Assert.Contains(Number(write), history));
     }
 
-    // What a supervisor does. A log whose very end is damaged looks as after a crash, and the member learns from the leader what it lacks.
+    // Restarts a member as a supervisor would. Damage at the very end of a log looks like a torn write, so the member learns of the loss only from
+    // the leader.
     private static void Restart(SimulatedNode node)
     {
         Assert.Contains("holds less than the member acknowledged", node.Driver!.StopReason!.Message, StringComparison.Ordinal);
@@ -153,7 +154,7 @@ internal sealed class DamagedCluster : IDisposable
             if (write is { IsOver: true, Result: not null })
                 _acknowledged.Add(payload);
         }
-        // Nobody answers for a run that is gone.
+        // A proposal to a driver that has since been replaced never completes.
         _underWay.RemoveAll(write => write.Proposal.IsOver || write.At.Driver != write.Run);
     }
 }

@@ -9,8 +9,8 @@ using RaftKv.Raft.Messages;
 namespace RaftKv.Node.Tests.Support;
 
 /// <summary>
-/// The surroundings of a driver that a test runs by hand. What only informs or asks is let pass; what would change the log or the machine
-/// in ways that a test does not expect fails it.
+/// The environment of a driver that a test runs by hand. Notifications are ignored. Unexpected calls that would change the log or the state machine
+/// fail the test.
 /// </summary>
 internal abstract class DrivenMember : ILogSink, IApplySink, ITransport, INodeObserver
 {

@@ -4,7 +4,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Tests.Support;
 
-/// <summary>Bodies of frames as they arrive, whole and damaged.</summary>
+/// <summary>Creates intact and damaged frame bodies.</summary>
 internal static class FrameBody
 {
     private const int Rounds = 20_000;
@@ -22,7 +22,7 @@ internal static class FrameBody
         return body.ToArray();
     }
 
-    /// <summary>Every beginning of a body, and many with some bytes changed: whatever is made of them, nothing is thrown.</summary>
+    /// <summary>Decodes every prefix of a body and many random corruptions, none of which may throw.</summary>
     public static void DecodeDamaged(byte[] body, Action<byte[]> decode)
     {
         SplittableRandom random = new(5);

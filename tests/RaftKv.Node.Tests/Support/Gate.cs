@@ -1,6 +1,6 @@
 namespace RaftKv.Node.Tests.Support;
 
-/// <summary>Holds threads up until it is opened, at the latest when the test ends.</summary>
+/// <summary>Blocks threads until it is opened, at the latest when the test ends.</summary>
 internal sealed class Gate : IDisposable
 {
     private readonly ManualResetEventSlim _isOpen = new();

@@ -1,6 +1,6 @@
 namespace RaftKv.Node.Tests.Support;
 
-/// <summary>Stands still while its gate is closed.</summary>
+/// <summary>A state machine that blocks while its gate is closed.</summary>
 internal sealed class GatedMachine(Gate gate) : IStateMachine
 {
     private readonly ListMachine _list = new();

@@ -24,12 +24,12 @@ internal sealed class HostCluster : IAsyncDisposable
         }
     }
 
-    /// <summary>After how many ticks without work groups come to rest; 0 for never.</summary>
+    /// <summary>Idle ticks after which groups quiesce, or 0 for never.</summary>
     public int QuiesceTicks { get; init; }
 
     public string ClusterId { get; init; } = "orders";
 
-    /// <summary>What each host may hold in memory.</summary>
+    /// <summary>Each host's memory budget.</summary>
     public long MemoryBytesMax { get; init; } = 256L * 1024 * 1024;
 
     public IList<NodeHost> Hosts => _hosts.Values;
@@ -43,7 +43,7 @@ internal sealed class HostCluster : IAsyncDisposable
     public async Task StartHostAsync(long host, IStorageDirectory? storage = null) =>
         _hosts[host] = await NodeHost.OpenAsync(Options(host, storage, _ports[host].Bind()));
 
-    /// <summary>Makes the directory of a host that begins with states.</summary>
+    /// <summary>Creates a host's directory from existing states.</summary>
     public void Found(long host, params FoundedGroup[] groups)
     {
         using Socket socket = _ports[host].Bind();
@@ -63,7 +63,7 @@ internal sealed class HostCluster : IAsyncDisposable
             await StartMemberAsync(host, group, hosts);
     }
 
-    /// <summary>Starts a group on one host, the founding members being those named, or all.</summary>
+    /// <summary>Starts a group on one host, with the given initial members or all hosts.</summary>
     public Task StartMemberAsync(long host, long group, params long[] members) => _hosts[host].StartGroupAsync(
         new GroupId(group),
         [.. members.Select(member => new NodeId(member))],

@@ -8,7 +8,7 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Node.Tests.Support;
 
-/// <summary>Member 1 of two on a loop of its own, with lease reads; the test plays the other one, and may let time pass at any message.</summary>
+/// <summary>Member 1 of two, with lease reads and its own loop. The test plays the other member, and may advance time at any message.</summary>
 internal sealed class LeasedLeader : DrivenMember, IDisposable
 {
     private static readonly NodeId Self = new(1);
@@ -35,7 +35,7 @@ internal sealed class LeasedLeader : DrivenMember, IDisposable
 
     public override NodeDriver Driver { get; }
 
-    /// <summary>What happens while a message is being sent.</summary>
+    /// <summary>Called while a message is being sent.</summary>
     public Action<Message> Sending { get; set; } = _ => { };
 
     public void Input(NodeInput input)
@@ -54,14 +54,14 @@ internal sealed class LeasedLeader : DrivenMember, IDisposable
         foreach (Message message in ready.SendAfterPersist.Span)
             Send(message);
         _answers.Enqueue(new PersistedInput(ready.Number));
-        // A tick that comes while the loop is busy is handled with it, before anything is handed on.
+        // A tick that arrives while the loop is busy is handled in the same round, before the pump.
         if (ready.SendAfterPersist.ToArray().Any(static message => message is VoteRequest))
             _answers.Enqueue(TickInput.Instance);
     }
 
     public override void Apply(ReadOnlyMemory<Entry> entries) => _answers.Enqueue(_applier.Apply([entries]));
 
-    // The other member agrees to everything at once, but is heard to answer one heartbeat alone.
+    // The other member grants everything immediately, but responds to only one heartbeat.
     public override void Send(Message message)
     {
         Sending(message);

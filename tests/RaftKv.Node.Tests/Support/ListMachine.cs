@@ -5,7 +5,7 @@ using RaftKv.Storage.Disk;
 
 namespace RaftKv.Node.Tests.Support;
 
-/// <summary>Keeps every command in order and answers with how many there are. Checkpoints into a file when given a directory.</summary>
+/// <summary>Keeps every command in order and returns their count as the result. Checkpoints to a file if it is given a directory.</summary>
 internal class ListMachine : IStateMachine
 {
     protected const string FileName = "list";
@@ -54,7 +54,7 @@ internal class ListMachine : IStateMachine
         }
     }
 
-    /// <summary>Changes one bit of a command that is kept, as a broken memory does.</summary>
+    /// <summary>Flips one bit of a stored command, as faulty memory would.</summary>
     public void Spoil(int at)
     {
         lock (_lock)

@@ -11,7 +11,7 @@ internal static class LogBytes
     private const int HeaderBytes = 64;
     private const int BlockBytes = 4096;
 
-    /// <summary>Damages one to some thousand bytes of a file, anywhere in what it uses.</summary>
+    /// <summary>Damages between one and a few thousand bytes anywhere in the used part of a file.</summary>
     public static void Damage(SimulatedDisk disk, string path, SplittableRandom random)
     {
         byte[] content = disk.ReadFile(path);
@@ -23,7 +23,7 @@ internal static class LogBytes
         disk.WriteFile(path, content);
     }
 
-    /// <summary>Takes a block of the log away that a device no longer reads, anywhere in what the log uses.</summary>
+    /// <summary>Makes a random block in the used part of the log unreadable.</summary>
     public static void MakeUnreadable(SimulatedDisk disk, SplittableRandom random)
     {
         string[] files = [.. disk.Files().Where(path => path.StartsWith("wal/", StringComparison.Ordinal))];
@@ -32,7 +32,7 @@ internal static class LogBytes
         disk.MakeUnreadable(path, random.Next(used / BlockBytes + 1) * BlockBytes, BlockBytes);
     }
 
-    /// <summary>Damages the last record that fits; false when there is none.</summary>
+    /// <summary>Damages the last matching record. Returns false if there is none.</summary>
     public static bool Damage(SimulatedDisk disk, Func<WalRecordInfo, bool> fits, bool inHeader)
     {
         using IStorageDirectory log = disk.Root.OpenDirectory("wal");

@@ -6,7 +6,7 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Node.Tests.Support;
 
-/// <summary>A member alone in its group, whose disk and machine do their work when a test says so. It keeps few entries in memory.</summary>
+/// <summary>A sole member whose disk and state machine work only when the test calls them. It keeps few entries in memory.</summary>
 internal sealed class LoneLeader : DrivenMember
 {
     private const long Session = 5;
@@ -30,7 +30,7 @@ internal sealed class LoneLeader : DrivenMember
 
     public EnvelopePool Pool { get; } = new(poisons: true);
 
-    /// <summary>The commands that wait for the disk, as their memory is now.</summary>
+    /// <summary>The current content of the commands that wait for the disk.</summary>
     public IEnumerable<byte[]> Unwritten => _toWrite
         .SelectMany(ready => ready.Persist?.Entries.ToArray() ?? [])
         .Where(entry => entry.Kind == EntryKind.Command)

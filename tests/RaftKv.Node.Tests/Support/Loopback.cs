@@ -22,7 +22,7 @@ internal static class Loopback
         return socket;
     }
 
-    /// <summary>Reads until the other side closes and returns all it said.</summary>
+    /// <summary>Reads until the peer closes, and returns all bytes received.</summary>
     public static async Task<byte[]> ReadToEndAsync(Socket socket)
     {
         using MemoryStream said = new();

@@ -10,7 +10,7 @@ internal sealed class MemoryWatch : IDisposable
     private readonly Dictionary<string, long> _used = [];
     private readonly long _bytesMax;
 
-    /// <summary>Watches the host with a number in a cluster, and its whole budget.</summary>
+    /// <summary>Watches one host of a cluster, given its total budget.</summary>
     public MemoryWatch(string cluster, long node, long bytesMax)
     {
         _bytesMax = bytesMax;
@@ -25,14 +25,14 @@ internal sealed class MemoryWatch : IDisposable
         _listener.Start();
     }
 
-    /// <summary>The most that was seen of each part.</summary>
+    /// <summary>The peak usage of each part.</summary>
     public Dictionary<string, long> Most { get; } = [];
 
-    /// <summary>The most that was seen of all of them at a time.</summary>
+    /// <summary>The peak total usage.</summary>
     public long MostInAll { get; private set; }
 
-    /// <summary>Looks, and fails when more is in use than may be.</summary>
-    /// <returns>What is in use.</returns>
+    /// <summary>Samples the usage, and fails if a part exceeds its limit.</summary>
+    /// <returns>The usage of each part.</returns>
     public IReadOnlyDictionary<string, long> Look()
     {
         _listener.RecordObservableInstruments();

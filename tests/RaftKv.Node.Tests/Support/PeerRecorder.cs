@@ -6,7 +6,7 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Node.Tests.Support;
 
-/// <summary>A transport that only keeps whom it was told to be connected with, and how often.</summary>
+/// <summary>A transport that only records its peers and counts their updates.</summary>
 internal sealed class PeerRecorder : ITransport
 {
     public IReadOnlyDictionary<NodeId, EndPoint> Peers { get; private set; } = new Dictionary<NodeId, EndPoint>();

@@ -21,7 +21,7 @@ internal sealed class RecordingReceiver : ITransportReceiver
 
     public ConcurrentQueue<NodeId> Gone { get; } = new();
 
-    /// <summary>What those wait for who have brought messages.</summary>
+    /// <summary>The task that message deliveries wait for, to simulate back-pressure.</summary>
     public Task Room { get; set; } = Task.CompletedTask;
 
     public long Applied => Volatile.Read(ref _applied);

@@ -5,9 +5,9 @@ using System.Net.Sockets;
 namespace RaftKv.Node.Tests.Support;
 
 /// <summary>
-/// A port of 127.0.0.1 that stays the test's own while whoever listens there is away. A socket that is bound and does not listen keeps it:
-/// the system gives the port to nobody who asks for any, and lets it be bound by name. Only Linux allows that second bind, so
-/// elsewhere the port is merely one that was free a moment ago, and that no other instance has.
+/// A port on 127.0.0.1 that stays reserved while its listener is down. A bound socket that does not listen holds it: the system never assigns it as
+/// an ephemeral port, but allows an explicit bind. Only Linux allows that second bind. Elsewhere, the port is merely one that was just free and that
+/// no other instance uses.
 /// </summary>
 internal sealed class ReservedPort : IDisposable
 {
@@ -29,7 +29,7 @@ internal sealed class ReservedPort : IDisposable
 
     public IPEndPoint Address { get; }
 
-    /// <summary>A socket bound to the port, for whoever is to listen there next.</summary>
+    /// <summary>Returns a socket bound to the port, for the next listener.</summary>
     public Socket Bind() => Loopback.Bind(Address.Port);
 
     public void Dispose()

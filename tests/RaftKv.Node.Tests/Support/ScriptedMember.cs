@@ -7,8 +7,8 @@ using RaftKv.Raft.Messages;
 namespace RaftKv.Node.Tests.Support;
 
 /// <summary>
-/// Member 1 whose disk and machine answer at once, so that a test plays the other members' part message by message: one of the three founders,
-/// or one that nobody has admitted yet; one whose state is sound, or not to be trusted.
+/// Member 1, with a disk and state machine that respond immediately, so that a test can play the other members message by message. It is either one
+/// of three initial members or not yet admitted, and its state is either intact or untrusted.
 /// </summary>
 internal sealed class ScriptedMember : DrivenMember
 {
@@ -41,10 +41,10 @@ internal sealed class ScriptedMember : DrivenMember
 
     public List<Message> Sent { get; } = [];
 
-    /// <summary>Whom it told or asked who the members are, in order.</summary>
+    /// <summary>The nodes that it has sent membership notices to, in order.</summary>
     public List<NodeId> Asked { get; } = [];
 
-    /// <summary>Whom it asked for a state, in order. Every fetch fails.</summary>
+    /// <summary>The members that it has requested snapshots from, in order. Every fetch fails.</summary>
     public List<NodeId> FetchedFrom { get; } = [];
 
     /// <summary>The members whose addresses the transport was given last.</summary>
@@ -121,7 +121,7 @@ internal sealed class ScriptedMember : DrivenMember
         sink.Abort("it is unreachable");
     }
 
-    // The disk takes its time over the note, so that nothing is fetched yet.
+    // The disk does not respond, so nothing is fetched yet.
     public override void Distrust()
     {
     }

@@ -4,12 +4,12 @@ using RaftKv.Testing.World;
 
 namespace RaftKv.Node.Tests.Support;
 
-/// <summary>Simulated clusters of lists, of today's build.</summary>
+/// <summary>Simulated clusters of list state machines, with the current build's formats.</summary>
 internal static class SimulatedList
 {
     public static readonly LogFormatRange Today = new(LogFormat.First, new LogFormat(3, 1));
 
-    /// <summary>A cluster whose members are all ready and on record, and hold some commands.</summary>
+    /// <summary>Returns a cluster whose members are all ready and recorded, and have applied some commands.</summary>
     public static SimulatedCluster Settled(ulong seed, int members = 3, int commands = 5)
     {
         SimulatedCluster cluster = new(
@@ -21,7 +21,7 @@ internal static class SimulatedList
         return cluster;
     }
 
-    /// <summary>Has commands committed, by whoever leads.</summary>
+    /// <summary>Commits commands through the current leader.</summary>
     public static void Write(SimulatedCluster cluster, int commands = 1, int bytes = 1)
     {
         for (int i = 0; i < commands; i++)

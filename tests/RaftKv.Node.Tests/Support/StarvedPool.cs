@@ -1,8 +1,8 @@
 namespace RaftKv.Node.Tests.Support;
 
 /// <summary>
-/// Holds up the process's thread pool as an application does that waits in too many of its threads, until it is disposed of. Every thread that
-/// the pool adds meanwhile is held up too.
+/// Starves the .NET thread pool until it is disposed of, like an application that blocks too many of its threads. Every thread that the pool adds
+/// meanwhile is blocked too.
 /// </summary>
 internal sealed class StarvedPool : IDisposable
 {
@@ -26,7 +26,7 @@ internal sealed class StarvedPool : IDisposable
         _held.Wait();
     }
 
-    /// <summary>Runs something on a thread of its own while the pool is held up.</summary>
+    /// <summary>Runs an action on a dedicated thread while the pool is starved.</summary>
     public static Task During(Action act) => Task.Factory.StartNew(
         () =>
         {
@@ -53,7 +53,7 @@ internal sealed class StarvedPool : IDisposable
         _left.Signal();
     }
 
-    // More may come at once than are counted.
+    // More threads may signal at once than the event counts.
     private static void Signal(CountdownEvent held)
     {
         try
@@ -62,7 +62,7 @@ internal sealed class StarvedPool : IDisposable
         }
         catch (InvalidOperationException)
         {
-            // Enough are held.
+            // Enough threads are blocked.
         }
     }
 }

@@ -11,8 +11,8 @@ internal sealed class TcpMember : IAsyncDisposable
     private readonly Socket _socket;
     private TcpTransport? _transport;
 
-    /// <param name="id">Its number.</param>
-    /// <param name="port">Where it listens; default where nobody did before.</param>
+    /// <param name="id">The member's ID.</param>
+    /// <param name="port">The port to listen on. The default is an unused one.</param>
     public TcpMember(long id, ReservedPort? port = null)
     {
         Id = new NodeId(id);
@@ -46,7 +46,7 @@ internal sealed class TcpMember : IAsyncDisposable
 
     public LogFormatRange Formats { get; init; } = LogFormatRange.First;
 
-    /// <summary>What it says of itself and judges others by; default as builds before: nothing.</summary>
+    /// <summary>Provides and checks statements. The default is none, as in earlier builds.</summary>
     public IMemberRegister? Register { get; init; }
 
     public TimeProvider Time { get; init; } = TimeProvider.System;

@@ -24,7 +24,7 @@ internal sealed class TestAuthority : IDisposable
 
     public X509Certificate2 Root { get; }
 
-    /// <summary>What a member shows and trusts.</summary>
+    /// <summary>Returns a member's certificate and trusted roots.</summary>
     public TransportCertificates Issue(long member, string cluster = "orders", int validFromDays = -1, int validToDays = 1) => new()
     {
         Certificate = Sign(TransportCertificates.UriOf(cluster, new NodeId(member)), validFromDays, validToDays),

@@ -9,7 +9,7 @@ namespace RaftKv.Node.Tests.Support;
 /// <summary>Nodes with real sockets on 127.0.0.1, real threads and directories of their own.</summary>
 internal sealed class TestCluster : IAsyncDisposable
 {
-    /// <summary>With ticks as long as this one, nobody loses leadership because a thread of a busy machine stood still for some seconds.</summary>
+    /// <summary>With ticks this long, a busy machine's pause of several seconds does not cause a leader change.</summary>
     public static readonly TimeSpan PatientTick = TimeSpan.FromMilliseconds(600);
 
     private readonly SortedList<long, RaftNode> _nodes = [];
@@ -18,8 +18,8 @@ internal sealed class TestCluster : IAsyncDisposable
     private readonly SortedList<long, ReservedPort> _ports = [];
     private readonly List<ReservedPort> _left = [];
 
-    /// <param name="members">How many.</param>
-    /// <param name="reachedAt">Where others reach a member, given where it listens; default there.</param>
+    /// <param name="members">The number of members.</param>
+    /// <param name="reachedAt">Maps a member's listen address to the address that others dial. The default is the same address.</param>
     public TestCluster(int members, Func<IPEndPoint, IPEndPoint>? reachedAt = null)
     {
         for (int i = 1; i <= members; i++)
@@ -31,10 +31,12 @@ internal sealed class TestCluster : IAsyncDisposable
 
     public TimeSpan RequestTimeout { get; init; } = Until.Patience;
 
-    /// <summary>Passes whole when a cluster of four ends: the last leader but one waits for an election that two cannot win.</summary>
+    /// <summary>
+    /// Elapses in full when a cluster of four shuts down, because the second-to-last leader waits for an election that two members cannot win.
+    /// </summary>
     public TimeSpan StopTimeout { get; init; } = TimeSpan.FromSeconds(20);
 
-    /// <summary>Short, so that elections are; longer where a busy machine must not make members change their minds.</summary>
+    /// <summary>Short by default, for fast elections. Use a longer one where a busy machine must not cause an election.</summary>
     public TimeSpan TickInterval { get; init; } = TimeSpan.FromMilliseconds(10);
 
     public TimeProvider Time { get; init; } = TimeProvider.System;
@@ -46,18 +48,18 @@ internal sealed class TestCluster : IAsyncDisposable
 
     public bool ActivatesFormats { get; init; } = true;
 
-    /// <summary>How long a member waits beyond the others before it campaigns; default not at all.</summary>
+    /// <summary>A member's extra delay before it starts an election. The default is none.</summary>
     public Func<long, int>? ElectionDelayTicks { get; init; }
 
     /// <summary>Members that belong to another cluster than <c>orders</c> when they start.</summary>
     public Dictionary<long, string> ClusterIds { get; } = [];
 
-    /// <summary>What a member shows; null, the default, for connections without TLS.</summary>
+    /// <summary>Returns a member's certificates. The default, null, disables TLS.</summary>
     public Func<long, ICertificateSource>? Certificates { get; init; }
 
     public int CommandsPerCheckpoint { get; init; } = 100;
 
-    /// <summary>Whether the machines' states can travel from member to member.</summary>
+    /// <summary>Whether the state machines support snapshots.</summary>
     public bool Travels { get; init; }
 
     /// <summary>Makes each member's machine, instead of the usual one.</summary>
@@ -98,7 +100,7 @@ internal sealed class TestCluster : IAsyncDisposable
     /// <summary>Where a member is reached, whether it runs or not.</summary>
     public IPEndPoint AddressOf(long id) => PortOf(id).Address;
 
-    /// <summary>Starts a node in the directory of one that is named, or in a new one, with options that differ from the others'.</summary>
+    /// <summary>Starts a node with its own member ID, listen address and member list in the directory of the given node.</summary>
     public async Task<RaftNode> StartOtherwiseAsync(long id, long number, IPEndPoint listens, params long[] members)
     {
         RaftNodeOptions usual = Options(number, Loopback.Bind(listens.Port));
@@ -119,7 +121,7 @@ internal sealed class TestCluster : IAsyncDisposable
         return node;
     }
 
-    /// <summary>Starts one more node, which waits to be added, or asks for it through a member; returns its address.</summary>
+    /// <summary>Starts another node, which waits to be added or joins through a member. Returns its address.</summary>
     public async Task<EndPoint> StartJoiningAsync(long id, long? through = null)
     {
         ReservedPort port = PortOf(id);
@@ -161,7 +163,7 @@ internal sealed class TestCluster : IAsyncDisposable
         ElectionDelayTicks = ElectionDelayTicks?.Invoke(id) ?? 0,
     };
 
-    // Whoever is started again with a number listens where it did before, as a restarted process would.
+    // A restarted member listens on the same port as before, as a restarted process would.
     private ReservedPort PortOf(long id)
     {
         if (!_ports.TryGetValue(id, out ReservedPort? port))
@@ -180,7 +182,7 @@ internal sealed class TestCluster : IAsyncDisposable
         await node.DisposeAsync();
     }
 
-    /// <summary>Waits until all members that run follow the same one, and returns it.</summary>
+    /// <summary>Waits until all running members follow the same leader, and returns it.</summary>
     public async Task<RaftNode> UntilLeaderAsync()
     {
         RaftNode? leader = null;

@@ -2,7 +2,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Tests.Support;
 
-/// <summary>Notes for each batch whether a thread of the process's pool applied it, and the same for the last checkpoint.</summary>
+/// <summary>Records whether each batch and the last checkpoint ran on the .NET thread pool.</summary>
 internal sealed class ThreadNotingMachine : IStateMachine
 {
     private readonly Lock _lock = new();

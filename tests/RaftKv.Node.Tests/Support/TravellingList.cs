@@ -4,7 +4,7 @@ using RaftKv.Storage.Disk;
 
 namespace RaftKv.Node.Tests.Support;
 
-/// <summary>A <see cref="ListMachine"/> whose state can travel: its image, as a checkpoint writes it.</summary>
+/// <summary>A <see cref="ListMachine"/> with snapshots, which have the same format as its checkpoints.</summary>
 internal class TravellingList : ListMachine, ISnapshotMachine
 {
     private readonly IStorageDirectory _directory;
@@ -14,7 +14,7 @@ internal class TravellingList : ListMachine, ISnapshotMachine
 
     public int Installed { get; private set; }
 
-    /// <summary>Whether what it gives is damaged, unnoticed by itself.</summary>
+    /// <summary>Whether its snapshots are damaged without it noticing.</summary>
     public bool GivesDamaged { get; set; }
 
     public IMachineSnapshot OpenSnapshot() => new Opened(Applied, GivesDamaged ? Image()[1..] : Image(), Image().Length);

@@ -2,7 +2,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Tests.Support;
 
-/// <summary>A machine that claims to hold an entry and begins to take another's state, which it cannot let go of again.</summary>
+/// <summary>A state machine that claims to have applied an entry, and whose snapshot receiver throws when it is disposed of.</summary>
 internal sealed class UnclosableMachine : ISnapshotMachine, IMachineReceiver
 {
     public bool HasBegun { get; private set; }

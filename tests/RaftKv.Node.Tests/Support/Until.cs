@@ -6,14 +6,14 @@ namespace RaftKv.Node.Tests.Support;
 /// <summary>Waits for conditions of threads that the test does not own, with a deadline that only a bug reaches.</summary>
 internal static class Until
 {
-    /// <summary>How long any wait of a test lasts at most: far longer than a thread of a busy machine stands still.</summary>
+    /// <summary>The limit of any wait in a test. It is far longer than any pause on a busy machine.</summary>
     public static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
 
     public static Task True(Func<bool> condition, string what) => True(() => Task.FromResult(condition()), what);
 
     /// <summary>
-    /// Until a group has written what it writes by itself when it begins, and this member has applied all of it. A member that is alone then
-    /// writes no more until it is asked.
+    /// Waits until a new group has written its initial entries and this member has applied them. A sole member then writes nothing more until it gets
+    /// a request.
     /// </summary>
     public static Task Founded(RaftNode node) => True(
         () => node.Status is { } status
@@ -28,7 +28,7 @@ internal static class Until
         using PeriodicTimer timer = new(TimeSpan.FromMilliseconds(5));
         while (!await condition())
         {
-            // A look comes after the deadline too, for this thread may have stood still until then.
+            // The condition is checked once more after the deadline, because this thread may have been paused until then.
             Assert.False(deadline.IsCancellationRequested, $"Waited {Patience} in vain until {what}.");
             await timer.WaitForNextTickAsync(CancellationToken.None);
         }

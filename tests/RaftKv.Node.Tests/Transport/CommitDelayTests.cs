@@ -5,7 +5,7 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Node.Tests.Transport;
 
-/// <summary>Source: <see cref="CommitDelay"/>: the commit index rides on the next message where nobody waits for it.</summary>
+/// <summary>Source: <see cref="CommitDelay"/>: the commit index is sent with the next message if no caller waits for it.</summary>
 public sealed class CommitDelayTests : IDisposable
 {
     private static readonly MessageHeader Header = new(default, new NodeId(1), new NodeId(2), new Term(1));
@@ -67,7 +67,7 @@ public sealed class CommitDelayTests : IDisposable
 
     public void Dispose() => _delay.Dispose();
 
-    // How many commit indexes waited.
+    // Returns how many commit messages were delayed.
     private int Write(int writes, TimeSpan pause)
     {
         int delayed = 0;

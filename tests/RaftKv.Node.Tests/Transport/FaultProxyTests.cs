@@ -7,7 +7,9 @@ using RaftKv.Testing.Network;
 
 namespace RaftKv.Node.Tests.Transport;
 
-/// <summary>Three real members behind proxies that treat their bytes badly. Source: <see cref="TcpTransport"/>, <see cref="FaultProxy"/>.</summary>
+/// <summary>
+/// Three real members behind proxies that corrupt, drop and delay bytes. Source: <see cref="TcpTransport"/>, <see cref="FaultProxy"/>.
+/// </summary>
 public sealed class FaultProxyTests : IAsyncDisposable
 {
     private const int RefusedEvent = 23;
@@ -78,7 +80,7 @@ public sealed class FaultProxyTests : IAsyncDisposable
             () => _cluster.Log.Lines(RefusedEvent).Any(line => line.EndsWith(reason, StringComparison.Ordinal)), "a refusal is logged");
     };
 
-    // Runs the faults one after the other under writers; heals, and checks that all that was acknowledged is there once, everywhere.
+    // Injects the faults in turn under writes, heals, and checks that every member has each acknowledged write exactly once.
     private async Task RunAsync(params Func<Task>[] faults)
     {
         await _cluster.StartAllAsync();
@@ -109,7 +111,7 @@ public sealed class FaultProxyTests : IAsyncDisposable
         Assert.All(_cluster.Nodes, node => Assert.Null(node.Status.StopReason));
     }
 
-    // A connection whose handshake or frame lost bytes is given up after some seconds only, which is longer than a request waits.
+    // A connection that lost bytes of a handshake or frame is closed only after several seconds, which exceeds the request timeout.
     private static async Task UntilServedAsync(Func<Task> request)
     {
         for (int attempt = 1; ; attempt++)

@@ -3,7 +3,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Tests.Transport;
 
-/// <summary>Source: docs/internals/wire.md, what hello and welcome say of log formats.</summary>
+/// <summary>Source: docs/internals/wire.md, the log formats in the hello and the welcome.</summary>
 public sealed class FormatHandshakeTests
 {
     private static readonly LogFormatRange Former = new(LogFormat.First, new LogFormat(1, 2));

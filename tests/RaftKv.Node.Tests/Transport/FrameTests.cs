@@ -80,7 +80,7 @@ public sealed class FrameTests
         Handshake read = Handshake.Decode(new ReadOnlySequence<byte>(body))!;
         Assert.Equal(("orders", new NodeId(1), new NodeId(2)), (read.ClusterId, read.From, read.To));
         Assert.Equal((ConnectionPurpose.Snapshot, WireFormat.VersionMax), (read.Purpose, read.VersionMax));
-        // What earlier builds left out may be missing as a whole: the address, here an empty one, and the formats.
+        // The fields that earlier builds omit may be missing entirely: the address, which is empty here, and the formats.
         int[] missing = [body.Length - FormatsField.Bytes, body.Length - FormatsField.Bytes - 1];
         for (int length = 0; length < body.Length; length++)
             Assert.Equal(missing.Contains(length), Handshake.Decode(new ReadOnlySequence<byte>(body.AsMemory(0, length))) is not null);
@@ -180,7 +180,7 @@ public sealed class FrameTests
             Assert.False(FrameCompression.TryRestore(compressed.AsSpan(0, length), body.Length - 1, ref buffer, out _));
             Assert.False(FrameCompression.TryRestore(compressed.AsSpan(0, random.Next(length)), body.Length, ref buffer, out _));
             compressed[random.Next(length)] ^= (byte)(1 + random.Next(255));
-            // Damage either shows or changes bytes: it never throws, and never writes past the end.
+            // Damage is either detected or changes the output. It never throws or writes past the end.
             FrameCompression.TryRestore(compressed.AsSpan(0, length), body.Length, ref buffer, out _);
         }
     }

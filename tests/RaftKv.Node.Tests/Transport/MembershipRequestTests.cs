@@ -5,7 +5,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Tests.Transport;
 
-/// <summary>Source: <see cref="MembershipServer"/>: who may ask for what, and how it looks on the wire.</summary>
+/// <summary>Source: <see cref="MembershipServer"/>: which nodes may request which changes, and the wire format.</summary>
 public sealed class MembershipRequestTests : IAsyncDisposable
 {
     private static readonly EndPoint Somewhere = new DnsEndPoint("db4", 7004);

@@ -91,7 +91,7 @@ public sealed class SecretStretchingTests
         HandshakeTimeout = Until.Patience,
     };
 
-    // The dialer's nonce, and its proof; that is empty when it closed the connection instead.
+    // Returns the dialer's nonce and proof. The proof is empty if the dialer closed the connection instead.
     private static async Task<(byte[] Nonce, byte[] Proof)> AnswerAsync(TcpTransportOptions options, byte[] nonce)
     {
         using Socket listener = Loopback.Bind();

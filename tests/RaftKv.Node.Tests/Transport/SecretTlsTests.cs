@@ -74,7 +74,7 @@ public sealed class SecretTlsTests : IAsyncDisposable
         }
     }
 
-    // More than a socket takes at once, so that what TLS has encrypted and not sent is left to another thread.
+    // Sends more than a socket accepts at once, so that another thread has to send the bytes that TLS has buffered.
     [Fact]
     public async Task All_messages_arrive_in_order_when_the_receiver_had_no_room_for_a_while()
     {
@@ -103,7 +103,7 @@ public sealed class SecretTlsTests : IAsyncDisposable
             await member.DisposeAsync();
     }
 
-    // Empty when it was let in.
+    // Returns the reason for the refusal, or an empty string if the connection was accepted.
     private static string Connect(EndPoint address, string secret, string? previous, bool encrypts)
     {
         TcpTransportOptions options = new()

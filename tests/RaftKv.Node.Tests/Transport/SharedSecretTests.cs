@@ -56,7 +56,7 @@ public sealed class SharedSecretTests : IAsyncDisposable
         Assert.EndsWith($": {reason}", Assert.Single(one.Log.Lines(RefusedEvent)), StringComparison.Ordinal);
     }
 
-    // An echo of all that is said knows nothing.
+    // A peer that only echoes the handshake does not know the secret.
     [Fact]
     public async Task A_proof_that_is_sent_back_proves_nothing()
     {

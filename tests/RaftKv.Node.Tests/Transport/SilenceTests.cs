@@ -8,7 +8,9 @@ using RaftKv.Testing.Network;
 
 namespace RaftKv.Node.Tests.Transport;
 
-/// <summary>Source: <see cref="Keepalive"/>, <see cref="SnapshotFetch"/>, <see cref="Dialer"/>: silent is not the same as slow.</summary>
+/// <summary>
+/// Source: <see cref="Keepalive"/>, <see cref="SnapshotFetch"/>, <see cref="Dialer"/>: a dead peer is distinguished from a slow one.
+/// </summary>
 public sealed class SilenceTests : IAsyncDisposable
 {
     private const int LostEvent = 21;

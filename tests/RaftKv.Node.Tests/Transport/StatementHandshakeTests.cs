@@ -5,7 +5,9 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Tests.Transport;
 
-/// <summary>Source: docs/internals/wire.md, what hello, welcome and later frames say of a member's process and directory.</summary>
+/// <summary>
+/// Source: docs/internals/wire.md, the statement about a member's process and directory in the hello, the welcome and later frames.
+/// </summary>
 public sealed class StatementHandshakeTests
 {
     private const string Identified = "voters=(1 2) incarnations=(1:1 2:2) format=3.1 identity=";

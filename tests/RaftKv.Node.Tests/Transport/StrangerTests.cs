@@ -6,7 +6,9 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Node.Tests.Transport;
 
-/// <summary>Source: <see cref="ConnectionAcceptor"/> and <see cref="PeerSender"/>: what strangers and silent peers can do is bounded.</summary>
+/// <summary>
+/// Source: <see cref="ConnectionAcceptor"/> and <see cref="PeerSender"/>: unauthenticated clients and idle peers can use only bounded resources.
+/// </summary>
 [Collection(nameof(Alone))]
 public sealed class StrangerTests : IAsyncDisposable
 {
@@ -64,7 +66,7 @@ public sealed class StrangerTests : IAsyncDisposable
                 from = one.Start((2, two.Address));
         }
         await Until.True(() => Arrives(from!, two), "the member got in");
-        // Of those that stay, all but a few have been closed by the other side.
+        // The member has closed all but a few of the sockets that are still open here.
         await Until.True(() => silent.Count(IsClosed) >= silent.Count - HalfOpenMax, "the others are closed");
         foreach (Socket socket in silent)
             socket.Dispose();

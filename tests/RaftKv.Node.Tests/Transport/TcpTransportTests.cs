@@ -12,7 +12,7 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Node.Tests.Transport;
 
-/// <summary>Source: <see cref="TcpTransport"/>: whoever does not belong is refused with one line, and nobody else notices.</summary>
+/// <summary>Source: <see cref="TcpTransport"/>: an invalid peer is rejected with one log line, and other peers are not affected.</summary>
 public sealed class TcpTransportTests : IAsyncDisposable
 {
     private const int RefusedEvent = 23;
@@ -216,7 +216,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
         Assert.Equal(notice, _atOne.Notices.First());
     }
 
-    // Whoever holds the connection while another flushes must look at the queue afterwards, or not hold it.
+    // A thread that holds the send lock while another flushes must check the queue afterwards, or must not take the lock.
     [Fact]
     public async Task What_is_flushed_leaves_also_while_others_ask_what_the_peers_speak()
     {
@@ -310,7 +310,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
 
     private static bool HasHeard(RecordingReceiver receiver, long round) => Rounds(receiver).Contains(round);
 
-    // What is sent while no connection stands may be lost, so it is sent until it has come.
+    // A message that is sent before the connection is open may be lost, so resend it until it arrives.
     private static Task ReachesAsync(TcpTransport from, Heartbeat beat, RecordingReceiver at) => Until.True(
         () =>
         {

@@ -9,7 +9,7 @@ using RaftKv.Testing.Network;
 
 namespace RaftKv.Node.Tests.Transport;
 
-/// <summary>Source: <see cref="TlsHandshake"/>: who is let in is told by certificates, and nobody else is disturbed.</summary>
+/// <summary>Source: <see cref="TlsHandshake"/>: certificates decide which peers are accepted, and a rejection does not affect other peers.</summary>
 public sealed class TlsTests : IAsyncDisposable
 {
     private const int RefusedEvent = 23;
@@ -88,7 +88,7 @@ public sealed class TlsTests : IAsyncDisposable
         Assert.EndsWith(": it does not speak TLS", Assert.Single(two.Log.Lines(RefusedEvent)), StringComparison.Ordinal);
     }
 
-    // All that some platforms have. With 1.2 the handshake ends only when the other side has taken the certificate.
+    // Some platforms have only TLS 1.2. With it, the handshake completes only after the peer has accepted the certificate.
     [Fact]
     public async Task A_member_without_tls_1_3_is_let_in_by_1_2()
     {
@@ -247,7 +247,7 @@ public sealed class TlsTests : IAsyncDisposable
         return !to.Received.Messages.IsEmpty;
     }
 
-    // Trusts the right root, but shows what another has signed.
+    // Trusts the right root, but presents a certificate from another.
     private TransportCertificates With(TransportCertificates shown) =>
         new() { Certificate = shown.Certificate, TrustedRoots = [_authority.Root] };
 

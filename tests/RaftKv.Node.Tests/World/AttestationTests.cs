@@ -5,7 +5,7 @@ using RaftKv.Testing.World;
 
 namespace RaftKv.Node.Tests.World;
 
-/// <summary>Source: docs/internals/repair.md, states that differ: whole members in virtual time, one of which holds what it should not.</summary>
+/// <summary>Source: docs/internals/repair.md, states that differ: complete members in virtual time, one of which has diverged.</summary>
 public sealed class AttestationTests
 {
     [Fact]
@@ -44,7 +44,7 @@ public sealed class AttestationTests
             SimulatedRead unread = odd.Read(() => Assert.Fail("it must not be read"));
             Assert.Equal(RaftKvError.Repairing, unread.Failure!.Error);
             cluster.WriteUntil(() => cluster.Told(odd, "was rebuilt") == 1 && cluster.IsWhole(odd));
-            // The next election was the one that was asked for.
+            // The only election was the requested transfer.
             Assert.Equal(term.Value + 1, cluster.Cluster.Leader!.Driver!.Term.Value);
         }
     }
@@ -141,7 +141,7 @@ public sealed class AttestationTests
     [Fact]
     public void A_crash_at_any_moment_of_a_rebuild_leaves_a_member_that_is_rebuilt()
     {
-        // Each run takes the power away one step later, until the rebuild is over before.
+        // Each run crashes a few steps later, until the rebuild finishes before the crash.
         bool isOver = false;
         for (int steps = 0; !isOver; steps += 3)
         {
@@ -175,7 +175,7 @@ public sealed class AttestationTests
         Assert.Contains("differs from that of the majority as of entry", reason.Message, StringComparison.Ordinal);
         Assert.Contains("rebuilt 3 times since", reason.Message, StringComparison.Ordinal);
         Assert.Equal(3, cluster.Told(odd, "was rebuilt"));
-        // Somebody has put it right.
+        // An operator has fixed the cause.
         cluster.Cluster.Run(100_000);
         odd.Kill();
         odd.Start();

@@ -140,8 +140,8 @@ public sealed class ClusterTests
             Storm((ulong)(1000 + round), 600);
     }
 
-    // Writes through any member while members crash, links break and messages are lost, repeated and late; then everything heals,
-    // and what was acknowledged must be there, once and in one order on all.
+    // Writes through any member while members crash, links break, and messages are lost, duplicated and delayed. After healing, all members must have
+    // each acknowledged write once, in the same order.
     private static SimulatedCluster Storm(ulong seed, int actions)
     {
         SimulatedCluster cluster = ClusterOf(3, seed, checkpointEvery: 20);
@@ -180,7 +180,7 @@ public sealed class ClusterTests
                 node.Start();
                 break;
             case 13:
-                // The power goes in the middle of one of the next writes.
+                // The power fails during one of the next writes.
                 long fatal = node.Disk.Operations + 1 + cluster.Random.Next(20);
                 node.Disk.Faults = operation => operation.Number >= fatal ? DiskFault.Crash : DiskFault.None;
                 break;
@@ -203,7 +203,7 @@ public sealed class ClusterTests
         }
     }
 
-    // Whatever was acknowledged when the read was asked for must be there when it is served (thesis 6.4).
+    // A read must see every write that was acknowledged before it began (thesis 6.4).
     private static void Read(SimulatedCluster cluster, SimulatedNode node, List<(SimulatedProposal Proposal, long Number)> writes)
     {
         long[] acknowledged = [.. writes.Where(write => write.Proposal.Result is not null).Select(write => write.Number)];

@@ -5,8 +5,7 @@ using RaftKv.Testing.World;
 namespace RaftKv.Node.Tests.World;
 
 /// <summary>
-/// Source: <see cref="Driver.EnvelopePool"/>: in simulations commands that come back are overwritten at once, so whoever reads one too
-/// late makes members differ.
+/// Source: <see cref="Driver.EnvelopePool"/>: simulations overwrite returned buffers immediately, so a use after return makes members diverge.
 /// </summary>
 public sealed class CommandMemoryTests
 {
@@ -29,7 +28,7 @@ public sealed class CommandMemoryTests
             cluster.RunUntil(() => cluster.Leader is not null);
             SimulatedNode leader = cluster.Leader!;
             acknowledged.UnionWith(WriteThrough(cluster, leader, round));
-            // Every other leader is cut off with writes under way, which others overwrite.
+            // Every second leader is isolated with writes in flight, which its successor overwrites.
             if (round % 2 == 1)
                 continue;
             cluster.Network.Isolate(leader.Id, cluster.Nodes.Select(node => node.Id));

@@ -115,7 +115,7 @@ public sealed class DamagedLogTests
             SimulatedNode other = world.Cluster.Nodes.First(node => node != member);
             other.Crash();
             member.Start();
-            // It may have promised more than it knows: its word does not make a majority.
+            // The member may have forgotten votes or acknowledgements, so it must not be part of a quorum.
             world.Cluster.Run(20_000_000);
             Assert.Null(world.Cluster.Leader);
             Assert.True(member.Driver!.IsRepairing);

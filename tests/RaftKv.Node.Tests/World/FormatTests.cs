@@ -5,14 +5,14 @@ using RaftKv.Testing.World;
 
 namespace RaftKv.Node.Tests.World;
 
-/// <summary>Upgrades of member after member, on whole members in virtual time: when a log format becomes active, and who may take part.</summary>
+/// <summary>Rolling upgrades of complete members in virtual time: when a log format becomes active, and which builds may take part.</summary>
 public sealed class FormatTests
 {
     private static readonly LogFormat Second = new(1, 2);
     private static readonly LogFormatRange Former = LogFormatRange.First;
     private static readonly LogFormatRange Upgraded = new(LogFormat.First, Second);
 
-    // What each member's machine was told of each entry.
+    // The format that the state machines were given for each entry.
     private readonly SortedList<LogIndex, int> _formats = [];
 
     [Fact]
@@ -32,7 +32,7 @@ public sealed class FormatTests
             Write(cluster, 5);
             cluster.RunUntil(() => cluster.Nodes.All(member => Commands(member) == 20));
             Assert.Equal([.. Enumerable.Repeat(1, 15), .. Enumerable.Repeat(2, 5)], _formats.Values);
-            // What is applied again after a start is told the same again: Told compares.
+            // Entries that are replayed after a restart must have the same format. Told asserts that.
             foreach (SimulatedNode node in cluster.Nodes)
                 Restart(cluster, node, Upgraded);
             cluster.RunUntil(() => cluster.Nodes.All(member => Commands(member) == 20 && member.Driver!.ActiveFormat == Second));
@@ -172,7 +172,7 @@ public sealed class FormatTests
             DamagedCluster.DamageLastState(member);
             member.Start();
             Assert.True(member.Driver!.IsRepairing);
-            // What comes between its checkpoint and its admission follows no entry that names a format: Told compares.
+            // The entries between its checkpoint and its readmission follow no configuration with a format. Told asserts that theirs is right.
             Assert.True(Commands(member) < 65);
             cluster.RunUntil(() => Commands(member) == 65 && !member.Driver!.IsRepairing);
             Assert.Equal(Second, member.Driver!.ActiveFormat);
@@ -256,7 +256,7 @@ public sealed class FormatTests
         return cluster;
     }
 
-    // A cluster in which the second format is active, with five commands; newcomers are of some build.
+    // Returns a cluster with the second format active and five commands. New members get the given formats.
     private SimulatedCluster Active(ulong seed, LogFormatRange? newcomers = null)
     {
         SimulatedCluster cluster = Led(seed, newcomers);
@@ -295,7 +295,7 @@ public sealed class FormatTests
 
     private static string Refused(SimulatedCluster cluster)
     {
-        // Whoever came or went is noticed with the next tick.
+        // Connections and disconnections are noticed at the next tick.
         cluster.Run(1_000_000);
         SimulatedMembership wish = cluster.Leader!.Change(MembershipChange.ActivateFormat());
         cluster.RunUntil(() => wish.IsOver);

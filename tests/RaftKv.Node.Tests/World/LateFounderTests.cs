@@ -4,7 +4,7 @@ using RaftKv.Testing.World;
 
 namespace RaftKv.Node.Tests.World;
 
-/// <summary>Source: docs/internals/members.md, mixed versions: a new cluster has everything with a majority of its founders.</summary>
+/// <summary>Source: docs/internals/members.md, mixed versions: a quorum of its initial members gives a new cluster its format and identity.</summary>
 public sealed class LateFounderTests
 {
     private static readonly LogFormat Newest = new(3, 2);

@@ -20,7 +20,7 @@ public sealed class LostDiskTests
             third.Crash();
             lost.Wipe();
             lost.Start();
-            // Two of three are there, but one of them may have promised anything: nothing is committed by its word.
+            // Two of three are running, but one has forgotten its votes and acknowledgements, so it cannot help to commit.
             SimulatedProposal early = leader.Propose([1]);
             cluster.Run(2_000_000);
             Assert.Null(early.Result);

@@ -6,7 +6,7 @@ using RaftKv.Testing.World;
 
 namespace RaftKv.Node.Tests.World;
 
-/// <summary>Changing who belongs to the cluster, on whole members in virtual time (Raft 6, thesis 4).</summary>
+/// <summary>Membership changes on complete members in virtual time (Raft 6, thesis 4).</summary>
 public sealed class MembershipTests
 {
     [Fact]
@@ -53,7 +53,7 @@ public sealed class MembershipTests
         {
             SimulatedCluster cluster = Led(seed, 3, out SimulatedNode leader);
             SimulatedNode gone = cluster.Nodes.Last(node => node != leader);
-            // Only a member whose disk knows of a commit can tell that it was one.
+            // A member can detect its removal only if its disk has a commit from when it was a member.
             cluster.RunUntil(() => gone.Driver!.Status.Durable == leader.Driver!.Status.Last.Index);
             bool isAway = seed % 2 == 0;
             if (isAway)
@@ -202,7 +202,7 @@ public sealed class MembershipTests
             Churn((ulong)(2000 + round));
     }
 
-    // Wishes at random leaders under faults; then everything heals, and whoever is a member must agree and serve.
+    // Requests changes at random members under faults. After healing, all members must agree and serve requests.
     private static void Churn(ulong seed)
     {
         SimulatedCluster cluster = Led(seed, 3, out _);
@@ -263,7 +263,7 @@ public sealed class MembershipTests
     {
         SimulatedCluster cluster = new(
             new SimulatedClusterOptions { Seed = seed, Members = members, OpenMachine = (_, _) => new ListMachine() });
-        // Every member's disk identity is on record, so that no change of the leader's own is under way.
+        // Wait until all incarnations are recorded, so that the leader has no change of its own in progress.
         cluster.RunUntil(() => cluster.Leader is { } now && Members(now).Incarnations.Length == members
             && now.Driver!.Status.Commit >= now.Driver.Status.ConfigurationIndex);
         leader = cluster.Leader!;

@@ -5,7 +5,7 @@ using static RaftKv.Node.Tests.Support.SimulatedList;
 
 namespace RaftKv.Node.Tests.World;
 
-/// <summary>Source: docs/internals/members.md, one cluster, one identity. The simulator fails a run that founds a second cluster.</summary>
+/// <summary>Source: docs/internals/members.md, one cluster, one identity. The simulator fails a run that bootstraps a second cluster.</summary>
 public sealed class SecondFoundingTests
 {
     [Theory]
@@ -29,7 +29,7 @@ public sealed class SecondFoundingTests
             Assert.Null(cluster.Leader);
             Assert.All(cluster.Nodes, node => Assert.False(IsReady(node)));
 
-            // A member that got a few entries from the last leader no longer says that it is empty. Then the advice takes a minute.
+            // A member that got a few entries from the last leader no longer reports an empty log. The advice then takes a minute to appear.
             cluster.RunUntil(() => empty.Any(node => node.Driver!.NotReadyReason!.Contains("--force-new-cluster", StringComparison.Ordinal)));
         }
     }
@@ -98,7 +98,7 @@ public sealed class SecondFoundingTests
             cluster.Nodes[2].Start();
             found.Add(Assert.Throws<SimulationException>(() => cluster.Run(30_000_000)).Message);
         }
-        // In the other runs two leaders of one term show it first.
+        // In the other runs, two leaders in one term reveal it first.
         Assert.Contains(found, message => message.Contains("bootstraps a second cluster", StringComparison.Ordinal));
     }
 

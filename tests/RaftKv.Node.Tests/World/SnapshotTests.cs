@@ -7,7 +7,7 @@ using RaftKv.Testing.World;
 
 namespace RaftKv.Node.Tests.World;
 
-/// <summary>Members brought up to date by another's state in place of the log (Raft 7), on whole members in virtual time.</summary>
+/// <summary>Members that catch up from a snapshot instead of the log (Raft 7), on complete members in virtual time.</summary>
 public sealed class SnapshotTests
 {
     [Fact]
@@ -114,7 +114,7 @@ public sealed class SnapshotTests
             cluster.RunUntil(() => Commands(other).Length == 250);
             other.Crash();
             Write(cluster, leader, 100);
-            // Before it knows that it is a witness it may take a state like any other; nothing is added to it.
+            // Before it knows that it is a witness, it may install a snapshot like any member. It applies nothing after that.
             Assert.True(Commands(witness).Length < Commands(leader).Length);
             cluster.RunUntil(() => witness.Driver!.Status.Base.Index.Value > 100);
         }
@@ -128,7 +128,7 @@ public sealed class SnapshotTests
             Storm((ulong)(3000 + round));
     }
 
-    // Writes while members crash and lag beyond the log, messages are lost and states travel; then everything heals, and all agree.
+    // Writes while members crash and fall behind the log, messages are lost, and snapshots are sent. After healing, all must agree.
     private static void Storm(ulong seed)
     {
         SimulatedCluster cluster = ClusterOf(seed, out _);

@@ -5,7 +5,7 @@ using RaftKv.Testing.World;
 
 namespace RaftKv.Node.Tests.World;
 
-/// <summary>Stopping in good order, on whole members in virtual time.</summary>
+/// <summary>Graceful stops of complete members in virtual time.</summary>
 public sealed class StopTests
 {
     private const long TickMicros = 100_000;

@@ -5,7 +5,7 @@ using RaftKv.Testing.World;
 
 namespace RaftKv.Node.Tests.World;
 
-/// <summary>Handing leadership over, on whole members in virtual time (thesis 3.10).</summary>
+/// <summary>Leadership transfer on complete members in virtual time (thesis 3.10).</summary>
 public sealed class TransferTests
 {
     [Fact]
