@@ -12,7 +12,7 @@ public sealed class MemberEndPointTests
     [InlineData("10.0.0.1:7000")]
     [InlineData("[::1]:7000")]
     [InlineData("db1.example:7000")]
-    public void An_address_is_read_back(string text)
+    public void An_address_round_trips(string text)
     {
         Assert.True(MemberEndPoint.TryParse(text, out EndPoint? address));
         Assert.Equal(text, MemberEndPoint.Format(address));
@@ -26,10 +26,10 @@ public sealed class MemberEndPointTests
     [InlineData("db1:")]
     [InlineData("db1:70000")]
     [InlineData("db1:-1")]
-    public void What_names_no_host_or_no_port_is_no_address(string text) => Assert.False(MemberEndPoint.TryParse(text, out _));
+    public void Text_without_a_valid_host_and_port_is_not_an_address(string text) => Assert.False(MemberEndPoint.TryParse(text, out _));
 
     [Fact]
-    public void Every_text_that_a_configuration_can_carry_is_an_address_or_none()
+    public void Parsing_never_throws_for_text_that_a_configuration_can_hold()
     {
         const string Signs = "[]:.%0a1-";
         for (int length = 1; length <= 4; length++)

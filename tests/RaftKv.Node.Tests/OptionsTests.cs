@@ -23,7 +23,7 @@ public sealed class OptionsTests
     [InlineData("PendingReadsMax is 0, but must be 1 or more.")]
     [InlineData("ElectionTicks is 0, but LeaseReads needs 6 or more to hold a lease.")]
     [InlineData("CatchUpBytesPerSecond is -1, but must be 0 or more.")]
-    public void Every_mistake_gets_its_sentence(string sentence)
+    public void Each_invalid_option_has_its_own_message(string sentence)
     {
         RaftNodeOptions wrong = new()
         {
@@ -47,7 +47,7 @@ public sealed class OptionsTests
     }
 
     [Fact]
-    public void The_memory_must_hold_what_comes_in_one_piece()
+    public void The_memory_budget_must_fit_the_largest_payload_for_each_peer()
     {
         RaftNodeOptions options = new()
         {
@@ -77,7 +77,7 @@ public sealed class OptionsTests
     }
 
     [Fact]
-    public void A_node_that_joins_founds_nothing_and_can_be_reached()
+    public void A_joining_node_must_not_have_members_and_must_have_a_listen_address()
     {
         RaftNodeOptions options = new()
         {
@@ -91,7 +91,7 @@ public sealed class OptionsTests
     }
 
     [Fact]
-    public void A_node_with_other_members_needs_a_place_to_listen()
+    public void A_node_with_other_members_needs_a_listen_address()
     {
         RaftNodeOptions options = new()
         {
@@ -103,7 +103,7 @@ public sealed class OptionsTests
     }
 
     [Fact]
-    public void Two_members_with_one_address_are_named()
+    public void The_error_names_two_members_that_have_the_same_address()
     {
         RaftNodeOptions options = new()
         {

@@ -14,7 +14,7 @@ public sealed class FoundingScheduleTests
 {
     [Long]
     [Fact]
-    public void Of_rival_foundings_exactly_one_ends()
+    public void Exactly_one_of_several_rival_bootstrap_proposals_completes()
     {
         int withRivals = 0;
         for (ulong seed = 1; seed <= (ulong)Seeds.Rounds(200); seed++)
@@ -32,7 +32,7 @@ public sealed class FoundingScheduleTests
     [InlineData(3, false, 0)]
     [InlineData(3, true, 7)]
     [InlineData(4, false, 7)]
-    public void An_identity_that_the_next_leader_may_replace_is_told_to_nobody(long commit, bool wasCommittedBefore, long told)
+    public void An_identity_that_the_next_leader_may_overwrite_is_not_reported(long commit, bool wasCommittedBefore, long told)
     {
         Replica replica = new Schedule(1).Any();
         replica.Hold(identity: 7, at: new LogIndex(4), new LogIndex(commit));
@@ -42,7 +42,7 @@ public sealed class FoundingScheduleTests
     }
 
     [Fact]
-    public void A_report_is_read_back_and_no_damaged_one_throws()
+    public void A_report_round_trips_and_a_damaged_one_does_not_throw()
     {
         Configuration founding = new([new NodeId(1)], format: LibraryFormat.With(1, 1).Max) { Identity = 7 };
         PeerReport report = new()

@@ -6,7 +6,7 @@ namespace RaftKv.Node.Tests.Discovery;
 public sealed class OwnMachineTests
 {
     [Fact]
-    public async Task A_node_that_comes_later_joins_and_gets_every_command()
+    public async Task A_node_that_starts_later_joins_and_gets_every_command()
     {
         DirectoryInfo folder = Directory.CreateTempSubdirectory("raftkv-test-");
         using ReservedPort first = new(), second = new();

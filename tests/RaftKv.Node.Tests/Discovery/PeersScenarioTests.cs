@@ -10,7 +10,7 @@ public sealed class PeersScenarioTests
 
     [Theory]
     [MemberData(nameof(Timings))]
-    public void A_founding_ends_although_the_only_founder_that_began_is_lost_and_just_a_bystander_saw_it(ulong seed)
+    public void A_bootstrap_completes_when_its_only_started_member_is_lost_and_only_a_bystander_saw_it_start(ulong seed)
     {
         using PeersWorld world = new(seed, isPlain: true);
         SimulatedReplica[] replicas = Start(world, 4);
@@ -30,7 +30,7 @@ public sealed class PeersScenarioTests
 
     [Theory]
     [MemberData(nameof(Timings))]
-    public void A_leader_that_moved_is_recorded_although_its_followers_connected_without_a_probe(ulong seed)
+    public void A_moved_leaders_address_is_recorded_even_if_its_followers_connected_without_a_probe(ulong seed)
     {
         using PeersWorld world = Founded(seed);
         SimulatedNode leader = world.Cluster.Leader!;
@@ -57,7 +57,7 @@ public sealed class PeersScenarioTests
 
     [Theory]
     [MemberData(nameof(Timings))]
-    public void A_restored_copy_stays_apart_although_the_original_probes_it(ulong seed)
+    public void A_restored_copy_stays_separate_when_the_original_probes_it(ulong seed)
     {
         using PeersWorld original = Founded(seed);
         using PeersWorld copy = Founded(seed);

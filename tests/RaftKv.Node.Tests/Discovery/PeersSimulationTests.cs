@@ -12,15 +12,15 @@ public sealed class PeersSimulationTests
 
     [Long]
     [Fact]
-    public void Foundings_that_are_interrupted_or_have_rivals_end_in_one_cluster() => Run(1, Seeds.Rounds(50), steps: 0, threads: 1);
+    public void Interrupted_or_rival_bootstraps_result_in_one_cluster() => Run(1, Seeds.Rounds(50), steps: 0, threads: 1);
 
     [Long]
     [Fact]
-    public void Replicas_that_come_go_and_move_stay_one_cluster_and_lose_no_acknowledged_write() => Run(1, Seeds.Rounds(15), Steps, threads: 1);
+    public void Replicas_that_join_leave_and_move_stay_one_cluster_and_lose_no_acknowledged_write() => Run(1, Seeds.Rounds(15), Steps, threads: 1);
 
     /// <summary>Set RAFTKV_SEEDS=FROM..TO to run other seeds.</summary>
     [Fact(Explicit = true)]
-    public void So_it_is_for_ten_thousand_seeds()
+    public void Replicas_stay_one_cluster_for_ten_thousand_seeds()
     {
         int[] ends = [.. (Environment.GetEnvironmentVariable("RAFTKV_SEEDS") ?? "1..10000").Split("..")
             .Select(static end => int.Parse(end, CultureInfo.InvariantCulture))];

@@ -15,7 +15,7 @@ public sealed class AttestationEntryTests
     private readonly ListMachine _machine = new();
 
     [Fact]
-    public void A_slice_is_opened_when_everything_before_its_entry_is_applied_and_nothing_behind_it()
+    public void A_slice_is_opened_after_all_earlier_entries_are_applied_and_before_any_later_one()
     {
         Configuration raised = new([new NodeId(1)], format: Spoken.Max);
         Entry configured = new(At(1), EntryKind.Configuration, ConfigurationCodec.Encode(raised));
@@ -27,7 +27,7 @@ public sealed class AttestationEntryTests
 
     // A log that was reset may lack the configuration that specifies the format.
     [Fact]
-    public void Where_the_format_is_not_known_a_slice_is_passed_over()
+    public void A_slice_is_skipped_if_the_format_is_unknown()
     {
         Apply(Command(1), Slice(2, 7), Command(3));
         Assert.Empty(_opened);

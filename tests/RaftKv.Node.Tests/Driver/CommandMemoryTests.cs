@@ -14,7 +14,7 @@ public sealed class CommandMemoryTests
     private int _proposed;
 
     [Fact]
-    public void Memory_is_used_again_once_disk_machine_and_core_are_done_with_it()
+    public void A_buffer_is_reused_once_the_disk_the_state_machine_and_the_core_are_done_with_it()
     {
         for (int round = 0; round < 100; round++)
         {
@@ -27,7 +27,7 @@ public sealed class CommandMemoryTests
     }
 
     [Fact]
-    public void What_waits_for_the_disk_is_not_touched_whatever_was_used_again_before()
+    public void A_buffer_that_waits_for_the_disk_is_not_reused()
     {
         for (int round = 0; round < 60; round++)
         {
@@ -45,7 +45,7 @@ public sealed class CommandMemoryTests
     }
 
     [Fact]
-    public void What_waits_for_the_machine_is_not_touched_though_the_core_has_forgotten_it()
+    public void A_buffer_that_waits_to_be_applied_is_not_reused_after_the_core_drops_its_entry()
     {
         for (int round = 0; round < 10 * Stretch / 100; round++)
         {
@@ -64,7 +64,7 @@ public sealed class CommandMemoryTests
     }
 
     [Fact]
-    public void Long_commands_and_what_exceeds_the_bound_are_left_to_the_collector()
+    public void Large_commands_and_buffers_beyond_the_limit_are_not_pooled()
     {
         EnvelopePool pool = new(bytesMax: 128);
         Assert.Null(pool.Rent(4097));

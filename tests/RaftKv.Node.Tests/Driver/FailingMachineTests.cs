@@ -14,7 +14,8 @@ public sealed class FailingMachineTests
     [InlineData(4, true, 4, "The state machine failed to apply the entries 3/7 to 3/10: no")]
     [InlineData(4, false, 2, "The state machine failed to apply the entries 3/7 to 3/10: no")]
     [InlineData(1, false, 0, "The state machine failed to apply entry 3/7: no")]
-    public void The_entry_is_named_exactly_when_the_machine_says_where_it_is(int commands, bool tells, int throwsAt, string expected)
+    public void The_error_names_the_exact_entry_only_if_the_state_machine_reports_its_progress(
+        int commands, bool tells, int throwsAt, string expected)
     {
         Thrower machine = new(tells, throwsAt);
         CommandApplier applier = new(machine, Self, 1, new LogIndex(6));

@@ -11,7 +11,7 @@ public sealed class ForwardedProposalTests
     private readonly AwaitedProposal _proposal = new(42);
 
     [Fact]
-    public void A_forwarded_proposal_ends_when_its_entry_is_applied_here()
+    public void A_forwarded_proposal_completes_when_its_entry_is_applied_locally()
     {
         Forward();
         _member.ReceiveAnswer(1, ProposeStatus.Appended);
@@ -34,7 +34,7 @@ public sealed class ForwardedProposalTests
     }
 
     [Fact]
-    public void A_forwarded_proposal_that_a_later_terms_entry_passes_is_proposed_again()
+    public void A_forwarded_proposal_is_proposed_again_when_an_entry_of_a_later_term_is_applied_first()
     {
         Forward();
         long first = _member.LastForwarded.Proposals.Span[0].RequestId;
@@ -48,7 +48,7 @@ public sealed class ForwardedProposalTests
     }
 
     [Fact]
-    public void A_message_without_an_answer_is_repeated_under_the_same_number_in_the_same_term()
+    public void A_proposal_without_a_response_is_resent_with_the_same_id_in_the_same_term()
     {
         Forward();
         long first = _member.LastForwarded.Proposals.Span[0].RequestId;
@@ -65,7 +65,7 @@ public sealed class ForwardedProposalTests
     [Theory]
     [InlineData(ProposeStatus.Busy, RaftKvError.Busy)]
     [InlineData(ProposeStatus.TooLarge, RaftKvError.TooLarge)]
-    public void A_leaders_refusal_is_believed_at_once(ProposeStatus status, RaftKvError error)
+    public void A_proposal_that_the_leader_rejects_fails_immediately(ProposeStatus status, RaftKvError error)
     {
         Forward();
         _member.ReceiveAnswer(1, status);
@@ -74,7 +74,7 @@ public sealed class ForwardedProposalTests
     }
 
     [Fact]
-    public void A_stop_leaves_what_was_sent_unknown_and_what_was_not_unapplied()
+    public void A_stop_fails_sent_proposals_as_unknown_and_unsent_ones_as_not_applied()
     {
         AwaitedProposal unsent = new(1);
         _member.Input(unsent);

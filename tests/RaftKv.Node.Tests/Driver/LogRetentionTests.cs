@@ -15,7 +15,7 @@ public sealed class LogRetentionTests
     [Theory]
     [InlineData(100, false)]
     [InlineData(1 << 20, true)]
-    public void A_few_entries_go_if_they_are_large(int entryBytes, bool go)
+    public void A_few_entries_are_released_if_they_are_large(int entryBytes, bool go)
     {
         LogRetention retention = Applied(entryBytes, givesState: true);
         retention.PeerApplied(new NodeId(3), Last);
@@ -24,7 +24,7 @@ public sealed class LogRetentionTests
     }
 
     [Fact]
-    public void A_disk_that_is_short_gives_up_at_once_what_everybody_has()
+    public void A_disk_that_is_short_of_space_immediately_releases_the_entries_that_all_members_have()
     {
         LogRetention retention = Applied(100, givesState: true);
         retention.PeerApplied(new NodeId(3), new LogIndex(2));
@@ -36,7 +36,7 @@ public sealed class LogRetentionTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void A_disk_that_stays_short_keeps_nothing_for_a_member_that_can_be_given_state(bool givesState)
+    public void A_disk_that_stays_short_of_space_keeps_no_entries_for_a_member_that_can_get_a_snapshot(bool givesState)
     {
         LogRetention retention = Applied(100, givesState);
         Assert.Null(retention.Next(Last, nowTick: 100));

@@ -73,7 +73,7 @@ public sealed class MembershipPolicyTests
     }
 
     [Fact]
-    public void Whatever_the_members_are_no_step_lowers_the_failures_borne_and_the_steps_end()
+    public void No_step_lowers_the_fault_tolerance_and_the_steps_terminate_for_any_members()
     {
         string[] states = ["", "", "", "", "", "new", "unproven", "behind", "hung", "absent", "dead", "gone", "stopping", "released"];
         SplittableRandom random = new(26);
@@ -103,7 +103,7 @@ public sealed class MembershipPolicyTests
     }
 
     [Fact]
-    public void Reports_have_the_bytes_of_the_wire_and_are_not_read_when_they_are_cut_short()
+    public void Reports_match_the_wire_format_and_truncated_ones_are_rejected()
     {
         ClusterHealth health = new() { FailuresTolerated = 1, Voters = 5, Absent = [new NodeId(7)], IsDegraded = true, Activity = "x" };
         byte[] member = new MemberReport(9, IsStopping: true, "a").Encode();

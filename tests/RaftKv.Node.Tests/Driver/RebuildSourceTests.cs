@@ -18,7 +18,7 @@ public sealed class RebuildSourceTests
     public RebuildSourceTests() => _member.Input(new StateDistrustedInput(LogPosition.Zero));
 
     [Fact]
-    public void A_member_whose_peers_were_all_replaced_asks_the_leader_who_the_members_are_and_fetches_from_those()
+    public void A_member_whose_peers_were_all_replaced_gets_the_new_members_from_the_leader_and_fetches_from_them()
     {
         Run(ticks: 30, isLed: true);
         Assert.Contains(Four, _member.Asked);
@@ -30,11 +30,11 @@ public sealed class RebuildSourceTests
 
     // The others may need this member's vote, so no leader can be elected.
     [Fact]
-    public void Without_a_leader_it_learns_the_members_from_one_that_knows_newer_ones() =>
+    public void Without_a_leader_a_member_learns_the_members_from_a_peer_with_a_newer_configuration() =>
         Assert.Equal([Four, Five], SourcesAfter(Replaced, isLed: false));
 
     [Fact]
-    public void Older_members_do_not_replace_newer_ones()
+    public void An_older_configuration_does_not_replace_a_newer_one()
     {
         _member.Input(new MembersHeardInput(Five, Replaced));
 
@@ -42,7 +42,7 @@ public sealed class RebuildSourceTests
     }
 
     [Fact]
-    public void A_leader_that_is_being_removed_and_leaves_it_alone_does_not_end_the_rebuild()
+    public void A_rebuild_continues_when_a_departing_leader_reports_no_other_member()
     {
         Assert.NotEmpty(SourcesAfter(Replaced with { Configuration = Configuration.Of(1) }, isLed: true));
         Assert.Null(_member.Driver.StopReason);

@@ -15,7 +15,7 @@ public sealed class RemovalTests
     [Theory]
     [InlineData(2, true)]
     [InlineData(1, false)]
-    public void A_member_that_was_admitted_and_then_promoted_by_entries_that_came_together_believes_that_it_was_removed(
+    public void A_member_that_was_admitted_and_promoted_in_one_append_accepts_its_removal_once_the_admission_is_committed(
         long commit, bool believes)
     {
         ScriptedMember member = new(isFounder: false);
@@ -34,7 +34,7 @@ public sealed class RemovalTests
     [Theory]
     [InlineData(2, true)]
     [InlineData(4, false)]
-    public void What_is_older_than_the_own_log_or_not_committed_is_not_believed(long index, bool isCommitted)
+    public void A_removal_notice_that_is_outdated_or_uncommitted_is_ignored(long index, bool isCommitted)
     {
         ScriptedMember member = new(isFounder: false);
         member.ReceiveEntries(1, ScriptedMember.Members(1, 1, Founding), ScriptedMember.Noop(1, 2), ScriptedMember.Members(1, 3, AsLearner));
@@ -48,7 +48,7 @@ public sealed class RemovalTests
     [InlineData(4, true, true)]
     [InlineData(4, false, false)]
     [InlineData(0, true, false)]
-    public void A_member_whose_state_is_not_to_be_trusted_asks_while_no_leader_speaks_and_believes_as_others_do(
+    public void A_rebuilding_member_without_a_leader_queries_the_members_and_accepts_a_committed_removal(
         long index, bool isCommitted, bool believes)
     {
         ScriptedMember member = new(isDistrusted: true);

@@ -10,7 +10,7 @@ public sealed class UnaskedProposalTests
     private readonly AwaitedProposal _proposal = new(42) { IsUnasked = true };
 
     [Fact]
-    public void On_the_leader_it_ends_once_it_is_committed_and_is_applied_once()
+    public void On_the_leader_a_command_without_a_result_completes_on_commit_and_is_applied_once()
     {
         LoneLeader leader = new();
         leader.Write();
@@ -29,7 +29,7 @@ public sealed class UnaskedProposalTests
     }
 
     [Fact]
-    public void Elsewhere_it_ends_once_it_is_applied_here()
+    public void On_a_follower_a_command_without_a_result_completes_when_it_is_applied_locally()
     {
         ScriptedMember member = new();
         member.ReceiveHeartbeat(1);
@@ -41,7 +41,7 @@ public sealed class UnaskedProposalTests
     }
 
     [Fact]
-    public void What_a_stopped_leader_had_not_committed_is_unknown()
+    public void An_uncommitted_command_of_a_stopped_leader_has_an_unknown_outcome()
     {
         LoneLeader leader = new();
         leader.Write();

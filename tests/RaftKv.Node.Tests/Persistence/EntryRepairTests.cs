@@ -23,7 +23,7 @@ public sealed class EntryRepairTests
     [Theory]
     [InlineData(2, false)]
     [InlineData(Raises, true)]
-    public void State_is_fetched_first_when_damage_took_the_format_in_which_the_rest_of_the_log_is_written(int damaged, bool isFetched)
+    public void A_snapshot_is_fetched_first_if_damage_destroyed_the_entry_that_sets_the_log_format(int damaged, bool isFetched)
     {
         Write();
         Damage(damaged);
@@ -43,7 +43,7 @@ public sealed class EntryRepairTests
     [InlineData(0, false)]
     [InlineData(57, true)]
     [InlineData(63, false)]
-    public void State_that_was_put_in_place_in_part_is_fetched_again(int holds, bool isFetched)
+    public void A_partly_installed_snapshot_is_fetched_again(int holds, bool isFetched)
     {
         using WriteAheadLog log = WriteAheadLog.Open(_disk.Root, Options);
         Configuration members = new([new(1), new(2), new(3)]);
@@ -63,7 +63,7 @@ public sealed class EntryRepairTests
     [InlineData(4, false, true)]
     [InlineData(4, true, false)]
     [InlineData(3, false, false)]
-    public void A_member_with_a_damaged_log_knows_that_it_was_removed_whatever_was_changed_since(int committed, bool isBack, bool isRemoved)
+    public void A_member_with_a_damaged_log_detects_its_removal_despite_later_changes(int committed, bool isBack, bool isRemoved)
     {
         NodeId self = new(3);
         Configuration without = new([new(1), new(2)]);

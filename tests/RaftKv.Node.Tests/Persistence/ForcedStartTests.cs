@@ -43,7 +43,7 @@ public sealed class ForcedStartTests
     }
 
     [Fact]
-    public void What_was_not_known_to_be_committed_counts_and_the_term_is_later()
+    public void A_forced_cluster_commits_the_whole_log_in_a_later_term()
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
         Fill(disk.Root, groups: 1);
@@ -98,7 +98,7 @@ public sealed class ForcedStartTests
     }
 
     [Fact]
-    public void A_directory_without_a_member_and_a_witness_are_refused()
+    public void An_empty_directory_and_the_directory_of_a_witness_are_refused()
     {
         SimulatedDisk empty = new(new SplittableRandom(1));
         Assert.Equal(RaftKvError.WrongDirectory, Refusal(empty.Root, "orders-2").Error);
@@ -110,7 +110,7 @@ public sealed class ForcedStartTests
     }
 
     [Fact]
-    public void An_installation_that_was_interrupted_is_ended_first()
+    public void An_interrupted_snapshot_installation_is_completed_first()
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
         Fill(disk.Root, groups: 1);

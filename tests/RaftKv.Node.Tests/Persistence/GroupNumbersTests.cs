@@ -17,7 +17,7 @@ public sealed class GroupNumbersTests
     private static readonly HardState Voted = new(new Term(4), new NodeId(3), new LogIndex(2));
 
     [Fact]
-    public void A_group_that_rests_keeps_the_log_from_shrinking_until_it_is_forgotten()
+    public void A_stopped_group_keeps_the_log_from_shrinking_until_it_is_forgotten()
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
         using WriteAheadLog log = WriteAheadLog.Open(disk.Root, Options);
@@ -34,7 +34,7 @@ public sealed class GroupNumbersTests
     }
 
     [Fact]
-    public void A_crash_at_any_moment_leaves_the_group_or_nothing_of_it()
+    public void A_crash_while_a_group_is_forgotten_leaves_all_of_it_or_nothing()
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
         using (WriteAheadLog log = WriteAheadLog.Open(disk.Root, Options))
@@ -55,7 +55,7 @@ public sealed class GroupNumbersTests
     }
 
     [Fact]
-    public void What_was_voted_for_is_kept_and_the_disk_identity_is_another_one()
+    public void A_forgotten_group_keeps_its_vote_and_gets_a_new_incarnation()
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
         using WriteAheadLog log = WriteAheadLog.Open(disk.Root, Options);

@@ -11,7 +11,7 @@ public sealed class IdentityFileTests
     private static readonly NodeIdentity Identity = new("orders", new NodeId(7), 0xFEDCBA9876543210);
 
     [Fact]
-    public void What_was_written_is_read_back_after_a_crash()
+    public void An_identity_survives_a_crash()
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
         IdentityFile.Create(disk.Root, Identity);
@@ -20,7 +20,7 @@ public sealed class IdentityFileTests
     }
 
     [Fact]
-    public void A_fresh_directory_has_none() => Assert.Null(IdentityFile.Read(new SimulatedDisk(new SplittableRandom(1)).Root));
+    public void A_fresh_directory_has_no_identity() => Assert.Null(IdentityFile.Read(new SimulatedDisk(new SplittableRandom(1)).Root));
 
     [Fact]
     public void Every_flipped_bit_is_noticed()
@@ -38,7 +38,7 @@ public sealed class IdentityFileTests
     }
 
     [Fact]
-    public void A_crash_never_puts_the_leftover_of_an_earlier_attempt_in_place()
+    public void A_crash_never_installs_the_temporary_file_of_an_earlier_attempt()
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
         disk.WriteFile(IdentityFile.TemporaryName, []);
@@ -48,7 +48,7 @@ public sealed class IdentityFileTests
     }
 
     [Fact]
-    public void A_crash_at_any_operation_of_a_first_start_leaves_it_whole_or_absent()
+    public void A_crash_during_the_first_start_leaves_the_identity_complete_or_absent()
     {
         for (int fatal = 1; ; fatal++)
         {

@@ -23,7 +23,7 @@ public sealed class NodeStateTests
     };
 
     [Fact]
-    public void What_was_written_is_read_back()
+    public void A_state_round_trips()
     {
         for (int flags = 0; flags < 16; flags++)
         {
@@ -33,7 +33,7 @@ public sealed class NodeStateTests
     }
 
     [Fact]
-    public void What_the_version_before_wrote_is_read()
+    public void A_state_of_the_previous_version_is_decoded()
     {
         byte[] bytes = State.Encode();
         byte[] before = [2, .. bytes.AsSpan(1 + DamageBytes)];
@@ -41,7 +41,7 @@ public sealed class NodeStateTests
     }
 
     [Fact]
-    public void Bytes_that_are_none_are_refused_without_an_exception()
+    public void Malformed_bytes_are_rejected_without_an_exception()
     {
         byte[] bytes = State.Encode();
         for (int length = 0; length < bytes.Length; length++)

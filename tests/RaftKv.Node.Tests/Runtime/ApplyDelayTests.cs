@@ -20,7 +20,7 @@ public sealed class ApplyDelayTests : IApplyHints, IDisposable
     [InlineData(1, 6)]
     [InlineData(2, 11)]
     [InlineData(5, 101)]
-    public void Entries_gather_only_where_they_follow_closely(int milliseconds, int batches)
+    public void Entries_are_batched_only_if_they_arrive_in_quick_succession(int milliseconds, int batches)
     {
         Stream(101, milliseconds * Millisecond);
         Assert.Equal((batches, 0), (_batches, _waiting));
@@ -45,7 +45,7 @@ public sealed class ApplyDelayTests : IApplyHints, IDisposable
     }
 
     [Fact]
-    public void After_a_read_nothing_waits_until_it_has_been_quiet()
+    public void After_a_read_no_entry_is_delayed_until_the_quiet_time_has_passed()
     {
         Stream(4, Millisecond);
         _wasRead = true;
@@ -68,7 +68,7 @@ public sealed class ApplyDelayTests : IApplyHints, IDisposable
     }
 
     [Fact]
-    public void Entries_for_a_machine_that_does_not_know_its_readers_never_wait()
+    public void Entries_are_never_delayed_for_a_state_machine_without_hints()
     {
         using ApplyDelay delay = new(_time, machine: null, Begin);
         for (int entry = 1; entry <= 10; entry++)

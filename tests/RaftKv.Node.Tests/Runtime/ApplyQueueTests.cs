@@ -11,7 +11,7 @@ public sealed class ApplyQueueTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Neither_commands_nor_checkpoints_are_left_to_the_processs_pool(bool besideApply)
+    public async Task Neither_commands_nor_checkpoints_run_on_the_thread_pool(bool besideApply)
     {
         using TestDirectory directory = new();
         ThreadNotingMachine machine = new() { CheckpointsBesideApply = besideApply };
@@ -26,7 +26,7 @@ public sealed class ApplyQueueTests
     }
 
     [Fact]
-    public async Task Only_quick_commands_leave_the_apply_thread_and_all_keep_their_order()
+    public async Task Only_quick_commands_are_applied_outside_the_apply_thread_and_all_stay_in_order()
     {
         ConcurrentBag<byte> elsewhere = [];
         await using TestCluster cluster = new(3) { NewMachine = () => new HintingList(elsewhere.Add), TickInterval = TestCluster.PatientTick / 6 };

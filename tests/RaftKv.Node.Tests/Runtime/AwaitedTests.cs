@@ -14,7 +14,7 @@ public sealed class AwaitedTests
     private int _released;
 
     [Fact]
-    public async Task A_result_is_taken_once()
+    public async Task A_result_can_be_taken_only_once()
     {
         Awaited<int> awaited = new(() => _released++);
         ValueTask<int> first = awaited.Task;
@@ -29,7 +29,7 @@ public sealed class AwaitedTests
     }
 
     [Fact]
-    public async Task A_request_that_the_driver_may_still_know_is_not_used_again()
+    public async Task A_request_that_the_driver_may_still_refer_to_is_not_reused()
     {
         Awaited<int> failed = new(() => _released++);
         ValueTask<int> failure = failed.Task;
@@ -53,7 +53,7 @@ public sealed class AwaitedTests
     }
 
     [Fact]
-    public void Who_asks_too_early_waits()
+    public void Reading_the_result_early_blocks_until_it_is_available()
     {
         Awaited<int> awaited = new(() => _released++);
         ValueTask<int> task = awaited.Task;
@@ -66,7 +66,7 @@ public sealed class AwaitedTests
     /// <summary>Requests are cancelled at random moments while other threads complete them.</summary>
     [Long]
     [Fact]
-    public async Task Each_caller_gets_his_own_answer_or_none()
+    public async Task A_caller_never_gets_the_result_of_another_request()
     {
         using TestDirectory directory = new();
         RaftNodeOptions options = new() { DataDirectory = directory.Path };

@@ -9,7 +9,7 @@ public sealed class CatchUpPaceTests
     private readonly ManualTime _time = new();
 
     [Fact]
-    public void What_is_read_back_is_paid_for_at_the_lowest_rate_while_nothing_is_written()
+    public void Reads_are_limited_to_the_minimum_rate_while_nothing_is_written()
     {
         CatchUpPace pace = new(1000, _time);
         Assert.Equal(TimeSpan.FromSeconds(1), pace.Pay(1000));
@@ -19,7 +19,7 @@ public sealed class CatchUpPaceTests
     }
 
     [Fact]
-    public void It_is_always_faster_than_what_is_written()
+    public void The_read_rate_is_always_a_multiple_of_the_write_rate()
     {
         CatchUpPace pace = new(1000, _time);
         pace.Wrote(10_000);
@@ -30,7 +30,7 @@ public sealed class CatchUpPaceTests
     }
 
     [Fact]
-    public void Without_a_rate_nothing_is_kept_back()
+    public void Reads_are_not_delayed_without_a_rate_limit()
     {
         CatchUpPace pace = new(0, _time);
         Assert.Equal(TimeSpan.Zero, pace.Pay(long.MaxValue));

@@ -13,7 +13,7 @@ public sealed class ClusterIdentityTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Members_that_are_founded_together_have_one_identity_and_keep_it()
+    public async Task Members_that_bootstrap_together_share_one_identity_and_keep_it()
     {
         await using TestCluster cluster = new(3);
         await cluster.StartAllAsync();
@@ -59,7 +59,7 @@ public sealed class ClusterIdentityTests
     }
 
     [Fact]
-    public async Task Who_finds_no_leader_is_told_which_members_cannot_be_reached_and_why()
+    public async Task The_error_for_a_missing_leader_lists_the_unreachable_members_and_the_reasons()
     {
         await using TestCluster cluster = new(2) { RequestTimeout = TimeSpan.FromMilliseconds(50) };
         await cluster.StartAsync(1);

@@ -7,7 +7,7 @@ public sealed class ContinuousClockTests
 {
     // /proc/uptime has the time since boot, including sleep, to a hundredth of a second.
     [Fact]
-    public void It_shows_the_time_since_the_machine_was_started_with_that_in_which_it_slept()
+    public void The_clock_measures_the_time_since_boot_including_sleep()
     {
         Assert.SkipUnless(OperatingSystem.IsLinux(), "Only Linux tells it in a file.");
         ContinuousClock clock = ContinuousClock.Instance;

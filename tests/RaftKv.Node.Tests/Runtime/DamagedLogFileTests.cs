@@ -33,7 +33,7 @@ public sealed class DamagedLogFileTests
     }
 
     [Fact]
-    public async Task A_member_that_lost_its_term_and_vote_refuses_requests_in_words_and_is_admitted_anew()
+    public async Task A_member_that_lost_its_term_and_vote_rejects_requests_until_it_is_readmitted()
     {
         await using TestCluster cluster = await WrittenAsync();
         await cluster.StopAsync(3);
@@ -56,7 +56,7 @@ public sealed class DamagedLogFileTests
     }
 
     [Fact]
-    public async Task A_log_without_a_readable_byte_is_set_aside_and_the_member_is_admitted_anew()
+    public async Task An_unreadable_log_file_is_set_aside_and_the_member_is_readmitted()
     {
         await using TestCluster cluster = await WrittenAsync();
         await cluster.StopAsync(3);

@@ -18,7 +18,7 @@ public sealed class DamagedMachineTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task A_member_whose_files_cannot_be_opened_is_rebuilt_from_another_and_keeps_them()
+    public async Task A_member_whose_state_files_cannot_be_opened_keeps_them_and_is_rebuilt_from_a_snapshot()
     {
         await using TestCluster cluster = await WrittenAsync(3);
         await cluster.StopAsync(3);
@@ -36,7 +36,7 @@ public sealed class DamagedMachineTests
     }
 
     [Fact]
-    public async Task A_lone_member_whose_log_has_given_entries_up_refuses_and_its_files_stay()
+    public async Task A_sole_member_with_a_released_log_and_damaged_state_refuses_to_start_and_keeps_its_files()
     {
         await using TestCluster cluster = await WrittenAsync(1);
         await cluster.StopAsync(1);
@@ -49,7 +49,7 @@ public sealed class DamagedMachineTests
     }
 
     [Fact]
-    public async Task A_machine_that_throws_while_the_node_closes_keeps_neither_the_directory_nor_those_who_wait_for_the_end()
+    public async Task A_node_unlocks_its_directory_and_stops_even_if_the_state_machine_throws_while_closing()
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
         using System.Net.Sockets.Socket here = Loopback.Bind();
@@ -82,7 +82,7 @@ public sealed class DamagedMachineTests
     }
 
     [Fact]
-    public void A_lone_member_whose_log_holds_every_entry_begins_again_from_it()
+    public void A_sole_member_with_a_complete_log_rebuilds_its_state_from_the_log()
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
         using WriteAheadLog log = WriteAheadLog.Open(disk.Root.OpenDirectory("wal"), new WalOptions());
@@ -95,7 +95,7 @@ public sealed class DamagedMachineTests
     }
 
     [Fact]
-    public void Whatever_is_opened_after_a_crash_in_the_middle_is_not_trusted()
+    public void The_state_is_untrusted_after_a_crash_while_damaged_files_are_set_aside()
     {
         bool isDone = false;
         for (int fatal = 1; !isDone; fatal++)

@@ -15,7 +15,7 @@ public sealed class EntryMemoryTests
     [InlineData(10)]
     [InlineData(200)]
     [InlineData(5000)]
-    public void Groups_that_take_all_they_may_stay_within_it_and_each_has_some(int groups)
+    public void Groups_that_use_their_full_limits_stay_within_the_budget_and_each_gets_a_share(int groups)
     {
         EntryMemory memory = Of(groups);
         GroupEntries[] own = new GroupEntries[groups];
@@ -31,7 +31,7 @@ public sealed class EntryMemoryTests
     }
 
     [Fact]
-    public void What_one_group_gives_back_another_may_have()
+    public void Memory_that_one_group_frees_is_available_to_another()
     {
         EntryMemory memory = Of(2);
         GroupEntries one = default;
@@ -47,7 +47,7 @@ public sealed class EntryMemoryTests
     }
 
     [Fact]
-    public void No_group_takes_entries_while_the_disk_has_all_it_may_have()
+    public void No_group_accepts_entries_while_the_unwritten_backlog_is_at_its_limit()
     {
         EntryMemory memory = Of(2);
         GroupEntries one = default;
@@ -60,7 +60,7 @@ public sealed class EntryMemoryTests
     }
 
     [Fact]
-    public void A_group_that_is_alone_takes_all_that_its_leader_may_have_in_flight()
+    public void A_sole_group_accepts_as_much_as_its_leader_may_have_in_flight()
     {
         EntryMemory memory = Of(1);
         Assert.Equal(Unwritten - Piece, memory.UnwrittenBytesAlone);

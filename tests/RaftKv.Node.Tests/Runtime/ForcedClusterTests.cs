@@ -9,7 +9,7 @@ public sealed class ForcedClusterTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task A_survivor_goes_on_with_all_it_has_and_old_members_that_come_back_are_kept_out()
+    public async Task A_survivor_continues_with_all_its_data_and_rejects_its_former_peers()
     {
         await using TestCluster cluster = new(3);
         await cluster.StartAllAsync();
@@ -39,7 +39,7 @@ public sealed class ForcedClusterTests
     }
 
     [Fact]
-    public async Task Members_with_empty_directories_make_the_new_cluster_whole_again()
+    public async Task Members_with_empty_directories_can_join_the_forced_cluster()
     {
         await using TestCluster cluster = new(3);
         await cluster.StartAllAsync();
@@ -62,7 +62,7 @@ public sealed class ForcedClusterTests
     }
 
     [Fact]
-    public async Task A_member_that_runs_is_not_forced()
+    public async Task A_running_member_cannot_be_forced()
     {
         await using TestCluster cluster = new(1);
         await cluster.StartAllAsync();
@@ -73,7 +73,7 @@ public sealed class ForcedClusterTests
     }
 
     [Fact]
-    public void A_directory_that_does_not_exist_is_not_made()
+    public void A_missing_directory_is_not_created()
     {
         using TestDirectory directory = new();
         string path = Path.Combine(directory.Path, "nobody");

@@ -13,7 +13,7 @@ public sealed class FoundedGroupsTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Each_group_goes_on_from_its_state_and_those_not_named_begin_empty()
+    public async Task Each_listed_group_continues_from_its_state_and_other_groups_start_empty()
     {
         await using HostCluster cluster = new(3);
         for (long host = 1; host <= 3; host++)
@@ -33,7 +33,7 @@ public sealed class FoundedGroupsTests
     }
 
     [Fact]
-    public void A_crash_at_any_operation_leaves_no_host_or_a_whole_one()
+    public void A_crash_at_any_operation_leaves_a_complete_host_directory_or_none()
     {
         bool isDone = false;
         for (int fatal = 1; !isDone; fatal++)
@@ -60,7 +60,7 @@ public sealed class FoundedGroupsTests
     }
 
     [Fact]
-    public void What_an_interrupted_call_left_of_other_groups_is_taken_away()
+    public void Files_that_an_interrupted_call_left_for_other_groups_are_deleted()
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
         FoundedGroup broken = new(new GroupId(8), [], _ => throw new RaftKvException("The backup is damaged.", WriteOutcome.NotApplied));
@@ -72,7 +72,7 @@ public sealed class FoundedGroupsTests
     }
 
     [Fact]
-    public void Files_of_a_machine_that_nobody_put_there_are_left_alone()
+    public void Unknown_state_machine_files_are_not_overwritten()
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
         using (IStorageDirectory groups = disk.Root.OpenDirectory("groups"))
@@ -83,7 +83,7 @@ public sealed class FoundedGroupsTests
     }
 
     [Fact]
-    public void Groups_that_cannot_be_are_refused_by_name()
+    public void Invalid_groups_are_refused_with_an_error_that_names_them()
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
         Refused("At least one group");

@@ -10,7 +10,7 @@ public sealed class FullDiskTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task A_full_disk_refuses_writes_in_words_and_goes_on_when_there_is_room()
+    public async Task A_node_with_a_full_disk_rejects_writes_and_resumes_when_space_is_freed()
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
         RecordingLogger log = new();
@@ -44,7 +44,7 @@ public sealed class FullDiskTests
     }
 
     [Fact]
-    public async Task A_leader_without_room_is_followed_by_another_and_catches_up_when_it_has_some()
+    public async Task A_leader_with_a_full_disk_is_replaced_and_catches_up_when_space_is_freed()
     {
         await using HostCluster cluster = new(3);
         Dictionary<long, SimulatedDisk> disks = [];
@@ -71,7 +71,7 @@ public sealed class FullDiskTests
     }
 
     [Fact]
-    public async Task A_member_with_a_full_disk_stops_all_the_same()
+    public async Task A_member_with_a_full_disk_can_still_stop()
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
         RecordingLogger log = new();
@@ -92,7 +92,7 @@ public sealed class FullDiskTests
     // A pending write of the previous run, such as a vote, is acknowledged as soon as it is written. A new run that started from the log before that
     // write could vote again in the same term.
     [Fact]
-    public async Task A_group_that_stopped_without_room_starts_again_only_when_the_log_has_what_it_wrote()
+    public async Task A_group_that_stopped_on_a_full_disk_restarts_only_after_its_pending_writes_are_durable()
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
         RecordingLogger log = new();

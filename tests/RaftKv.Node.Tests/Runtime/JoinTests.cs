@@ -18,7 +18,7 @@ public sealed class JoinTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task A_node_that_knows_one_member_which_does_not_lead_becomes_a_voter(bool secure)
+    public async Task A_node_that_joins_through_a_follower_becomes_a_voter(bool secure)
     {
         using TestAuthority authority = new();
         await using TestCluster cluster = new(3)
@@ -41,7 +41,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public async Task A_node_that_was_added_by_its_address_learns_its_number_from_any_member()
+    public async Task A_node_that_was_added_by_its_address_can_look_up_its_id_at_any_member()
     {
         await using TestCluster cluster = new(3) { StopTimeout = StopTimeout };
         await cluster.StartAllAsync();
@@ -64,7 +64,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public async Task A_node_that_stops_while_it_joins_is_a_member_once_after_it_was_started_again()
+    public async Task A_node_that_restarts_while_joining_is_added_exactly_once()
     {
         await using TestCluster cluster = new(3) { StopTimeout = StopTimeout };
         await cluster.StartAllAsync();
@@ -86,7 +86,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public async Task A_node_that_cannot_be_added_says_why_and_is_added_once_it_can()
+    public async Task A_node_that_cannot_be_added_logs_the_reason_and_joins_once_it_can()
     {
         await using TestCluster cluster = new(3) { StopTimeout = StopTimeout };
         await cluster.StartAllAsync();
@@ -102,7 +102,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public async Task A_node_whose_certificate_names_another_is_kept_out()
+    public async Task A_node_with_the_certificate_of_another_member_cannot_join()
     {
         using TestAuthority authority = new();
         await using TestCluster cluster = new(1)
@@ -119,7 +119,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public async Task A_change_asked_of_any_member_is_made_by_the_leader()
+    public async Task A_change_requested_at_any_member_is_forwarded_to_the_leader()
     {
         await using TestCluster cluster = new(3) { StopTimeout = StopTimeout };
         await cluster.StartAllAsync();
@@ -139,7 +139,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public async Task A_change_asked_where_no_leader_can_be_had_ends_at_its_deadline_as_not_made()
+    public async Task A_change_without_a_leader_fails_at_its_deadline_as_not_applied()
     {
         // Two of three members are down and time is frozen. Three timers are pending: the tick, and one reconnection for each of the two.
         const int Waiting = 3;

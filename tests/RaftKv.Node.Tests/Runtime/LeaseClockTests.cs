@@ -12,7 +12,7 @@ namespace RaftKv.Node.Tests.Runtime;
 public sealed class LeaseClockTests
 {
     [Fact]
-    public void Every_tick_that_has_passed_is_taken_once_however_late()
+    public void Each_elapsed_tick_is_returned_once_however_late()
     {
         ManualTime time = new();
         LeaseClock lease = new(time, TimeSpan.FromMilliseconds(100));
@@ -58,7 +58,7 @@ public sealed class LeaseClockTests
     }
 
     [Fact]
-    public void What_passed_before_leadership_is_not_made_up()
+    public void Time_before_leadership_produces_no_ticks()
     {
         ManualTime time = new();
         LeaseClock lease = new(time, TimeSpan.FromMilliseconds(100));

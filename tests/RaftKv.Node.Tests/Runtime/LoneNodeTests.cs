@@ -16,7 +16,7 @@ public sealed class LoneNodeTests : IDisposable
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task It_elects_itself_and_applies()
+    public async Task A_sole_member_elects_itself_and_applies_commands()
     {
         ListMachine machine = new();
         await using RaftNode node = await RaftNode.StartAsync(Options(), machine, Token);
@@ -29,7 +29,7 @@ public sealed class LoneNodeTests : IDisposable
     }
 
     [Fact]
-    public async Task Leadership_that_nobody_else_could_take_is_not_waited_for()
+    public async Task A_leadership_transfer_fails_immediately_without_another_member()
     {
         await using RaftNode node = await RaftNode.StartAsync(Options(), new ListMachine(), Token);
         await node.ProposeAsync(new byte[] { 1 }, Token);
@@ -38,7 +38,7 @@ public sealed class LoneNodeTests : IDisposable
     }
 
     [Fact]
-    public async Task What_was_acknowledged_is_there_after_a_restart_with_a_machine_in_memory_or_on_disk()
+    public async Task Acknowledged_writes_survive_a_restart_with_a_state_machine_in_memory_or_on_disk()
     {
         await using (RaftNode node = await RaftNode.StartAsync(Options(), store => new ListMachine(store, 64), Token))
         {
@@ -61,7 +61,7 @@ public sealed class LoneNodeTests : IDisposable
     }
 
     [Fact]
-    public async Task Requests_and_memory_that_are_used_again_keep_answers_apart_also_beside_cancellations()
+    public async Task Pooled_requests_and_buffers_never_mix_up_results_even_with_cancellations()
     {
         ListMachine machine = new();
         await using RaftNode node = await RaftNode.StartAsync(Options(), machine, Token);
@@ -110,7 +110,7 @@ public sealed class LoneNodeTests : IDisposable
     [Theory]
     [InlineData(1, "other", "The directory {0} belongs to cluster raftkv, not to other.")]
     [InlineData(2, "raftkv", "The directory {0} belongs to node 1, not to node 2.")]
-    public async Task Anothers_directory_is_refused_and_left_alone(long id, string cluster, string sentence)
+    public async Task The_directory_of_another_node_or_cluster_is_refused_and_left_unchanged(long id, string cluster, string sentence)
     {
         await using (await RaftNode.StartAsync(Options(), new ListMachine(), Token))
         {
@@ -132,7 +132,7 @@ public sealed class LoneNodeTests : IDisposable
     }
 
     [Fact]
-    public async Task A_port_in_use_is_refused_in_one_sentence_and_claims_nothing()
+    public async Task A_port_in_use_fails_the_start_before_the_directory_is_claimed()
     {
         using Socket taken = Loopback.Bind();
         taken.Listen();
@@ -169,7 +169,7 @@ public sealed class LoneNodeTests : IDisposable
     }
 
     [Fact]
-    public async Task Overload_is_answered_busy_at_once_and_passes()
+    public async Task An_overloaded_node_rejects_writes_as_busy_and_then_recovers()
     {
         RaftNodeOptions options = new() { DataDirectory = _directory.Path, RequestTimeout = RequestTime, PendingProposalsMax = 10 };
         await using RaftNode node = await RaftNode.StartAsync(options, new ListMachine(), Token);
@@ -187,7 +187,7 @@ public sealed class LoneNodeTests : IDisposable
     }
 
     [Fact]
-    public async Task A_machine_that_throws_faults_the_node_with_the_entry_named_and_the_process_lives()
+    public async Task A_state_machine_that_throws_faults_only_the_node_and_the_error_names_the_entry()
     {
         ListMachine machine = new() { ThrowOn = command => command.Payload.Span[0] == 13 };
         // With such long ticks, a slow disk does not cause a new election.
@@ -204,7 +204,7 @@ public sealed class LoneNodeTests : IDisposable
     }
 
     [Fact]
-    public async Task A_stopped_node_refuses_and_says_so()
+    public async Task A_stopped_node_rejects_requests_as_stopped()
     {
         RaftNode node = await RaftNode.StartAsync(Options(), new ListMachine(), Token);
         await node.DisposeAsync();
@@ -238,7 +238,7 @@ public sealed class LoneNodeTests : IDisposable
     }
 
     [Fact]
-    public async Task A_wait_can_be_given_up_without_harm()
+    public async Task Cancelling_a_wait_does_not_affect_later_writes()
     {
         await using RaftNode node = await RaftNode.StartAsync(Options(), new ListMachine(), Token);
         using CancellationTokenSource giveUp = new();

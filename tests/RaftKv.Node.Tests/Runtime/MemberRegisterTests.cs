@@ -18,7 +18,7 @@ public sealed class MemberRegisterTests
     [InlineData("5:8:22", true)] // a group that does not run here proves nothing
     [InlineData("0:8:22 1:9:22", true)]     // one group in common
     [InlineData("", true)]                  // a member that lost its disk
-    public void A_member_is_judged_by_the_groups_that_both_sides_hold(string stated, bool belongs)
+    public void A_member_is_accepted_or_rejected_by_the_groups_that_both_sides_have(string stated, bool belongs)
     {
         MemberRegister register = new(new NodeId(1), "orders", run: 1);
         Hold(register, 0, "voters=(1 2) incarnations=(1:11 2:22) format=3.1 identity=7");
@@ -28,7 +28,7 @@ public sealed class MemberRegisterTests
     }
 
     [Fact]
-    public void A_build_that_says_nothing_is_let_in()
+    public void A_build_that_sends_no_statement_is_accepted()
     {
         MemberRegister register = new(new NodeId(1), "orders", run: 1);
         Hold(register, 0, "voters=(1 2) incarnations=(1:11 2:22) format=3.1 identity=7");
@@ -36,7 +36,7 @@ public sealed class MemberRegisterTests
     }
 
     [Fact]
-    public void Before_there_is_an_identity_everybody_is_let_in()
+    public void Every_node_is_accepted_before_the_cluster_has_an_identity()
     {
         MemberRegister register = new(new NodeId(1), "orders", run: 1);
         Hold(register, 0, "voters=(1 2) format=2.1");
@@ -45,7 +45,7 @@ public sealed class MemberRegisterTests
     }
 
     [Fact]
-    public void Whoever_is_no_member_and_has_nothing_is_let_in_only_to_ask()
+    public void An_empty_non_member_is_accepted_only_to_request_joining()
     {
         MemberRegister register = new(new NodeId(1), "orders", run: 1);
         Hold(register, 0, "voters=(1 2) incarnations=(1:11 2:22) format=3.1 identity=7");
@@ -54,7 +54,7 @@ public sealed class MemberRegisterTests
     }
 
     [Fact]
-    public void A_statement_has_room_for_the_groups_that_both_carry()
+    public void A_statement_lists_the_groups_that_both_sides_have_first()
     {
         MemberRegister register = new(new NodeId(1), "orders", run: 5);
         for (int group = 0; group < 100; group++)

@@ -12,7 +12,7 @@ public sealed class MembersGivenLaterTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Replicas_that_were_tried_alone_do_not_become_three_leaders(bool namedItself)
+    public async Task Replicas_that_first_ran_alone_do_not_become_three_leaders(bool namedItself)
     {
         await using TestCluster cluster = new(3);
         foreach (long id in (long[])[1, 2, 3])
@@ -31,7 +31,7 @@ public sealed class MembersGivenLaterTests
     }
 
     [Fact]
-    public async Task What_was_written_alone_is_kept_when_the_others_join()
+    public async Task Data_that_a_member_wrote_alone_is_kept_when_others_join()
     {
         await using TestCluster cluster = new(3);
         await (await cluster.StartOtherwiseAsync(1, 1, cluster.AddressOf(1))).ProposeAsync(BitConverter.GetBytes(7), Token);
@@ -52,7 +52,7 @@ public sealed class MembersGivenLaterTests
     }
 
     [Fact]
-    public async Task The_founding_list_is_good_for_ever_after_members_were_added_and_removed()
+    public async Task The_initial_member_list_stays_valid_after_membership_changes()
     {
         await using TestCluster cluster = new(3);
         await cluster.StartAllAsync();
@@ -69,7 +69,7 @@ public sealed class MembersGivenLaterTests
     }
 
     [Fact]
-    public async Task A_store_of_its_own_does_not_pass_for_a_member_that_joins()
+    public async Task A_standalone_store_cannot_join_another_cluster()
     {
         await using TestCluster cluster = new(1);
         await cluster.StartAllAsync();
@@ -81,7 +81,7 @@ public sealed class MembersGivenLaterTests
     }
 
     [Fact]
-    public async Task A_member_named_later_is_told_to_be_added_and_does_not_stop_for_good()
+    public async Task A_member_that_is_listed_later_logs_that_it_must_be_added_and_keeps_running()
     {
         await using TestCluster cluster = new(3);
         foreach (long id in (long[])[1, 2])

@@ -10,7 +10,7 @@ public sealed class MembershipTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task A_cluster_grows_from_one_member_to_three_and_the_founder_may_leave()
+    public async Task A_cluster_grows_from_one_member_to_three_and_the_first_member_can_leave()
     {
         await using TestCluster cluster = new(1);
         await cluster.StartAllAsync();
@@ -34,7 +34,7 @@ public sealed class MembershipTests
     }
 
     [Fact]
-    public async Task A_member_removed_while_it_was_away_is_told_so_when_it_comes_back()
+    public async Task A_member_that_was_removed_while_down_stops_when_it_restarts()
     {
         await using TestCluster cluster = new(3);
         await cluster.StartAllAsync();
@@ -71,7 +71,7 @@ public sealed class MembershipTests
     }
 
     [Fact]
-    public async Task A_member_that_moves_goes_on_at_its_new_address()
+    public async Task A_moved_member_continues_at_its_new_address()
     {
         await using TestCluster cluster = new(3);
         await cluster.StartAllAsync();

@@ -15,7 +15,7 @@ public sealed class MemoryTests
 
     [Long]
     [Fact]
-    public async Task A_flood_on_groups_whose_machines_are_stuck_stays_within_the_budget_and_the_others_go_on()
+    public async Task A_flood_on_groups_with_stuck_state_machines_stays_within_the_budget_and_does_not_block_other_groups()
     {
         const int Groups = 200;
         SimulatedDisk disk = new(new SplittableRandom(1));
@@ -62,7 +62,7 @@ public sealed class MemoryTests
 
     [Long]
     [Fact]
-    public async Task A_member_whose_disk_hangs_stays_within_the_budget_and_holds_nobody_up_and_catches_up_when_it_has_room()
+    public async Task A_member_with_a_hung_disk_stays_within_the_budget_blocks_no_peer_and_catches_up_later()
     {
         const int Groups = 30;
         await using HostCluster cluster = new(3) { ClusterId = "hanging", MemoryBytesMax = 40L * 1024 * 1024 };

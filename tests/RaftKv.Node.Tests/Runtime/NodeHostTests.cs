@@ -11,7 +11,7 @@ public sealed class NodeHostTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Groups_are_apart_and_each_is_applied_by_all_its_members_in_one_order()
+    public async Task Groups_are_independent_and_all_members_of_each_apply_it_in_the_same_order()
     {
         await using HostCluster cluster = new(3);
         await cluster.StartHostsAsync();
@@ -32,7 +32,7 @@ public sealed class NodeHostTests
     }
 
     [Fact]
-    public async Task A_group_may_have_some_of_the_hosts_as_members_and_another_one_others()
+    public async Task Groups_can_have_different_subsets_of_the_hosts_as_members()
     {
         await using HostCluster cluster = new(3);
         await cluster.StartHostsAsync();
@@ -48,7 +48,7 @@ public sealed class NodeHostTests
     }
 
     [Fact]
-    public async Task Hosts_restart_with_what_every_group_acknowledged()
+    public async Task Hosts_keep_the_acknowledged_writes_of_every_group_across_a_restart()
     {
         await using HostCluster cluster = new(3);
         await cluster.StartHostsAsync();
@@ -69,7 +69,7 @@ public sealed class NodeHostTests
     }
 
     [Fact]
-    public async Task A_group_at_rest_wakes_for_a_request_rests_again_and_elects_when_its_leader_is_gone()
+    public async Task A_quiesced_group_wakes_for_a_request_quiesces_again_and_replaces_a_lost_leader()
     {
         await using HostCluster cluster = new(3) { QuiesceTicks = 20 };
         await cluster.StartHostsAsync();
@@ -93,7 +93,7 @@ public sealed class NodeHostTests
     }
 
     [Fact]
-    public async Task A_host_that_closes_keeps_its_directory_until_a_group_that_is_being_opened_has_let_go_of_it()
+    public async Task A_closing_host_keeps_its_directory_locked_until_an_opening_group_has_finished()
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
         await using NodeHost host = await NodeHost.OpenAsync(new RaftNodeOptions { Storage = disk.Root }, Token);
@@ -142,7 +142,7 @@ public sealed class NodeHostTests
     }
 
     [Fact]
-    public async Task A_group_stops_and_starts_while_the_others_go_on()
+    public async Task A_group_stops_and_restarts_while_the_others_continue()
     {
         await using HostCluster cluster = new(3);
         await cluster.StartHostsAsync();
@@ -181,7 +181,7 @@ public sealed class NodeHostTests
     }
 
     [Fact]
-    public async Task A_group_without_a_majority_fills_up_with_busy_and_leaves_room_for_the_others()
+    public async Task A_group_without_a_quorum_becomes_busy_and_does_not_block_other_groups()
     {
         await using HostCluster cluster = new(3);
         await cluster.StartHostsAsync();

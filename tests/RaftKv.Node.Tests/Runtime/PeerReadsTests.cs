@@ -10,7 +10,7 @@ public sealed class PeerReadsTests
     private readonly ManualTime _time = new();
 
     [Fact]
-    public async Task What_is_asked_again_while_it_is_kept_back_is_read_and_paid_for_once()
+    public async Task A_read_that_is_repeated_while_it_is_throttled_is_read_and_charged_once()
     {
         CatchUpPace pace = new(1000, _time);
         PeerReads reads = new(pace);

@@ -19,7 +19,7 @@ public sealed class PeerRegistryTests
     public PeerRegistryTests() => _book.Serve(_transport);
 
     [Fact]
-    public void Without_a_group_the_given_members_are_the_peers()
+    public void Without_a_group_the_configured_members_are_the_peers()
     {
         _book.Update(new GroupId(1), Members((One, 1), (Three, 3)));
         _book.Leave(new GroupId(1));
@@ -28,7 +28,7 @@ public sealed class PeerRegistryTests
     }
 
     [Fact]
-    public void Groups_with_known_members_change_nothing()
+    public void Groups_with_already_known_members_do_not_update_the_transport()
     {
         _book.Update(new GroupId(1), Members((One, 1), (Two, 2)));
         int updates = _transport.Updates;
@@ -41,7 +41,7 @@ public sealed class PeerRegistryTests
     }
 
     [Fact]
-    public void A_member_without_an_address_of_its_own_has_the_given_one()
+    public void A_member_without_a_recorded_address_uses_the_configured_one()
     {
         _book.Update(new GroupId(1), new Configuration([One, Two, Three]));
         Assert.Equal(At(2), _transport.Peers[Two]);
@@ -49,7 +49,7 @@ public sealed class PeerRegistryTests
     }
 
     [Fact]
-    public void While_groups_differ_the_address_heard_of_last_holds()
+    public void The_newest_address_wins_while_groups_disagree()
     {
         _book.Update(new GroupId(1), Members((One, 1), (Two, 2)));
         _book.Update(new GroupId(2), Members((One, 1), (Two, 2)));
@@ -62,7 +62,7 @@ public sealed class PeerRegistryTests
     }
 
     [Fact]
-    public void Who_leaves_the_last_group_stays_for_a_while_as_a_guest()
+    public void A_member_that_leaves_its_last_group_stays_a_guest_until_it_is_evicted()
     {
         _book.Update(new GroupId(1), Members((One, 1), (Two, 2), (Three, 3)));
         _book.Update(new GroupId(2), Members((One, 1), (Three, 3)));
@@ -77,7 +77,7 @@ public sealed class PeerRegistryTests
     }
 
     [Fact]
-    public void A_guest_that_becomes_a_member_is_reached_where_the_configuration_says()
+    public void A_guest_that_becomes_a_member_gets_the_address_in_the_configuration()
     {
         _book.Update(new GroupId(1), Members((One, 1), (Two, 2)));
         _book.Knocked(Three, At(30));

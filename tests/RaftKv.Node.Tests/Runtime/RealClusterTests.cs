@@ -28,7 +28,7 @@ public sealed class RealClusterTests
     }
 
     [Fact]
-    public async Task A_read_under_a_lease_sees_every_write_before_it_whoever_leads()
+    public async Task A_lease_read_sees_every_earlier_write_across_leader_changes()
     {
         await using TestCluster cluster = new(3) { LeaseReads = true, TickInterval = UsualTick };
         await cluster.StartAllAsync();
@@ -44,7 +44,7 @@ public sealed class RealClusterTests
     }
 
     [Fact]
-    public async Task Writes_go_on_when_the_leader_is_lost_and_it_catches_up_when_it_returns()
+    public async Task Writes_continue_when_the_leader_stops_and_it_catches_up_after_a_restart()
     {
         await using TestCluster cluster = new(3);
         await cluster.StartAllAsync();
@@ -59,7 +59,7 @@ public sealed class RealClusterTests
     }
 
     [Fact]
-    public async Task Leadership_can_be_handed_round_and_every_write_succeeds_meanwhile()
+    public async Task Every_write_succeeds_while_leadership_rotates_through_the_members()
     {
         await using TestCluster cluster = new(3) { TickInterval = UsualTick };
         await cluster.StartAllAsync();
@@ -76,7 +76,7 @@ public sealed class RealClusterTests
     }
 
     [Fact]
-    public async Task A_member_that_does_not_lead_cannot_hand_over()
+    public async Task A_follower_cannot_transfer_leadership()
     {
         await using TestCluster cluster = new(3) { ElectionDelayTicks = id => id == 3 ? 0 : 5000 };
         await cluster.StartAllAsync();
@@ -86,7 +86,7 @@ public sealed class RealClusterTests
     }
 
     [Fact]
-    public async Task Members_that_are_to_wait_let_another_lead()
+    public async Task Members_with_an_election_delay_let_another_member_lead()
     {
         await using TestCluster cluster = new(3) { ElectionDelayTicks = id => id == 3 ? 0 : 5000 };
         await cluster.StartAllAsync();
@@ -116,7 +116,7 @@ public sealed class RealClusterTests
     }
 
     [Fact]
-    public async Task Members_restart_in_turn_under_writers_and_nothing_acknowledged_is_lost_or_doubled()
+    public async Task A_rolling_restart_under_writes_loses_or_duplicates_no_acknowledged_write()
     {
         await using TestCluster cluster = new(3);
         await cluster.StartAllAsync();
@@ -143,7 +143,7 @@ public sealed class RealClusterTests
     }
 
     [Fact]
-    public async Task A_rolling_restart_fails_no_write_that_is_repeated_when_it_was_not_applied()
+    public async Task During_a_rolling_restart_every_write_succeeds_if_it_is_retried_when_not_applied()
     {
         await using TestCluster cluster = new(3);
         await cluster.StartAllAsync();
@@ -169,7 +169,7 @@ public sealed class RealClusterTests
 
     [Fact]
     [Long]
-    public async Task A_leader_that_stops_leaves_another_in_its_place()
+    public async Task A_stopping_leader_transfers_leadership()
     {
         await using TestCluster cluster = new(3) { TickInterval = TestCluster.PatientTick };
         await cluster.StartAllAsync();
@@ -184,7 +184,7 @@ public sealed class RealClusterTests
     }
 
     [Fact]
-    public async Task Garbage_on_the_port_disturbs_nobody()
+    public async Task Garbage_on_the_port_does_not_affect_the_cluster()
     {
         await using TestCluster cluster = new(3);
         await cluster.StartAllAsync();
@@ -197,7 +197,7 @@ public sealed class RealClusterTests
     }
 
     [Fact]
-    public async Task A_member_alone_of_three_times_out_without_a_lie()
+    public async Task Requests_to_one_member_of_three_fail_with_no_leader_and_are_not_applied()
     {
         await using TestCluster cluster = new(3);
         RaftNodeOptions template = cluster.Options(1, Loopback.Bind());

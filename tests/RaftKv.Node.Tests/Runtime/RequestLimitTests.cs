@@ -10,7 +10,7 @@ public sealed class RequestLimitTests
     private const int Overhead = RequestLimit.OverheadBytes;
 
     [Fact]
-    public void It_bounds_requests_and_bytes_and_gives_room_back()
+    public void The_limit_bounds_the_count_and_size_of_requests_and_frees_their_capacity()
     {
         MemoryShare memory = new(6400);
         RequestLimit limit = new(2, memory);
@@ -39,7 +39,7 @@ public sealed class RequestLimitTests
     }
 
     [Fact]
-    public void It_narrows_while_requests_wait_for_too_long_never_shuts_and_widens_again()
+    public void The_limit_shrinks_during_a_backlog_never_reaches_zero_and_grows_back()
     {
         RequestLimit limit = new(6400, new MemoryShare(1 << 30));
         for (int tick = 0; tick < 100; tick++)
@@ -54,7 +54,7 @@ public sealed class RequestLimitTests
     }
 
     [Fact]
-    public void A_member_is_behind_once_a_proposal_has_waited_half_its_time_and_no_longer_when_it_has_ended()
+    public void A_member_is_behind_from_half_of_a_proposals_timeout_until_the_proposal_completes()
     {
         ScriptedMember member = new();
         AwaitedProposal proposal = new(1);

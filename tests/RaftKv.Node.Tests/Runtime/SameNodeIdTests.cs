@@ -12,7 +12,7 @@ public sealed class SameNodeIdTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task In_a_running_cluster_the_second_process_is_kept_out_and_both_are_told()
+    public async Task A_duplicate_process_in_a_running_cluster_is_rejected_and_both_processes_report_it()
     {
         await using TestCluster cluster = new(3) { RequestTimeout = TimeSpan.FromSeconds(30) };
         await cluster.StartAllAsync();
@@ -34,7 +34,7 @@ public sealed class SameNodeIdTests
     }
 
     [Fact]
-    public async Task In_a_new_cluster_the_others_find_a_leader()
+    public async Task A_new_cluster_elects_a_leader_despite_a_duplicate_process()
     {
         await using TestCluster cluster = new(3);
         await cluster.StartAsync(1);

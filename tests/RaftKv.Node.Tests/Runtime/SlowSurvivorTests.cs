@@ -9,7 +9,7 @@ public sealed class SlowSurvivorTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Empty_members_do_not_bootstrap_beside_a_survivor_that_is_slow_to_respond()
+    public async Task Empty_members_do_not_bootstrap_while_a_survivor_is_slow_to_respond()
     {
         await using TestCluster cluster = new(3) { TickInterval = TimeSpan.FromMilliseconds(50) };
         await cluster.StartAllAsync();
@@ -30,7 +30,7 @@ public sealed class SlowSurvivorTests
     }
 
     [Fact]
-    public async Task A_quorum_bootstraps_in_the_end_beside_a_port_that_never_responds()
+    public async Task A_quorum_eventually_bootstraps_despite_a_port_that_never_responds()
     {
         await using TestCluster cluster = new(3) { TickInterval = TimeSpan.FromMilliseconds(5) };
         using Socket proxy = Loopback.Bind(cluster.AddressOf(1).Port);

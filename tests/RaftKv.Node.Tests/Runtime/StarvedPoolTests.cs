@@ -18,7 +18,7 @@ public sealed class StarvedPoolTests
     [InlineData(false)]
     [InlineData(true)]
     [Long]
-    public async Task Held_up_threads_of_the_pool_stop_neither_the_leader_nor_writes_and_reads(bool secure)
+    public async Task A_starved_thread_pool_stops_neither_the_leader_nor_writes_and_reads(bool secure)
     {
         using TestAuthority authority = new();
         await using TestCluster cluster = new(3)
@@ -47,7 +47,7 @@ public sealed class StarvedPoolTests
     }
 
     [Fact]
-    public async Task A_member_that_fails_is_replaced_and_comes_back_while_the_pool_is_held_up()
+    public async Task A_leader_is_replaced_and_restarts_while_the_thread_pool_is_starved()
     {
         await using TestCluster cluster = new(3) { TickInterval = TimeSpan.FromMilliseconds(20), RequestTimeout = TimeSpan.FromSeconds(20) };
         await cluster.StartAllAsync();
@@ -68,7 +68,7 @@ public sealed class StarvedPoolTests
     }
 
     [Fact]
-    public async Task A_request_that_nobody_takes_ends_at_its_deadline()
+    public async Task A_request_without_a_leader_times_out_while_the_thread_pool_is_starved()
     {
         await using TestCluster cluster = new(3) { TickInterval = TimeSpan.FromMilliseconds(50), RequestTimeout = TimeSpan.FromSeconds(1) };
         await cluster.StartAsync(1);

@@ -18,7 +18,7 @@ public sealed class TelemetryTests : IDisposable
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task What_a_node_does_can_be_measured()
+    public async Task A_node_records_metrics_for_its_requests_and_state()
     {
         ConcurrentDictionary<string, double> seen = new();
         using MeterListener listener = Listen(seen);
@@ -53,7 +53,7 @@ public sealed class TelemetryTests : IDisposable
     }
 
     [Fact]
-    public async Task A_request_can_be_traced_and_says_how_it_ended()
+    public async Task A_request_is_traced_with_its_outcome()
     {
         ConcurrentQueue<Activity> ended = new();
         using ActivityListener listener = new()

@@ -42,7 +42,7 @@ public sealed class UpgradeTests
 
     [Fact]
     [Long]
-    public async Task A_format_that_is_held_back_is_activated_through_any_member()
+    public async Task A_format_can_be_activated_manually_through_any_member()
     {
         await using TestCluster cluster = new(2)
         {
@@ -62,7 +62,7 @@ public sealed class UpgradeTests
     }
 
     [Fact]
-    public async Task A_sole_member_activates_what_its_build_speaks_at_once()
+    public async Task A_sole_member_activates_its_newest_format_immediately()
     {
         await using TestCluster cluster = new(1);
         await cluster.StartAllAsync();

@@ -50,7 +50,7 @@ public sealed class WorkQueueTests
     }
 
     [Fact]
-    public async Task Work_that_is_stuck_holds_no_other_work_up_for_long()
+    public async Task Stuck_work_delays_other_work_only_briefly()
     {
         using ManualResetEventSlim gate = new();
         WorkQueue<int>[] stuck =
@@ -77,7 +77,7 @@ public sealed class WorkQueueTests
     }
 
     [Fact]
-    public async Task What_was_only_queued_waits_for_its_beginning_and_then_for_nothing()
+    public async Task Enqueued_items_run_only_after_the_queue_is_scheduled()
     {
         List<int> done = [];
         WorkQueue<int> queue = new(_pool, done.AddRange, _failures.Add);
@@ -112,7 +112,7 @@ public sealed class WorkQueueTests
     }
 
     [Fact]
-    public async Task Work_that_fails_ends_the_queue_for_good()
+    public async Task An_exception_ends_the_queue_permanently()
     {
         int done = 0;
         WorkQueue<int> queue = new(_pool, items =>

@@ -12,7 +12,7 @@ public sealed class AttestationFrameTests
     private static readonly GroupId Group = new(9);
 
     [Fact]
-    public void What_was_written_is_read_back()
+    public void Digests_and_verdicts_round_trip()
     {
         byte[] digest = [.. Enumerable.Range(1, SliceDigest.BytesMax).Select(number => (byte)number)];
         SliceNotice slice = Assert.IsType<SliceNotice>(Back(new SliceNotice(Group, Position, long.MinValue, digest)));
@@ -25,7 +25,7 @@ public sealed class AttestationFrameTests
     }
 
     [Fact]
-    public void Bytes_that_are_none_are_refused_without_an_exception()
+    public void Malformed_bytes_are_rejected_without_an_exception()
     {
         byte[] body = Body(new SliceNotice(Group, Position, 7, new byte[32]));
         FrameBody.DecodeDamaged(body, static bytes => AttestationFrame.Decode(bytes));

@@ -24,14 +24,14 @@ public sealed class CommitDelayTests : IDisposable
     [InlineData(2, 100 - CommitDelay.StreakMin)]
     [InlineData(3, 0)]
     [InlineData(50, 0)]
-    public void It_waits_only_where_messages_follow_closely(int milliseconds, int delayed)
+    public void A_commit_message_is_delayed_only_while_messages_are_frequent(int milliseconds, int delayed)
     {
         Assert.Equal(delayed, Write(100, milliseconds * Millisecond));
         Assert.Equal(0, _timeOuts);
     }
 
     [Fact]
-    public void The_last_one_leaves_by_the_timer_and_the_next_ones_at_once()
+    public void The_timer_sends_the_last_commit_message_and_later_ones_are_not_delayed()
     {
         Write(100, Millisecond);
         Assert.True(_delay.Delays(Commit));
@@ -42,7 +42,7 @@ public sealed class CommitDelayTests : IDisposable
     }
 
     [Fact]
-    public void One_that_follows_another_takes_it_along_and_one_that_brings_rest_never_waits()
+    public void A_second_commit_message_in_a_row_and_a_quiesce_heartbeat_are_never_delayed()
     {
         Write(100, Millisecond);
         Assert.True(_delay.Delays(Commit));
@@ -54,7 +54,7 @@ public sealed class CommitDelayTests : IDisposable
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void A_peer_that_forwarded_within_a_second_is_told_at_once(bool wrote)
+    public void A_peer_that_forwarded_a_request_within_a_second_gets_the_commit_index_immediately(bool wrote)
     {
         Write(100, Millisecond);
         Message response = wrote

@@ -8,7 +8,7 @@ namespace RaftKv.Node.Tests.Transport;
 public sealed class DatagramFrameTests
 {
     [Fact]
-    public void A_datagram_comes_back_as_it_was()
+    public void A_datagram_round_trips()
     {
         (GroupId group, byte[] datagram) = DatagramFrame.Decode(Body(new GroupId(7), [1, 2, 3]))!.Value;
 
@@ -18,7 +18,7 @@ public sealed class DatagramFrameTests
     }
 
     [Fact]
-    public void What_is_no_datagram_is_refused()
+    public void A_malformed_datagram_is_rejected()
     {
         Assert.Null(DatagramFrame.Decode([]));
         Assert.Null(DatagramFrame.Decode([1, 2, 3, 4, 5, 6, 7]));

@@ -11,7 +11,7 @@ public sealed class DemandTests
     private const int LostEvent = 21;
 
     [Fact]
-    public async Task A_connection_on_demand_opens_with_a_message_and_closes_without_a_complaint()
+    public async Task An_on_demand_connection_opens_for_a_message_and_closes_without_a_warning()
     {
         ManualTime time = new();
         await using TcpMember one = new(1) { Time = time, IdleTimeout = TimeSpan.FromSeconds(5) };

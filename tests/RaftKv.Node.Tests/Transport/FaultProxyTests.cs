@@ -22,7 +22,7 @@ public sealed class FaultProxyTests : IAsyncDisposable
     public FaultProxyTests() => _cluster = new TestCluster(3, Front) { RequestTimeout = TimeSpan.FromSeconds(3) };
 
     [Fact]
-    public async Task Damaged_and_missing_bytes_are_refused_and_counted_and_no_write_is_lost_or_doubled()
+    public async Task Corrupted_and_dropped_bytes_are_rejected_and_counted_and_no_write_is_lost_or_duplicated()
     {
         using MeterListener counting = CountRefusals();
         await RunAsync(
@@ -32,7 +32,7 @@ public sealed class FaultProxyTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_leader_that_is_heard_but_hears_nobody_is_replaced_and_no_write_is_lost_or_doubled() => await RunAsync(
+    public async Task A_leader_that_can_send_but_not_receive_is_replaced_and_no_write_is_lost_or_duplicated() => await RunAsync(
         async () =>
         {
             RaftNode deaf = await _cluster.UntilLeaderAsync();
@@ -42,7 +42,7 @@ public sealed class FaultProxyTests : IAsyncDisposable
         });
 
     [Fact]
-    public async Task Late_bytes_and_broken_connections_lose_no_write() => await RunAsync(
+    public async Task Delayed_bytes_and_broken_connections_lose_no_write() => await RunAsync(
         async () =>
         {
             foreach (FaultProxy proxy in _proxies)

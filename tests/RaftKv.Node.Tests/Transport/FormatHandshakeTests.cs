@@ -10,7 +10,7 @@ public sealed class FormatHandshakeTests
     private static readonly LogFormatRange Newer = new(new LogFormat(1, 2), new LogFormat(2, 3));
 
     [Fact]
-    public async Task Peers_know_what_the_other_side_speaks_for_as_long_as_they_are_connected()
+    public async Task Peers_know_each_others_formats_while_they_are_connected()
     {
         await using TcpMember one = new(1) { Formats = Former };
         using ReservedPort port = new();

@@ -13,7 +13,7 @@ public sealed class FrameTests
     private const int BodyMax = 1000;
 
     [Fact]
-    public void Frames_are_read_back_however_they_arrive()
+    public void Frames_round_trip_however_they_are_fragmented()
     {
         SplittableRandom random = new(3);
         for (int round = 0; round < 200; round++)
@@ -49,14 +49,14 @@ public sealed class FrameTests
     [InlineData("GET / HTTP/1.1", (int)FrameStatus.NotAFrame)]
     [InlineData("R", (int)FrameStatus.NeedMore)]
     [InlineData("RK\u0002", (int)FrameStatus.UnknownVersion)]
-    public void Garbage_is_known_by_its_first_bytes(string text, int status)
+    public void Garbage_is_recognized_by_its_first_bytes(string text, int status)
     {
         ReadOnlySequence<byte> arrived = new(System.Text.Encoding.ASCII.GetBytes(text));
         Assert.Equal((FrameStatus)status, Read(ref arrived, out _, out _));
     }
 
     [Fact]
-    public void Two_gigabytes_announced_are_refused_before_any_of_them_arrives()
+    public void A_frame_that_announces_two_gigabytes_is_rejected_before_its_body_arrives()
     {
         byte[] frame = Sealed([]);
         BinaryPrimitives.WriteUInt32LittleEndian(frame.AsSpan(8), 0x8000_0000);
@@ -74,7 +74,7 @@ public sealed class FrameTests
     }
 
     [Fact]
-    public void A_handshake_is_read_back_and_nothing_shorter_is_taken_for_one()
+    public void A_handshake_round_trips_and_a_truncated_one_is_rejected()
     {
         byte[] body = Hello().Encode();
         Handshake read = Handshake.Decode(new ReadOnlySequence<byte>(body))!;
@@ -87,7 +87,7 @@ public sealed class FrameTests
     }
 
     [Fact]
-    public void A_handshake_may_say_where_its_sender_is_reached()
+    public void A_handshake_can_carry_the_address_of_its_sender()
     {
         byte[] body = new Handshake
         {
@@ -102,7 +102,7 @@ public sealed class FrameTests
     }
 
     [Fact]
-    public void A_handshake_says_at_its_end_which_log_formats_its_sender_speaks()
+    public void A_handshake_ends_with_the_log_formats_of_its_sender()
     {
         LogFormatRange formats = new(new LogFormat(1, 2), new LogFormat(3, 260));
         Handshake hello = new()
@@ -125,7 +125,7 @@ public sealed class FrameTests
     }
 
     [Fact]
-    public void What_a_later_version_appends_to_a_handshake_is_passed_over()
+    public void Fields_that_a_later_version_appends_to_a_handshake_are_ignored()
     {
         Handshake hello = new()
         {
@@ -141,7 +141,7 @@ public sealed class FrameTests
     }
 
     [Fact]
-    public void Long_bodies_are_compressed_where_it_pays_and_the_other_side_can()
+    public void A_long_body_is_compressed_if_that_saves_space_and_the_peer_supports_it()
     {
         byte[] orderly = new byte[100_000];
         byte[] random = new byte[100_000];
@@ -163,7 +163,7 @@ public sealed class FrameTests
     }
 
     [Fact]
-    public void Compressed_bodies_are_restored_and_nothing_else_is_taken_for_one()
+    public void Compressed_bodies_round_trip_and_malformed_ones_are_rejected()
     {
         SplittableRandom random = new(8);
         byte[] buffer = [];
@@ -186,7 +186,7 @@ public sealed class FrameTests
     }
 
     [Fact]
-    public void A_few_bytes_that_announce_much_reserve_nothing()
+    public void A_short_body_that_announces_a_large_size_allocates_nothing()
     {
         byte[] buffer = [];
         byte[] compressed = new byte[100];

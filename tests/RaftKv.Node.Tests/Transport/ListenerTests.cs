@@ -11,7 +11,7 @@ public sealed class ListenerTests
     [Theory]
     [InlineData("0.0.0.0")]
     [InlineData("::")]
-    public async Task Any_address_means_both_families(string any)
+    public async Task A_wildcard_address_listens_on_both_address_families(string any)
     {
         Assert.SkipUnless(Socket.OSSupportsIPv6, "This machine has no IPv6.");
         using TestDirectory directory = new();
@@ -22,7 +22,7 @@ public sealed class ListenerTests
     }
 
     [Fact]
-    public async Task Further_addresses_are_served_given_back_at_the_end_and_named_when_they_are_taken()
+    public async Task Additional_addresses_are_served_and_released_and_one_in_use_is_reported()
     {
         using TestDirectory directory = new();
         using ReservedPort reserved = new();

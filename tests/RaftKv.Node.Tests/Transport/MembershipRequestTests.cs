@@ -15,7 +15,7 @@ public sealed class MembershipRequestTests : IAsyncDisposable
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public void Every_change_is_read_back_and_what_is_none_is_not()
+    public void Every_change_round_trips_and_malformed_requests_are_rejected()
     {
         foreach (MembershipChange change in Changes())
         {
@@ -34,7 +34,7 @@ public sealed class MembershipRequestTests : IAsyncDisposable
     }
 
     [Fact]
-    public void An_answer_is_read_back_and_bytes_that_are_none_do_no_harm()
+    public void A_response_round_trips_and_random_bytes_do_not_throw()
     {
         MembershipAnswer answer = new(MembershipVerdict.NotLeader, new NodeId(3), "db3:7003", "Member 2 does not lead.");
         Assert.Equal(answer, MembershipAnswer.Decode(answer.Encode()));
@@ -50,7 +50,7 @@ public sealed class MembershipRequestTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Who_is_no_member_may_ask_for_its_own_addition_and_for_nothing_else()
+    public async Task A_non_member_may_request_only_its_own_addition()
     {
         Desk desk = new();
         TcpMember two = Member(new TcpMember(2) { Membership = desk });
@@ -71,7 +71,7 @@ public sealed class MembershipRequestTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_question_without_an_answer_says_whether_it_was_asked()
+    public async Task A_request_without_a_response_reports_whether_it_was_sent()
     {
         Desk desk = new() { IsSilent = true };
         TcpMember two = Member(new TcpMember(2) { Membership = desk });
@@ -93,7 +93,7 @@ public sealed class MembershipRequestTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Who_has_stopped_asks_nobody_and_says_so()
+    public async Task A_stopped_transport_reports_that_a_request_was_not_sent()
     {
         TcpMember two = Member(new TcpMember(2) { Membership = new Desk() });
         TcpMember one = Member(new TcpMember(1));

@@ -12,7 +12,7 @@ public sealed class PeerGoneTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task A_closed_connection_and_a_refused_one_are_evidence_unless_the_peer_has_lease_reads(bool leaseReads)
+    public async Task A_peer_is_gone_after_a_closed_and_a_refused_connection_unless_it_uses_lease_reads(bool leaseReads)
     {
         using ReservedPort port = new();
         await using TcpMember one = new(1);
@@ -26,7 +26,7 @@ public sealed class PeerGoneTests
     }
 
     [Fact]
-    public async Task A_refused_connection_is_no_evidence_while_the_peers_own_is_open()
+    public async Task A_peer_is_not_gone_while_its_own_connection_is_open()
     {
         using ReservedPort closed = new();
         await using TcpMember one = new(1);
@@ -39,7 +39,7 @@ public sealed class PeerGoneTests
     }
 
     [Fact]
-    public async Task A_proxy_that_accepts_and_closes_gives_no_evidence()
+    public async Task A_peer_behind_a_proxy_that_accepts_and_closes_is_not_reported_as_gone()
     {
         using ReservedPort port = new();
         await using TcpMember one = new(1);
@@ -57,7 +57,7 @@ public sealed class PeerGoneTests
     [InlineData(true, true, false)]
     [InlineData(true, false, true)]
     [InlineData(false, false, false)]
-    public async Task A_member_with_lease_reads_knows_of_a_peer_without(bool own, bool others, bool differs)
+    public async Task A_member_with_lease_reads_detects_a_peer_without_them(bool own, bool others, bool differs)
     {
         await using TcpMember one = new(1) { LeaseReads = own };
         await using TcpMember two = new(2) { LeaseReads = others };

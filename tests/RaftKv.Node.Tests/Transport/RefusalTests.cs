@@ -26,7 +26,7 @@ public sealed class RefusalTests
     [InlineData("its cluster has neither a shared secret nor certificates, so it serves no operators", null, 10)]
     [InlineData("any other words", 5, 5)]
     [InlineData("it has another shared secret", 0, 0)]
-    public async Task The_code_decides_and_only_without_one_the_text_of_an_earlier_release(string text, int? sent, int understood)
+    public async Task The_refusal_code_takes_precedence_over_the_text_of_an_earlier_release(string text, int? sent, int understood)
     {
         using Socket listener = Loopback.Bind();
         listener.Listen();

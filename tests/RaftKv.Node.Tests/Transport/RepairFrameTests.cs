@@ -12,7 +12,7 @@ public sealed class RepairFrameTests
     private static readonly LogHole Hole = new(new LogIndex(5), new LogIndex(7), new LogPosition(new Term(3), new LogIndex(8)));
 
     [Fact]
-    public void What_was_written_is_read_back()
+    public void Repair_messages_round_trip()
     {
         GroupId group = new(9);
         Assert.Equal(Hole, Assert.IsType<RepairAsk>(Back(new RepairAsk(group, Hole))).Hole);
@@ -29,7 +29,7 @@ public sealed class RepairFrameTests
     }
 
     [Fact]
-    public void Bytes_that_are_none_are_refused_without_an_exception()
+    public void Malformed_bytes_are_rejected_without_an_exception()
     {
         byte[] body = Body(new RepairAnswer(new GroupId(1), Hole,
             new Entry[] { new(new LogPosition(new Term(2), new LogIndex(5)), EntryKind.Command, new byte[40]) }));

@@ -44,7 +44,7 @@ public sealed class SecretStretchingTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_member_that_nobody_dials_gives_the_plain_proof_after_ten_seconds_unless_it_has_a_current_peer(bool hasPeer)
+    public void A_member_that_is_never_dialed_sends_the_plain_proof_after_ten_seconds_unless_it_has_a_current_peer(bool hasPeer)
     {
         ManualTime time = new();
         time.Advance(TimeSpan.FromSeconds(1));

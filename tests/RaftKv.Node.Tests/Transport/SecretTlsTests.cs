@@ -23,7 +23,7 @@ public sealed class SecretTlsTests : IAsyncDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task What_members_say_can_be_read_on_the_way_only_without_it(bool encrypts)
+    public async Task Traffic_is_readable_in_transit_only_without_encryption(bool encrypts)
     {
         TcpMember member = Start(Old, null, encrypts);
         using MemoryStream seen = new();
@@ -32,7 +32,7 @@ public sealed class SecretTlsTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_proxy_that_ends_tls_and_passes_the_proofs_on_is_refused()
+    public async Task A_proxy_that_terminates_tls_and_relays_the_proofs_is_refused()
     {
         using TestAuthority authority = new();
         string told = await ConnectThroughAsync(Start(Old, null, encrypts: true), encrypts: true, async (near, far) =>
@@ -47,7 +47,7 @@ public sealed class SecretTlsTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_member_that_encrypts_takes_no_plain_connection_and_opens_none()
+    public async Task A_member_that_encrypts_neither_accepts_nor_opens_plain_connections()
     {
         using Socket plain = await Loopback.ConnectAsync(Start(Old, null, encrypts: true).Address);
         await plain.SendAsync("RKS1"u8.ToArray());
@@ -60,7 +60,7 @@ public sealed class SecretTlsTests : IAsyncDisposable
     [InlineData(false, true)]
     [InlineData(true, false)]
     [InlineData(true, true)]
-    public void Members_reach_each_other_at_each_step_of_a_change_of_the_secret_and_not_across_both(bool dialerEncrypts, bool listenerEncrypts)
+    public void During_a_secret_rotation_members_connect_only_if_they_are_at_most_one_step_apart(bool dialerEncrypts, bool listenerEncrypts)
     {
         (string Secret, string? Previous)[] steps = [(Old, null), (New, Old), (New, null)];
         for (int listener = 0; listener < steps.Length; listener++)
@@ -76,7 +76,7 @@ public sealed class SecretTlsTests : IAsyncDisposable
 
     // Sends more than a socket accepts at once, so that another thread has to send the bytes that TLS has buffered.
     [Fact]
-    public async Task All_messages_arrive_in_order_when_the_receiver_had_no_room_for_a_while()
+    public async Task All_messages_arrive_in_order_after_back_pressure()
     {
         const int Rounds = 150_000;
         TcpMember one = Open(new TcpMember(1) { SharedSecret = Old, EncryptsBySecret = true });

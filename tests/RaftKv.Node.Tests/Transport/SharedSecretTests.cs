@@ -22,7 +22,7 @@ public sealed class SharedSecretTests : IAsyncDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Members_with_the_same_secret_talk(bool secure)
+    public async Task Members_with_the_same_secret_can_communicate(bool secure)
     {
         TcpMember one = Member(1, Secret, secure);
         TcpMember two = Member(2, Secret, secure);
@@ -43,7 +43,7 @@ public sealed class SharedSecretTests : IAsyncDisposable
     [InlineData(Secret, "another secret of somebody", "it has another shared secret")]
     [InlineData(Secret, null, "it did not show that it knows the shared secret")]
     [InlineData(null, Secret, "it speaks another version of this protocol")]
-    public async Task Whoever_has_another_one_or_none_is_refused_and_told(string? asked, string? shown, string reason)
+    public async Task A_peer_with_a_wrong_or_missing_secret_is_refused_with_the_reason(string? asked, string? shown, string reason)
     {
         TcpMember one = Member(1, asked, secure: false);
         one.Start();
@@ -58,7 +58,7 @@ public sealed class SharedSecretTests : IAsyncDisposable
 
     // A peer that only echoes the handshake does not know the secret.
     [Fact]
-    public async Task A_proof_that_is_sent_back_proves_nothing()
+    public async Task A_reflected_proof_is_rejected()
     {
         using Socket listener = Loopback.Bind();
         listener.Listen();
@@ -83,7 +83,7 @@ public sealed class SharedSecretTests : IAsyncDisposable
     [InlineData("0.0.0.0", null, true)]
     [InlineData("192.0.2.1", null, true)]
     [InlineData("192.0.2.1", Secret, false)]
-    public void Who_listens_beyond_its_machine_with_neither_secret_nor_certificates_is_open_to_anybody(string address, string? secret, bool isOpen) =>
+    public void A_non_loopback_listener_without_a_secret_or_certificates_is_open_to_any_client(string address, string? secret, bool isOpen) =>
         Assert.Equal(isOpen, Listener.IsOpenToAnybody(new IPEndPoint(IPAddress.Parse(address), 1), new RaftNodeOptions { SharedSecret = secret }));
 
     public async ValueTask DisposeAsync()

@@ -27,7 +27,7 @@ public sealed class SilenceTests : IAsyncDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Both_ends_close_a_connection_on_which_nothing_comes(bool isSecure)
+    public async Task Both_ends_close_a_connection_that_receives_nothing(bool isSecure)
     {
         using TestAuthority authority = new();
         ICertificateSource? Of(long member) => isSecure ? new SettableCertificates(authority.Issue(member)) : null;
@@ -44,7 +44,7 @@ public sealed class SilenceTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_member_that_is_idle_or_has_no_room_for_messages_shows_that_it_lives()
+    public async Task A_member_sends_keepalives_while_idle_or_under_back_pressure()
     {
         TcpMember one = Open(new TcpMember(1));
         TcpMember two = Open(new TcpMember(2));
@@ -62,7 +62,7 @@ public sealed class SilenceTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Silence_is_not_held_against_a_build_that_sends_no_signs_of_life()
+    public async Task An_idle_connection_to_a_build_without_keepalives_stays_open()
     {
         TcpMember one = Open(new TcpMember(1) { SilenceTimeout = Short });
         TcpMember two = Open(new TcpMember(2) { Features = WireFormat.FeaturesKnown & ~WireFormat.Keepalive });
@@ -81,7 +81,7 @@ public sealed class SilenceTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_fetch_from_a_member_that_stands_still_ends_long_before_its_time_is_over()
+    public async Task A_fetch_from_a_frozen_member_fails_long_before_the_stall_timeout()
     {
         PatternSnapshotSource source = new(99, Position, 8 * SnapshotChunk.BytesMax);
         TcpMember one = Open(new TcpMember(1) { SilenceTimeout = Short, HandshakeTimeout = 5 * Short, SnapshotStallTimeout = TimeSpan.FromHours(1) });
@@ -95,7 +95,7 @@ public sealed class SilenceTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_fetch_waits_for_a_member_that_answers_while_its_disk_is_slow()
+    public async Task A_fetch_waits_for_a_responsive_member_with_a_slow_disk()
     {
         using ManualResetEventSlim disk = new();
         PatternSnapshotSource source = new(99, Position, 2 * SnapshotChunk.BytesMax) { Reading = _ => disk.Wait(Until.Patience) };
@@ -116,7 +116,7 @@ public sealed class SilenceTests : IAsyncDisposable
     }
 
     [Fact]
-    public void An_address_that_drops_attempts_holds_up_neither_the_next_one_nor_the_one_that_the_name_has_later()
+    public void An_address_that_drops_packets_delays_neither_the_next_address_nor_a_changed_dns_record()
     {
         using DeafPort deaf = new();
         using Socket listener = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
@@ -134,7 +134,7 @@ public sealed class SilenceTests : IAsyncDisposable
     }
 
     [Fact]
-    public void A_member_is_found_where_it_was_while_no_name_server_answers()
+    public void A_member_is_dialed_at_its_last_address_during_a_dns_outage()
     {
         using Socket listener = Loopback.Bind();
         listener.Listen();

@@ -19,7 +19,7 @@ public sealed class SnapshotStreamTests : IAsyncDisposable
     private readonly List<IAsyncDisposable> _open = [];
 
     [Fact]
-    public async Task A_state_arrives_whole_and_what_was_open_is_closed()
+    public async Task A_snapshot_arrives_complete_and_the_sender_closes_it()
     {
         TcpMember one = Member(new TcpMember(1));
         TcpMember two = Member(new TcpMember(2) { Snapshots = _source });
@@ -38,7 +38,7 @@ public sealed class SnapshotStreamTests : IAsyncDisposable
     [InlineData(1)]
     [InlineData(SnapshotChunk.BytesMax)]
     [InlineData(SnapshotChunk.BytesMax + 1)]
-    public async Task States_of_any_length_arrive_also_when_it_is_not_known_before(long length)
+    public async Task Snapshots_of_any_length_arrive_even_if_the_length_is_unknown_in_advance(long length)
     {
         PatternSnapshotSource source = new(5, Position, length) { SaysLength = false };
         TcpMember one = Member(new TcpMember(1));
@@ -51,7 +51,7 @@ public sealed class SnapshotStreamTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_later_fetch_goes_on_where_an_earlier_one_ended()
+    public async Task A_later_fetch_resumes_where_an_earlier_one_ended()
     {
         TcpMember one = Member(new TcpMember(1));
         TcpMember two = Member(new TcpMember(2) { Snapshots = _source });
@@ -69,7 +69,7 @@ public sealed class SnapshotStreamTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_failure_without_words_ends_a_fetch_as_any_other()
+    public async Task An_exception_with_an_empty_message_still_aborts_a_fetch()
     {
         TcpMember one = Member(new TcpMember(1));
         TcpMember two = Member(new TcpMember(2) { Snapshots = _source });
@@ -80,7 +80,7 @@ public sealed class SnapshotStreamTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task What_is_held_of_another_state_is_void()
+    public async Task Partial_data_of_another_snapshot_is_discarded()
     {
         TcpMember one = Member(new TcpMember(1));
         TcpMember two = Member(new TcpMember(2) { Snapshots = _source });
@@ -92,7 +92,7 @@ public sealed class SnapshotStreamTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_member_without_the_state_refuses_and_says_why()
+    public async Task A_member_without_a_suitable_snapshot_refuses_with_the_reason()
     {
         TcpMember one = Member(new TcpMember(1));
         TcpMember two = Member(new TcpMember(2) { Snapshots = _source });
@@ -103,7 +103,7 @@ public sealed class SnapshotStreamTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_state_that_cannot_be_read_is_given_up_with_the_reason()
+    public async Task An_unreadable_snapshot_aborts_the_fetch_with_the_reason()
     {
         _source.Reading = offset => _ = offset > 0 ? throw new IOException("bad sector") : offset;
         TcpMember one = Member(new TcpMember(1));
@@ -116,7 +116,7 @@ public sealed class SnapshotStreamTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_fetch_that_is_replaced_or_stopped_hears_of_it()
+    public async Task A_replaced_or_stopped_fetch_is_aborted()
     {
         TcpMember one = Member(new TcpMember(1));
         TcpMember two = Member(new TcpMember(2) { Snapshots = _source, SnapshotBytesPerSecondMax = 1024 });
@@ -132,7 +132,7 @@ public sealed class SnapshotStreamTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_state_nobody_comes_back_for_is_closed()
+    public async Task An_abandoned_snapshot_is_closed()
     {
         TcpMember one = Member(new TcpMember(1));
         TcpMember two = Member(new TcpMember(2) { Snapshots = _source, SnapshotKeepTime = TimeSpan.FromMilliseconds(20) });
@@ -146,7 +146,7 @@ public sealed class SnapshotStreamTests : IAsyncDisposable
     }
 
     [Fact]
-    public void Bytes_are_spread_over_time()
+    public void The_rate_limit_delays_bytes_beyond_the_rate()
     {
         ManualTime time = new();
         RateLimit limit = new(1000, time);
@@ -159,7 +159,7 @@ public sealed class SnapshotStreamTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Nobody_waits_for_ever_for_a_member_that_is_gone()
+    public async Task A_fetch_from_a_dead_member_times_out()
     {
         TcpMember one = Member(new TcpMember(1) { SnapshotStallTimeout = TimeSpan.FromMilliseconds(50) });
         using Socket nobody = Loopback.Bind();
@@ -169,7 +169,7 @@ public sealed class SnapshotStreamTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task No_more_states_are_sent_at_a_time_than_allowed()
+    public async Task The_number_of_concurrent_snapshot_transfers_is_limited()
     {
         TcpMember one = Member(new TcpMember(1));
         TcpMember two = Member(new TcpMember(2) { Snapshots = _source, SnapshotStreamsMax = 1, SnapshotBytesPerSecondMax = 1024 });
@@ -184,7 +184,7 @@ public sealed class SnapshotStreamTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Peers_come_and_go_while_messages_flow()
+    public async Task Peers_can_be_added_and_removed_while_messages_flow()
     {
         TcpMember one = Member(new TcpMember(1));
         TcpMember two = Member(new TcpMember(2));
@@ -204,7 +204,7 @@ public sealed class SnapshotStreamTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_peer_at_an_address_that_nobody_can_connect_to_is_lost_and_can_be_replaced()
+    public async Task A_peer_with_an_unusable_address_is_unreachable_until_its_address_changes()
     {
         Assert.SkipUnless(Socket.OSSupportsUnixDomainSockets, "This system has no Unix domain sockets.");
         TcpMember one = Member(new TcpMember(1));

@@ -13,7 +13,7 @@ public sealed class StatementHandshakeTests
     private const string Identified = "voters=(1 2) incarnations=(1:1 2:2) format=3.1 identity=";
 
     [Fact]
-    public async Task A_member_of_a_build_that_states_nothing_is_connected_both_ways()
+    public async Task A_member_of_a_build_without_statements_connects_in_both_directions()
     {
         await using TcpMember one = new(1) { Register = Register(1, identity: 7) };
         await using TcpMember former = new(2);
@@ -25,7 +25,7 @@ public sealed class StatementHandshakeTests
     }
 
     [Fact]
-    public async Task Members_that_find_out_later_that_they_belong_to_two_clusters_part()
+    public async Task Members_disconnect_when_they_later_find_that_they_belong_to_different_clusters()
     {
         MemberRegister first = Register(1, identity: 0);
         MemberRegister second = Register(2, identity: 0);

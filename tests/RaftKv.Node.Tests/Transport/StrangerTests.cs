@@ -17,7 +17,7 @@ public sealed class StrangerTests : IAsyncDisposable
     private readonly List<IAsyncDisposable> _open = [];
 
     [Fact]
-    public async Task Whoever_says_nothing_is_cut_off_after_a_time()
+    public async Task A_client_that_sends_nothing_is_disconnected_after_the_handshake_timeout()
     {
         TcpMember two = Member(new TcpMember(2) { HandshakeTimeout = TimeSpan.FromMilliseconds(30) });
         two.Start();
@@ -28,7 +28,7 @@ public sealed class StrangerTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Whoever_comes_to_ask_and_asks_nothing_is_cut_off_after_a_time()
+    public async Task A_membership_connection_without_a_request_is_closed_after_a_timeout()
     {
         ManualTime time = new();
         TcpMember two = Member(new TcpMember(2) { Time = time });
@@ -47,7 +47,7 @@ public sealed class StrangerTests : IAsyncDisposable
 
     [Fact]
     [Long]
-    public async Task Ten_thousand_silent_connections_keep_few_places_and_no_member_out()
+    public async Task Ten_thousand_idle_connections_use_few_slots_and_do_not_lock_out_a_member()
     {
         const int Flood = 10_000;
         const int KeptOpen = 300;
@@ -90,7 +90,7 @@ public sealed class StrangerTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_frame_that_does_not_become_whole_ends_its_connection()
+    public async Task An_incomplete_frame_closes_its_connection_after_a_timeout()
     {
         TcpMember two = Member(new TcpMember(2) { FrameTimeout = TimeSpan.FromMilliseconds(30) });
         two.Start((3, Member(new TcpMember(3)).Address));
@@ -102,7 +102,7 @@ public sealed class StrangerTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task The_frames_behind_one_whose_length_was_damaged_do_not_keep_its_connection_open()
+    public async Task Frames_after_a_corrupted_length_do_not_keep_the_connection_open()
     {
         ManualTime time = new();
         TcpMember two = Member(new TcpMember(2) { Time = time, HandshakeTimeout = TimeSpan.FromDays(1) });
@@ -122,7 +122,7 @@ public sealed class StrangerTests : IAsyncDisposable
     }
 
     [Fact]
-    public void A_header_is_found_among_other_bytes_and_its_beginning_alone_is_none()
+    public void A_complete_header_is_found_among_other_bytes_and_a_partial_one_is_not()
     {
         WireFormat format = WireFormat.OfHandshake("orders") with { Version = WireFormat.VersionMax };
         byte[] frame = SealedFrame(100);
@@ -133,7 +133,7 @@ public sealed class StrangerTests : IAsyncDisposable
     }
 
     [Fact]
-    public void Pauses_double_up_to_a_second_and_differ_between_members()
+    public void The_backoff_doubles_up_to_a_second_and_differs_between_members()
     {
         Backoff one = new(1);
         Backoff two = new(2);

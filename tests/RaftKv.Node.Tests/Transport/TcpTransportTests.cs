@@ -54,7 +54,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_commit_index_that_waits_for_the_next_message_keeps_its_place_and_leaves_without_one()
+    public async Task A_delayed_commit_message_keeps_its_order_and_is_sent_even_if_no_message_follows()
     {
         TcpTransport one = Open(One, _socketOne, Two, _socketTwo, _atOne);
         Open(Two, _socketTwo, One, _socketOne, _atTwo);
@@ -72,7 +72,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
     [Theory]
     [InlineData("GET / HTTP/1.1\r\n\r\n", "it does not speak this protocol")]
     [InlineData("RK\u0009.................", "it speaks another version of this protocol")]
-    public async Task Garbage_is_refused_with_one_line_while_others_go_on(string garbage, string reason)
+    public async Task Garbage_is_rejected_with_one_log_line_while_other_peers_continue(string garbage, string reason)
     {
         TcpTransport one = Open(One, _socketOne, Two, _socketTwo, _atOne);
         Open(Two, _socketTwo, One, _socketOne, _atTwo);
@@ -87,7 +87,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_node_of_another_cluster_is_told_and_logged()
+    public async Task A_node_of_another_cluster_is_rejected_and_both_sides_log_it()
     {
         Open(Two, _socketTwo, One, _socketOne, _atTwo);
         Open(One, _socketOne, Two, _socketTwo, _atOne, cluster: "other");
@@ -97,7 +97,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_member_that_looks_for_another_is_told_whom_it_found()
+    public async Task A_member_that_dials_the_wrong_member_is_told_which_one_it_reached()
     {
         NodeId three = new(3);
         Open(Two, _socketTwo, One, _socketOne, _atTwo);
@@ -107,7 +107,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_stranger_with_the_right_words_is_no_member()
+    public async Task A_non_member_with_a_valid_handshake_is_rejected()
     {
         Open(Two, _socketTwo, One, _socketOne, _atTwo);
         using Socket stranger = await IntroducedAsync(new NodeId(9));
@@ -130,7 +130,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_peer_that_speaks_only_newer_versions_is_refused_and_one_that_also_speaks_ours_is_let_in()
+    public async Task A_peer_is_accepted_only_if_it_supports_a_common_protocol_version()
     {
         Open(Two, _socketTwo, One, _socketOne, _atTwo);
         using (Socket newer = await IntroducedAsync(One, versionMin: 2, versionMax: 3))
@@ -148,7 +148,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_message_in_anothers_name_ends_the_connection()
+    public async Task A_message_with_another_sender_id_closes_the_connection()
     {
         Open(Two, _socketTwo, One, _socketOne, _atTwo);
         using Socket member = await IntroducedAsync(One);
@@ -176,7 +176,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_peer_that_comes_back_is_found_again()
+    public async Task A_restarted_peer_is_reconnected()
     {
         using ReservedPort port = new();
         Socket first = port.Bind();
@@ -194,7 +194,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_node_that_is_no_member_is_refused_but_may_be_let_in_at_the_address_it_names()
+    public async Task A_non_member_is_rejected_but_can_then_be_added_at_its_advertised_address()
     {
         EndPoint addressOfOne = Loopback.AddressOf(_socketOne);
         TcpTransport one = Open(One, _socketOne, Two, _socketTwo, _atOne, knowsItself: true);
@@ -218,7 +218,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
 
     // A thread that holds the send lock while another flushes must check the queue afterwards, or must not take the lock.
     [Fact]
-    public async Task What_is_flushed_leaves_also_while_others_ask_what_the_peers_speak()
+    public async Task Flushed_messages_are_sent_while_another_thread_reads_the_peer_formats()
     {
         CountingReceiver received = new();
         Open(Two, _socketTwo, One, _socketOne, received);
@@ -252,7 +252,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
     }
 
     [Fact]
-    public void A_full_queue_drops_and_says_so()
+    public void A_full_queue_rejects_a_message()
     {
         int bytes = FrameBuffer.BytesOf(Beat(One, Two, 1));
         QueueBudget room = new(2 * bytes - 1);
@@ -268,7 +268,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
     }
 
     [Fact]
-    public void A_stuck_peer_takes_nothing_from_the_others_and_one_that_is_none_any_more_gives_all_back()
+    public void A_stuck_peer_uses_only_its_own_share_and_a_removed_peer_frees_it()
     {
         int bytes = FrameBuffer.BytesOf(Beat(One, Two, 1));
         QueueBudget room = new(10 * bytes);
@@ -288,7 +288,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
     }
 
     [Fact]
-    public void A_message_longer_than_a_peers_part_finds_room_in_an_empty_queue()
+    public void An_empty_queue_accepts_a_message_that_is_larger_than_its_share()
     {
         PeerQueue queue = new(new QueueBudget(1));
         Assert.True(queue.TryAdd(Beat(One, Two, 1)));

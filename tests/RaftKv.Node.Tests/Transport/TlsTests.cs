@@ -21,7 +21,7 @@ public sealed class TlsTests : IAsyncDisposable
     private readonly List<IAsyncDisposable> _open = [];
 
     [Fact]
-    public async Task Messages_and_states_travel_both_ways()
+    public async Task Messages_and_snapshots_are_transferred_over_tls()
     {
         PatternSnapshotSource source = new(1, new LogPosition(new Term(1), new LogIndex(9)), 3_000_000);
         TcpMember one = Member(new TcpMember(1) { Certificates = new SettableCertificates(_authority.Issue(1)) });
@@ -36,7 +36,7 @@ public sealed class TlsTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Certificates_without_a_members_name_let_in_where_that_is_accepted_and_nowhere_else()
+    public async Task Certificates_without_a_member_name_are_accepted_only_where_configured()
     {
         TcpMember one = Member(new TcpMember(1) { Certificates = new SettableCertificates(_authority.IssueUnnamed()) });
         TcpMember two = Member(new TcpMember(2) { Certificates = new SettableCertificates(_authority.IssueUnnamed()) });
@@ -56,7 +56,7 @@ public sealed class TlsTests : IAsyncDisposable
     [InlineData("early", "its certificate, or one in its chain, is not valid now")]
     [InlineData("cluster", "its certificate names raftkv://other/1, not raftkv://orders/1")]
     [InlineData("member", "its certificate names raftkv://orders/3, not raftkv://orders/1")]
-    public async Task A_wrong_certificate_is_refused_with_one_line_while_others_go_on(string what, string reason)
+    public async Task A_wrong_certificate_is_rejected_with_one_log_line_while_other_peers_continue(string what, string reason)
     {
         TransportCertificates wrong = what switch
         {
@@ -77,7 +77,7 @@ public sealed class TlsTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_plain_client_is_told_that_it_does_not_speak_tls()
+    public async Task A_client_without_tls_is_refused_with_the_reason()
     {
         (TcpMember two, _) = await PairAsync();
         Connector plain = new(Options(null), () => "");
@@ -90,7 +90,7 @@ public sealed class TlsTests : IAsyncDisposable
 
     // Some platforms have only TLS 1.2. With it, the handshake completes only after the peer has accepted the certificate.
     [Fact]
-    public async Task A_member_without_tls_1_3_is_let_in_by_1_2()
+    public async Task A_member_without_tls_1_3_connects_with_tls_1_2()
     {
         (TcpMember two, _) = await PairAsync();
         using Socket socket = await Loopback.ConnectAsync(two.Address);
@@ -125,7 +125,7 @@ public sealed class TlsTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_member_does_not_talk_to_one_who_shows_anothers_certificate()
+    public async Task A_dialer_rejects_a_peer_with_the_certificate_of_another_member()
     {
         TcpMember impostor = Member(new TcpMember(2) { Certificates = new SettableCertificates(_authority.Issue(3)) });
         impostor.Start((1, impostor.Address));
@@ -147,7 +147,7 @@ public sealed class TlsTests : IAsyncDisposable
     [InlineData("a leaf's", "its certificate is invalid: InvalidBasicConstraints")]
     [InlineData("expired", "its certificate, or one in its chain, is not valid now")]
     [InlineData("for servers", "its certificate is invalid: NotValidForUsage")]
-    public async Task An_intermediate_authority_is_trusted_for_what_it_has_signed_and_no_more(string shown, string reason)
+    public async Task An_intermediate_authority_is_trusted_only_for_certificates_that_chain_to_it(string shown, string reason)
     {
         CertificateChain root = new("root", isAuthority: true);
         CertificateChain trusted = new("etcd-ca", root, isAuthority: true);
@@ -177,7 +177,7 @@ public sealed class TlsTests : IAsyncDisposable
     }
 
     [Fact]
-    public void A_key_that_the_platform_cannot_use_is_named_in_words()
+    public void The_error_names_an_unsupported_key_type()
     {
         using TestDirectory directory = new();
         PublicKey edwards = new(new Oid("1.3.101.112"), null, new AsnEncodedData(new byte[32]));
@@ -202,7 +202,7 @@ public sealed class TlsTests : IAsyncDisposable
     }
 
     [Fact]
-    public void Files_that_change_are_read_again_and_half_written_ones_are_not_used()
+    public void Changed_certificate_files_are_reloaded_and_partly_written_ones_are_ignored()
     {
         using TestDirectory directory = new();
         string Path(string name) => System.IO.Path.Combine(directory.Path, name);

@@ -9,7 +9,7 @@ namespace RaftKv.Node.Tests.World;
 public sealed class AttestationTests
 {
     [Fact]
-    public void A_follower_whose_state_changes_behind_its_back_is_recognised_isolated_and_rebuilt()
+    public void A_follower_with_a_corrupted_state_is_detected_isolated_and_rebuilt()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
@@ -31,7 +31,7 @@ public sealed class AttestationTests
     }
 
     [Fact]
-    public void A_leader_that_is_the_odd_one_hands_leadership_over_before_it_is_rebuilt()
+    public void A_diverged_leader_transfers_leadership_before_it_is_rebuilt()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
@@ -50,7 +50,7 @@ public sealed class AttestationTests
     }
 
     [Fact]
-    public void What_is_bad_in_a_checkpoint_too_is_found_after_a_restart()
+    public void Corruption_that_reached_a_checkpoint_is_detected_after_a_restart()
     {
         using AttestedCluster cluster = new(5, attestationTicks: 60);
         cluster.Write(20);
@@ -66,7 +66,7 @@ public sealed class AttestationTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_member_that_was_removed_before_its_state_could_be_rebuilt_stops_and_says_so(bool isRestarted)
+    public void A_member_that_is_removed_during_a_state_rebuild_stops_as_removed(bool isRestarted)
     {
         for (ulong seed = 1; seed <= 6; seed++)
         {
@@ -95,7 +95,7 @@ public sealed class AttestationTests
     }
 
     [Fact]
-    public void Where_no_majority_agrees_nothing_is_rebuilt_and_it_is_said()
+    public void Without_a_majority_digest_the_dispute_is_reported_and_nothing_is_rebuilt()
     {
         using AttestedCluster cluster = new(6, members: 4);
         cluster.Write(20);
@@ -113,7 +113,7 @@ public sealed class AttestationTests
     }
 
     [Fact]
-    public void One_of_two_is_never_accused()
+    public void Neither_of_two_members_is_ever_declared_diverged()
     {
         using AttestedCluster cluster = new(7, members: 2);
         cluster.Write(20);
@@ -125,7 +125,7 @@ public sealed class AttestationTests
     }
 
     [Fact]
-    public void A_disagreement_waits_for_the_member_that_is_away()
+    public void A_disagreement_is_resolved_when_the_missing_member_returns()
     {
         using AttestedCluster cluster = new(8);
         cluster.Write(20);
@@ -139,7 +139,7 @@ public sealed class AttestationTests
     }
 
     [Fact]
-    public void A_crash_at_any_moment_of_a_rebuild_leaves_a_member_that_is_rebuilt()
+    public void A_rebuild_completes_after_a_crash_at_any_point()
     {
         // Each run crashes a few steps later, until the rebuild finishes before the crash.
         bool isOver = false;
@@ -162,7 +162,7 @@ public sealed class AttestationTests
     }
 
     [Fact]
-    public void A_machine_that_differs_again_and_again_ends_faulted_with_the_slice_named()
+    public void A_member_that_keeps_diverging_faults_with_an_error_that_names_the_slice()
     {
         using AttestedCluster cluster = new(10);
         SimulatedNode odd = cluster.Follower();
@@ -184,7 +184,7 @@ public sealed class AttestationTests
     }
 
     [Fact]
-    public void A_state_that_was_found_sound_as_a_whole_may_be_rebuilt_as_often_as_it_takes()
+    public void A_fully_verified_state_resets_the_limit_on_rebuilds()
     {
         using AttestedCluster cluster = new(11, attestationTicks: 1);
         cluster.Write(20);
@@ -211,7 +211,7 @@ public sealed class AttestationTests
     }
 
     [Fact]
-    public void A_machine_that_takes_no_state_stops_and_comes_back_empty_by_the_log()
+    public void A_diverged_member_without_snapshots_stops_and_is_rebuilt_from_the_log_after_a_restart()
     {
         using AttestedCluster cluster = new(15, givesState: false);
         cluster.Write(30);
@@ -227,7 +227,7 @@ public sealed class AttestationTests
     }
 
     [Fact]
-    public void A_build_from_before_keeps_attestations_off()
+    public void An_older_build_keeps_attestation_disabled()
     {
         using AttestedCluster cluster = new(13, formats: LogFormatRange.First);
         foreach (int i in (int[])[0, 1])
@@ -247,7 +247,7 @@ public sealed class AttestationTests
     }
 
     [Fact]
-    public void Members_that_lag_crash_and_are_slow_are_not_accused()
+    public void Lagging_crashed_or_slow_members_are_not_declared_diverged()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
@@ -270,7 +270,7 @@ public sealed class AttestationTests
     }
 
     [Fact]
-    public void A_group_in_which_nothing_happens_comes_to_rest_once_all_was_compared()
+    public void An_idle_group_stops_comparing_after_one_full_pass()
     {
         using AttestedCluster cluster = new(14);
         cluster.Write(40);

@@ -70,7 +70,7 @@ public sealed class AutopilotTests
     [InlineData(15, true)]
     [InlineData(170, false)]
     [InlineData(170, true)]
-    public void Preferred_pods_that_keep_crashing_get_no_votes_until_they_stay(int lifeSeconds, bool byZone)
+    public void Preferred_pods_get_no_votes_until_they_stop_crashing(int lifeSeconds, bool byZone)
     {
         SimulatedCluster cluster = byZone
             ? Started(1, learners: 2, zoneOf: member => member.Value <= 3 ? "a" : $"{member}")
@@ -92,7 +92,7 @@ public sealed class AutopilotTests
     [Theory]
     [InlineData(1)]
     [InlineData(3)]
-    public void Rollouts_that_start_one_and_stop_one_leave_as_many_voters_and_nobody_else(int replicas)
+    public void A_rollout_keeps_the_number_of_voters_and_leaves_no_stale_members(int replicas)
     {
         for (ulong seed = 1; seed <= 5; seed++)
         {
@@ -108,7 +108,7 @@ public sealed class AutopilotTests
     }
 
     [Fact]
-    public void Of_twenty_any_seventeen_may_stop_at_once()
+    public void Any_seventeen_of_twenty_replicas_can_stop_at_once()
     {
         for (ulong seed = 1; seed <= 4; seed++)
         {
@@ -120,7 +120,7 @@ public sealed class AutopilotTests
     }
 
     [Fact]
-    public void A_voter_that_stops_where_no_learner_is_does_not_wait_and_keeps_its_vote()
+    public void A_voter_that_stops_without_a_learner_does_not_wait_and_keeps_its_vote()
     {
         SimulatedCluster cluster = Started(1);
         foreach (SimulatedNode node in cluster.Nodes)
@@ -132,7 +132,7 @@ public sealed class AutopilotTests
     }
 
     [Fact]
-    public void A_replica_that_comes_while_a_voter_is_absent_is_ready_only_once_it_votes()
+    public void A_replica_that_joins_while_a_voter_is_down_is_ready_only_once_it_votes()
     {
         SimulatedCluster cluster = Started(1);
         Followers(cluster)[0].Crash();
@@ -165,7 +165,7 @@ public sealed class AutopilotTests
     }
 
     [Fact]
-    public void Members_that_are_changed_by_hand_all_know_of_an_absent_one_and_nothing_is_done_about_it()
+    public void With_manual_membership_an_absent_member_is_reported_to_all_and_not_replaced()
     {
         SimulatedCluster cluster = Settled(1, members: 5);
         cluster.RunUntil(() => cluster.Nodes.All(node => node.Driver!.Health is { FailuresTolerated: 2, IsDegraded: false }));
@@ -179,7 +179,7 @@ public sealed class AutopilotTests
 
     [Long]
     [Fact]
-    public void Through_stops_crashes_and_partitions_three_members_that_run_end_with_the_votes()
+    public void Three_running_members_have_the_votes_after_stops_crashes_and_partitions()
     {
         for (ulong seed = 1; seed <= 15; seed++)
         {

@@ -10,7 +10,7 @@ namespace RaftKv.Node.Tests.World;
 public sealed class ClusterTests
 {
     [Fact]
-    public void A_proposal_at_any_member_is_applied_by_all_and_answered_where_it_was_made()
+    public void A_proposal_at_any_member_is_applied_by_all_and_completes_at_its_origin()
     {
         SimulatedCluster cluster = ClusterOf(3, seed: 1);
         cluster.RunUntil(() => cluster.Leader is not null);
@@ -25,7 +25,7 @@ public sealed class ClusterTests
     }
 
     [Fact]
-    public void A_lone_member_needs_nobody()
+    public void A_sole_member_commits_on_its_own()
     {
         SimulatedCluster cluster = ClusterOf(1, seed: 2);
         SimulatedProposal early = cluster.Nodes[0].Propose([7]);
@@ -47,7 +47,7 @@ public sealed class ClusterTests
     }
 
     [Fact]
-    public void A_leader_that_is_cut_off_answers_unknown_and_never_a_result()
+    public void A_write_to_an_isolated_leader_fails_with_an_unknown_outcome()
     {
         SimulatedCluster cluster = ClusterOf(3, seed: 4);
         cluster.RunUntil(() => cluster.Leader is not null);
@@ -91,7 +91,7 @@ public sealed class ClusterTests
     }
 
     [Fact]
-    public void A_failing_flush_stops_a_member_for_good_and_nothing_it_holds_is_acknowledged()
+    public void A_failed_flush_stops_a_member_permanently_and_its_pending_write_is_not_acknowledged()
     {
         SimulatedCluster cluster = ClusterOf(3, seed: 7);
         cluster.RunUntil(() => cluster.Leader is not null);
@@ -109,7 +109,7 @@ public sealed class ClusterTests
     }
 
     [Fact]
-    public void The_log_is_given_up_where_everyone_has_it_and_kept_for_one_that_lags()
+    public void The_log_is_released_once_all_members_have_it_and_is_retained_for_a_lagging_member()
     {
         SimulatedCluster cluster = ClusterOf(3, seed: 8, checkpointEvery: 10);
         cluster.RunUntil(() => cluster.Leader is not null);
@@ -126,7 +126,7 @@ public sealed class ClusterTests
     }
 
     [Fact]
-    public void Equal_seeds_give_equal_traces_and_other_seeds_others()
+    public void Equal_seeds_give_equal_traces_and_different_seeds_give_different_ones()
     {
         ulong first = Storm(99, 400).Trace.Value;
         Assert.Equal(first, Storm(99, 400).Trace.Value);
@@ -134,7 +134,7 @@ public sealed class ClusterTests
     }
 
     [Fact]
-    public void No_acknowledged_write_is_lost_whatever_crashes_loses_or_repeats()
+    public void No_acknowledged_write_is_lost_under_crashes_and_message_loss_or_duplication()
     {
         for (int round = 0; round < Seeds.QuickRounds(25); round++)
             Storm((ulong)(1000 + round), 600);

@@ -23,7 +23,7 @@ public sealed class DamagedLogTests
     [InlineData("Oldest")]
     [InlineData("Mark")]
     [InlineData("Repair")]
-    public void Damage_in_a_record_of_any_kind_is_mended_while_writes_go_on_and_none_is_lost(string kind)
+    public void Damage_in_any_kind_of_record_is_repaired_under_writes_and_no_write_is_lost(string kind)
     {
         int damaged = 0;
         for (ulong seed = 1; seed <= SeedCount; seed++)
@@ -46,7 +46,7 @@ public sealed class DamagedLogTests
     }
 
     [Fact]
-    public void Missing_entries_are_fetched_exactly_and_the_member_keeps_its_vote_and_its_identity()
+    public void Missing_entries_are_fetched_and_the_member_keeps_its_vote_and_incarnation()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(SeedCount); seed++)
         {
@@ -65,7 +65,7 @@ public sealed class DamagedLogTests
     }
 
     [Fact]
-    public void One_healthy_member_and_one_with_missing_entries_are_a_majority_once_those_were_fetched()
+    public void A_healthy_member_and_a_damaged_one_form_a_quorum_after_the_repair()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(SeedCount); seed++)
         {
@@ -84,7 +84,7 @@ public sealed class DamagedLogTests
     }
 
     [Fact]
-    public void Members_that_miss_different_entries_help_each_other()
+    public void Members_that_lack_different_entries_repair_each_other()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(SeedCount); seed++)
         {
@@ -105,7 +105,7 @@ public sealed class DamagedLogTests
     }
 
     [Fact]
-    public void A_member_that_lost_its_last_state_is_silent_until_the_group_has_decided_without_it_and_is_then_admitted_anew()
+    public void A_member_that_lost_its_hard_state_is_readmitted_only_after_the_group_has_a_leader_without_it()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(SeedCount); seed++)
         {
@@ -127,7 +127,7 @@ public sealed class DamagedLogTests
     }
 
     [Fact]
-    public void A_majority_that_lost_more_than_can_be_told_refuses_and_is_whole_once_one_of_them_has_its_file_back()
+    public void A_majority_with_irreparable_logs_stops_and_recovers_when_one_of_the_logs_is_restored()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(SeedCount); seed++)
         {
@@ -160,7 +160,7 @@ public sealed class DamagedLogTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_member_that_was_removed_before_its_log_could_be_mended_stops_and_says_so(bool isDoubtful)
+    public void A_member_that_is_removed_during_a_log_repair_stops_as_removed(bool isDoubtful)
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(SeedCount); seed++)
         {
@@ -187,7 +187,7 @@ public sealed class DamagedLogTests
     }
 
     [Fact]
-    public void A_mended_log_that_was_damaged_elsewhere_meanwhile_faults_the_member_and_the_next_start_mends_that_too()
+    public void New_damage_during_a_repair_faults_the_member_and_the_next_start_repairs_it()
     {
         const long Identities = 2;
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(SeedCount); seed++)
@@ -209,7 +209,7 @@ public sealed class DamagedLogTests
     }
 
     [Fact]
-    public void Whatever_bytes_are_damaged_the_member_comes_back_and_nothing_is_lost()
+    public void A_member_recovers_from_random_corruption_without_losing_writes()
     {
         int rounds = 0;
         for (ulong seed = 1; seed <= 25; seed++)
@@ -233,7 +233,7 @@ public sealed class DamagedLogTests
     }
 
     [Fact]
-    public void Whatever_places_the_device_cannot_read_the_member_comes_back_and_nothing_is_lost()
+    public void A_member_recovers_from_unreadable_blocks_without_losing_writes()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(SeedCount * 4); seed++)
         {
@@ -253,7 +253,7 @@ public sealed class DamagedLogTests
     }
 
     [Fact]
-    public void A_log_of_which_nothing_can_be_read_is_set_aside_and_the_member_is_admitted_anew()
+    public void An_unreadable_log_is_set_aside_and_the_member_is_readmitted()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(SeedCount); seed++)
         {
@@ -273,7 +273,7 @@ public sealed class DamagedLogTests
     }
 
     [Fact]
-    public void A_member_that_is_alone_refuses_and_names_what_is_missing()
+    public void A_sole_member_with_a_damaged_log_refuses_to_start_and_names_the_missing_entry()
     {
         SimulatedCluster cluster = new(new SimulatedClusterOptions { Seed = 1, Members = 1, OpenMachine = (_, _) => new ListMachine() });
         SimulatedNode alone = cluster.Nodes[0];

@@ -54,7 +54,7 @@ public sealed class FailoverTests
     }
 
     [Fact]
-    public void A_proposal_that_is_repeated_behind_a_newer_one_is_forwarded_in_a_message_of_its_own()
+    public void A_proposal_that_is_retried_after_a_newer_one_is_forwarded_in_a_separate_message()
     {
         RaftCore core = new(new RaftOptions { Self = new NodeId(1) }, new RaftRestore { Configuration = Configuration.Of(1, 2) }, new(1));
         core.Receive(new Heartbeat { Header = new(default, new NodeId(2), new NodeId(1), new Term(1)), Commit = default, Round = 0 });

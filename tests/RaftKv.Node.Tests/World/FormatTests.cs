@@ -16,7 +16,7 @@ public sealed class FormatTests
     private readonly SortedList<LogIndex, int> _formats = [];
 
     [Fact]
-    public void A_format_is_active_once_the_last_member_speaks_it_and_from_one_entry_on_for_all()
+    public void A_format_becomes_active_at_the_same_entry_on_all_members_once_the_last_one_supports_it()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
@@ -40,7 +40,7 @@ public sealed class FormatTests
     }
 
     [Fact]
-    public void A_member_that_is_away_keeps_a_format_back()
+    public void A_member_that_is_down_delays_the_activation_of_a_format()
     {
         SimulatedCluster cluster = Led(1);
         SimulatedNode away = cluster.Nodes[2];
@@ -56,7 +56,7 @@ public sealed class FormatTests
     }
 
     [Fact]
-    public void A_build_from_before_stops_with_both_numbers_and_goes_on_where_a_newer_one_is_put_in_its_place()
+    public void A_downgraded_member_stops_with_both_formats_in_the_error_and_resumes_after_an_upgrade()
     {
         SimulatedCluster cluster = Active(3);
         SimulatedNode downgraded = cluster.Nodes[0];
@@ -76,7 +76,7 @@ public sealed class FormatTests
     }
 
     [Fact]
-    public void A_newcomer_of_a_build_from_before_is_refused()
+    public void A_new_member_with_an_older_build_is_refused()
     {
         for (ulong seed = 1; seed <= 5; seed++)
         {
@@ -96,7 +96,7 @@ public sealed class FormatTests
     }
 
     [Fact]
-    public void A_learner_that_comes_back_with_a_build_from_before_is_not_promoted()
+    public void A_learner_that_restarts_with_an_older_build_is_not_promoted()
     {
         SimulatedCluster cluster = Active(4);
         SimulatedNode added = cluster.AddNode();
@@ -115,7 +115,7 @@ public sealed class FormatTests
     }
 
     [Fact]
-    public void State_that_travels_takes_the_format_with_it()
+    public void A_snapshot_carries_the_active_format()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(10); seed++)
         {
@@ -150,7 +150,7 @@ public sealed class FormatTests
     }
 
     [Fact]
-    public void A_member_that_gave_its_log_up_goes_on_in_the_format_that_its_machine_was_told_last()
+    public void A_member_that_discarded_its_log_continues_in_the_format_of_its_last_applied_entry()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(10); seed++)
         {
@@ -180,7 +180,7 @@ public sealed class FormatTests
     }
 
     [Fact]
-    public void A_format_that_is_held_back_is_activated_when_asked_for_and_whoever_stands_in_the_way_is_named()
+    public void Manual_activation_fails_with_the_blocking_member_named_and_succeeds_once_all_are_upgraded()
     {
         SimulatedCluster cluster = Led(5, raises: false);
         Restart(cluster, cluster.Nodes[0], Upgraded);
@@ -203,7 +203,7 @@ public sealed class FormatTests
     }
 
     [Fact]
-    public void A_format_that_no_majority_holds_is_not_active_and_falls_back_with_its_entry()
+    public void An_uncommitted_format_is_not_active_and_is_reverted_with_its_entry()
     {
         SimulatedCluster cluster = Led(6, raises: false);
         foreach (SimulatedNode node in cluster.Nodes)
@@ -224,7 +224,7 @@ public sealed class FormatTests
     }
 
     [Fact]
-    public void A_cluster_of_builds_that_no_longer_speak_the_first_format_says_so_before_its_first_command()
+    public void A_cluster_whose_builds_dropped_the_first_format_activates_a_newer_one_before_its_first_command()
     {
         for (ulong seed = 1; seed <= 5; seed++)
         {

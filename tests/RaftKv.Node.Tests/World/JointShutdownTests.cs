@@ -30,7 +30,7 @@ public sealed class JointShutdownTests
     }
 
     [Fact]
-    public void Followers_stay_until_the_leader_has_done_its_last_work()
+    public void Followers_stay_until_the_leader_has_saved_its_last_backup()
     {
         SimulatedCluster cluster = Settled(1);
         Drain([.. cluster.Nodes]);
@@ -93,7 +93,7 @@ public sealed class JointShutdownTests
     [InlineData(0)]
     [InlineData(1)]
     [InlineData(2)]
-    public void A_member_that_stops_alone_waits_for_nobody(int member)
+    public void A_member_that_stops_alone_does_not_wait(int member)
     {
         SimulatedCluster cluster = Settled(1);
         SimulatedNode node = cluster.Nodes[member];
@@ -129,7 +129,7 @@ public sealed class JointShutdownTests
     }
 
     [Fact]
-    public void A_notice_has_the_bytes_of_the_wire_and_is_not_read_when_it_is_cut_short_or_of_an_unknown_phase()
+    public void A_notice_matches_the_wire_format_and_is_rejected_if_truncated_or_of_an_unknown_phase()
     {
         ShutdownNotice notice = new(9, ShutdownPhase.Drained);
         byte[] bytes = notice.Encode();

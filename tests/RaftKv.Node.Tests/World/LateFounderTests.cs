@@ -12,7 +12,7 @@ public sealed class LateFounderTests
     private static readonly LogFormatRange Former = new(LogFormat.First, new LogFormat(3, 1));
 
     [Fact]
-    public void Two_of_three_founders_get_the_newest_format_and_an_identity_and_the_third_follows()
+    public void Two_of_three_initial_members_get_the_newest_format_and_an_identity_and_the_third_follows()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
@@ -24,7 +24,7 @@ public sealed class LateFounderTests
     }
 
     [Fact]
-    public void A_late_founder_of_an_older_build_stops_with_the_format_that_it_needs_and_takes_part_once_it_is_upgraded()
+    public void A_late_initial_member_with_an_older_build_stops_and_joins_after_an_upgrade()
     {
         SimulatedCluster cluster = WithoutThird(1);
         SimulatedNode third = cluster.Nodes[2];
@@ -40,7 +40,7 @@ public sealed class LateFounderTests
     }
 
     [Fact]
-    public void An_older_build_that_founds_with_the_others_keeps_the_format_back_also_while_it_is_away()
+    public void An_initial_member_with_an_older_build_delays_the_format_even_while_it_is_down()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
@@ -56,7 +56,7 @@ public sealed class LateFounderTests
     }
 
     [Fact]
-    public void Founders_that_activate_no_formats_keep_the_oldest()
+    public void Initial_members_that_do_not_activate_formats_keep_the_oldest()
     {
         SimulatedCluster cluster = WithoutThird(1, raises: false);
         cluster.Run(20_000_000);

@@ -9,7 +9,7 @@ namespace RaftKv.Node.Tests.World;
 public sealed class LostDiskTests
 {
     [Fact]
-    public void A_member_with_an_empty_disk_counts_only_once_it_was_admitted_again()
+    public void A_member_with_an_empty_disk_is_part_of_the_quorum_only_after_it_is_readmitted()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
@@ -37,7 +37,7 @@ public sealed class LostDiskTests
     }
 
     [Fact]
-    public void A_leader_that_loses_its_disk_comes_back_behind_another_and_no_acknowledged_write_is_lost()
+    public void A_leader_that_loses_its_disk_rejoins_as_a_follower_and_no_acknowledged_write_is_lost()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
@@ -52,7 +52,7 @@ public sealed class LostDiskTests
     }
 
     [Fact]
-    public void A_member_whose_disk_is_an_older_copy_stops_once_it_hears_what_it_had_acknowledged_and_is_admitted_anew_when_started()
+    public void A_member_with_a_rolled_back_disk_stops_when_the_leader_reveals_the_loss_and_is_readmitted_after_a_restart()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {

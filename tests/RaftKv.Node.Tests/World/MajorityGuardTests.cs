@@ -16,7 +16,7 @@ public sealed class MajorityGuardTests
     [InlineData("demote", 0)]
     [InlineData("replace", 0)]
     [InlineData("add a witness", 0)]
-    public void A_change_that_needs_a_dead_voter_is_refused_however_short_a_time_ago_it_died(string kind, long deadMicros)
+    public void A_change_that_needs_a_dead_voter_is_refused_even_if_the_voter_has_just_died(string kind, long deadMicros)
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(10); seed++)
         {
@@ -52,7 +52,7 @@ public sealed class MajorityGuardTests
     }
 
     [Fact]
-    public void Two_removals_at_once_are_judged_one_after_the_other()
+    public void Two_concurrent_removals_are_checked_one_after_the_other()
     {
         SimulatedCluster cluster = Settled(1, members: 4);
         SimulatedNode[] followers = Followers(cluster);
@@ -64,7 +64,7 @@ public sealed class MajorityGuardTests
     }
 
     [Fact]
-    public void A_forced_removal_is_done_once_the_dead_voter_is_back()
+    public void A_forced_removal_completes_when_the_dead_voter_returns()
     {
         SimulatedCluster cluster = Settled(1);
         SimulatedNode[] followers = Followers(cluster);
@@ -76,7 +76,7 @@ public sealed class MajorityGuardTests
     }
 
     [Fact]
-    public void A_learner_is_promoted_on_that_condition_only_once_it_has_caught_up()
+    public void A_conditional_promotion_succeeds_only_once_the_learner_has_caught_up()
     {
         SimulatedCluster cluster = Settled(1);
         SimulatedNode learner = cluster.AddNode();

@@ -25,7 +25,7 @@ public sealed class MembershipTests
     }
 
     [Fact]
-    public void The_added_member_decides_with_the_others_and_keeps_its_place_over_restarts()
+    public void An_added_member_is_part_of_the_quorum_and_stays_a_voter_across_restarts()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(10); seed++)
         {
@@ -47,7 +47,7 @@ public sealed class MembershipTests
     }
 
     [Fact]
-    public void A_removed_member_stops_and_says_so_whether_it_was_there_or_comes_back_later()
+    public void A_removed_member_stops_whether_it_is_running_or_restarts_later()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
@@ -71,7 +71,7 @@ public sealed class MembershipTests
     }
 
     [Fact]
-    public void A_learner_that_is_removed_while_it_runs_stops_and_says_so()
+    public void A_running_learner_stops_when_it_is_removed()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(10); seed++)
         {
@@ -85,7 +85,7 @@ public sealed class MembershipTests
     }
 
     [Fact]
-    public void A_leader_that_removes_itself_answers_stops_and_leaves_another_in_its_place()
+    public void A_leader_that_removes_itself_responds_and_stops_and_another_member_leads()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
@@ -101,7 +101,7 @@ public sealed class MembershipTests
     }
 
     [Fact]
-    public void A_leader_that_removes_itself_and_is_cut_off_meanwhile_learns_what_became_of_it()
+    public void A_leader_that_is_isolated_while_removing_itself_learns_the_outcome_later()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
@@ -140,7 +140,7 @@ public sealed class MembershipTests
     }
 
     [Fact]
-    public void Asking_for_what_is_so_already_succeeds_and_changes_nothing()
+    public void A_change_that_is_already_in_effect_succeeds_and_appends_nothing()
     {
         SimulatedCluster cluster = Led(3, 3, out SimulatedNode leader);
         SimulatedNode added = Joined(cluster, leader);
@@ -152,7 +152,7 @@ public sealed class MembershipTests
     }
 
     [Fact]
-    public void What_cannot_be_done_is_refused_at_once_with_its_reason()
+    public void An_invalid_change_is_refused_immediately_with_the_reason()
     {
         SimulatedCluster cluster = Led(4, 3, out SimulatedNode leader);
         SimulatedNode follower = cluster.Nodes.First(node => node != leader);
@@ -185,7 +185,7 @@ public sealed class MembershipTests
     }
 
     [Fact]
-    public void Changes_asked_for_together_are_made_one_after_the_other()
+    public void Concurrent_changes_are_applied_one_after_the_other()
     {
         SimulatedCluster cluster = Led(7, 3, out SimulatedNode leader);
         SimulatedNode[] added = [cluster.AddNode(), cluster.AddNode()];
@@ -196,7 +196,7 @@ public sealed class MembershipTests
     }
 
     [Fact]
-    public void Members_come_and_go_while_members_crash_and_messages_are_lost()
+    public void Membership_changes_succeed_while_members_crash_and_messages_are_lost()
     {
         for (int round = 0; round < Seeds.QuickRounds(15); round++)
             Churn((ulong)(2000 + round));

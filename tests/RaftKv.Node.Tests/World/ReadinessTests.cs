@@ -8,7 +8,7 @@ namespace RaftKv.Node.Tests.World;
 public sealed class ReadinessTests
 {
     [Fact]
-    public void A_rollout_that_empties_each_member_once_the_one_before_is_ready_loses_nothing()
+    public void A_rollout_that_wipes_each_member_after_the_previous_one_is_ready_loses_nothing()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
@@ -26,7 +26,7 @@ public sealed class ReadinessTests
     }
 
     [Fact]
-    public void A_member_that_was_away_is_ready_only_with_what_was_written_meanwhile()
+    public void A_restarted_member_is_ready_only_after_it_has_applied_the_writes_that_it_missed()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
@@ -59,7 +59,7 @@ public sealed class ReadinessTests
     }
 
     [Fact]
-    public void A_member_that_hears_the_leader_but_falls_behind_is_not_ready_until_it_has_caught_up()
+    public void A_connected_member_that_falls_behind_is_not_ready_until_it_has_caught_up()
     {
         SimulatedCluster cluster = Settled(1);
         SimulatedNode slow = Followers(cluster)[0];

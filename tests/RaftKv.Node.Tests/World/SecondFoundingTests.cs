@@ -12,7 +12,7 @@ public sealed class SecondFoundingTests
     [InlineData(3, 2)]
     [InlineData(5, 3)]
     [InlineData(5, 4)]
-    public void A_majority_with_empty_disks_founds_nothing_while_a_survivor_answers(int members, int emptied)
+    public void A_majority_with_empty_disks_does_not_bootstrap_while_a_survivor_responds(int members, int emptied)
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(30); seed++)
         {
@@ -35,7 +35,7 @@ public sealed class SecondFoundingTests
     }
 
     [Fact]
-    public void They_name_the_survivor_and_go_on_waiting_while_it_is_stopped_to_be_recovered_from()
+    public void Empty_members_name_the_survivor_and_keep_waiting_while_it_is_stopped_for_recovery()
     {
         SimulatedCluster cluster = WithSurvivorAlone();
         Assert.All(cluster.Nodes, node => Assert.Contains("stop member 1, recover", node.Driver!.NotReadyReason, StringComparison.Ordinal));
@@ -60,7 +60,7 @@ public sealed class SecondFoundingTests
     }
 
     [Fact]
-    public void They_found_anew_once_the_survivor_is_empty_too()
+    public void Empty_members_bootstrap_again_once_the_survivor_is_empty_too()
     {
         SimulatedCluster cluster = WithSurvivorAlone();
         cluster.Nodes[0].Wipe();
@@ -69,7 +69,7 @@ public sealed class SecondFoundingTests
     }
 
     [Fact]
-    public void A_founder_that_never_ran_elects_the_survivor_and_not_one_that_lost_its_disk()
+    public void An_initial_member_that_never_ran_elects_the_survivor_and_not_a_member_that_lost_its_disk()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(30); seed++)
         {
@@ -85,7 +85,7 @@ public sealed class SecondFoundingTests
     }
 
     [Fact]
-    public void The_simulator_finds_a_second_cluster_that_is_founded_out_of_the_survivors_reach()
+    public void The_simulator_detects_a_second_cluster_that_is_bootstrapped_while_the_survivor_is_down()
     {
         List<string> found = [];
         for (ulong seed = 1; seed <= 10; seed++)

@@ -11,7 +11,7 @@ namespace RaftKv.Node.Tests.World;
 public sealed class SnapshotTests
 {
     [Fact]
-    public void A_member_that_is_far_behind_gets_state_and_goes_on_from_there()
+    public void A_member_that_is_far_behind_installs_a_snapshot_and_continues_from_it()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
@@ -33,7 +33,7 @@ public sealed class SnapshotTests
     }
 
     [Fact]
-    public void A_member_that_joins_late_gets_state_and_the_members_with_it()
+    public void A_member_that_joins_late_gets_a_snapshot_with_the_configuration()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
@@ -52,7 +52,7 @@ public sealed class SnapshotTests
     }
 
     [Fact]
-    public void Who_gets_a_damaged_state_from_the_leader_gets_a_whole_one_from_another_member()
+    public void A_member_that_gets_a_damaged_snapshot_from_the_leader_fetches_one_from_another_member()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(10); seed++)
         {
@@ -96,7 +96,7 @@ public sealed class SnapshotTests
     }
 
     [Fact]
-    public void A_witness_keeps_no_data_and_holds_the_group_together()
+    public void A_witness_stores_no_data_and_is_part_of_the_quorum()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(10); seed++)
         {
@@ -122,7 +122,7 @@ public sealed class SnapshotTests
 
     [Long]
     [Fact]
-    public void No_acknowledged_write_is_lost_while_state_travels_and_members_crash()
+    public void No_acknowledged_write_is_lost_while_snapshots_are_sent_and_members_crash()
     {
         for (int round = 0; round < Seeds.Rounds(15); round++)
             Storm((ulong)(3000 + round));

@@ -11,7 +11,7 @@ public sealed class StopTests
     private const long TickMicros = 100_000;
 
     [Fact]
-    public void A_leader_that_stops_has_handed_over_two_ticks_later()
+    public void A_stopping_leader_transfers_leadership_within_two_ticks()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(50); seed++)
         {
@@ -28,7 +28,7 @@ public sealed class StopTests
     }
 
     [Fact]
-    public void It_hands_over_to_the_one_member_that_is_left()
+    public void A_stopping_leader_transfers_leadership_to_the_only_running_follower()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
@@ -42,7 +42,7 @@ public sealed class StopTests
     }
 
     [Fact]
-    public void A_stop_sees_a_hand_over_that_was_under_way_through()
+    public void A_stop_waits_for_a_leadership_transfer_in_progress()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
@@ -59,7 +59,7 @@ public sealed class StopTests
     }
 
     [Fact]
-    public void What_is_under_way_ends_with_its_result_and_what_comes_later_is_refused()
+    public void A_stop_completes_requests_in_flight_and_rejects_later_ones()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
@@ -82,7 +82,7 @@ public sealed class StopTests
     }
 
     [Fact]
-    public void Nobody_to_take_over_does_not_keep_it()
+    public void An_isolated_leader_stops_without_a_successor()
     {
         SimulatedCluster cluster = Led(5, 3, out SimulatedNode old);
         cluster.Network.Isolate(old.Id, cluster.Nodes.Select(node => node.Id));
@@ -92,7 +92,7 @@ public sealed class StopTests
     }
 
     [Fact]
-    public void A_write_that_cannot_end_is_told_so_at_the_deadline()
+    public void A_write_that_cannot_commit_during_a_stop_fails_with_an_unknown_outcome()
     {
         SimulatedCluster cluster = Led(6, 3, out SimulatedNode old);
         cluster.Network.Isolate(old.Id, cluster.Nodes.Select(node => node.Id));

@@ -9,7 +9,7 @@ namespace RaftKv.Node.Tests.World;
 public sealed class TransferTests
 {
     [Fact]
-    public void Leadership_goes_to_the_member_named_and_writes_that_wait_go_on_with_it()
+    public void Leadership_moves_to_the_target_and_waiting_writes_continue_there()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
@@ -26,7 +26,7 @@ public sealed class TransferTests
     }
 
     [Fact]
-    public void Without_a_name_it_goes_to_one_that_can_be_reached()
+    public void Without_a_target_leadership_moves_to_a_reachable_member()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
@@ -42,7 +42,7 @@ public sealed class TransferTests
     }
 
     [Fact]
-    public void It_happens_although_messages_are_lost()
+    public void A_transfer_under_message_loss_completes_or_times_out_and_duplicates_no_write()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
@@ -57,7 +57,7 @@ public sealed class TransferTests
     }
 
     [Fact]
-    public void A_target_out_of_reach_leaves_the_leader_in_place_and_writes_go_on()
+    public void A_transfer_to_an_unreachable_target_times_out_while_writes_continue()
     {
         SimulatedCluster cluster = Led(3, out SimulatedNode leader);
         SimulatedNode lost = cluster.Nodes.First(node => node != leader);
@@ -76,7 +76,7 @@ public sealed class TransferTests
     }
 
     [Fact]
-    public void What_cannot_be_done_is_refused_at_once_with_its_reason()
+    public void An_invalid_transfer_is_refused_immediately_with_the_reason()
     {
         SimulatedCluster cluster = Led(4, out SimulatedNode leader);
         SimulatedNode follower = cluster.Nodes.First(node => node != leader);
