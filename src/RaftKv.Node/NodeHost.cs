@@ -25,7 +25,7 @@ public sealed class NodeHost : IAsyncDisposable
     private readonly TaskCompletionSource<RaftKvException?> _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     // Operations that open or forget groups. They use the directory, so the host stays open until they finish.
-    private readonly HashSet<Task> _underWay = [];
+    private readonly HashSet<Task> _inFlight = [];
     private Task? _disposing;
 
     private NodeHost(RaftNodeOptions options, HostParts parts)
@@ -207,9 +207,9 @@ public sealed class NodeHost : IAsyncDisposable
         lock (_lock)
         {
             RequireOpen();
-            _underWay.RemoveWhere(static task => task.IsCompleted);
+            _inFlight.RemoveWhere(static task => task.IsCompleted);
             Task<T> task = OwnThread.RunAsync("RaftKv opening", act);
-            _underWay.Add(task);
+            _inFlight.Add(task);
             return task;
         }
     }
@@ -232,18 +232,18 @@ public sealed class NodeHost : IAsyncDisposable
 
     private async Task CloseWhenFaultedAsync()
     {
-        RaftKvException met = await _parts.Faulted.ConfigureAwait(true);
+        RaftKvException error = await _parts.Faulted.ConfigureAwait(true);
         lock (_lock)
-            _disposing ??= _parts.WorkThreads.RunAsync(() => CloseAsync(met));
+            _disposing ??= _parts.WorkThreads.RunAsync(() => CloseAsync(error));
         await _disposing.ConfigureAwait(true);
     }
 
-    private async Task CloseAsync(RaftKvException? met)
+    private async Task CloseAsync(RaftKvException? error)
     {
         RaftNode[] running;
-        Task[] underWay;
+        Task[] inFlight;
         lock (_lock)
-            (running, underWay) = ([.. _groups.Values.OfType<RaftNode>()], [.. _underWay]);
+            (running, inFlight) = ([.. _groups.Values.OfType<RaftNode>()], [.. _inFlight]);
         try
         {
             await Task.WhenAll(running.Select(node => node.DisposeAsync().AsTask())).ConfigureAwait(true);
@@ -251,10 +251,10 @@ public sealed class NodeHost : IAsyncDisposable
         finally
         {
             // Close the host even if a state machine throws while stopping. Operations in flight report their errors to their own callers.
-            await Task.WhenAll(underWay).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+            await Task.WhenAll(inFlight).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
             await _parts.CloseAsync().ConfigureAwait(true);
             _parts.Unlock();
-            _stopped.TrySetResult(met);
+            _stopped.TrySetResult(error);
         }
     }
 

@@ -17,8 +17,8 @@ internal sealed class Obstacles(IPeerPort port)
     private const int LastingLossTicks = 600;
 
     private long? _lostAt;
-    private string _told = "";
-    private long _toldAt;
+    private string _logged = "";
+    private long _loggedAt;
 
     /// <summary>What the node is waiting for, or empty if it is not waiting.</summary>
     public string Waiting { get; private set; } = "";
@@ -71,11 +71,11 @@ internal sealed class Obstacles(IPeerPort port)
         if (waiting.Length == 0)
             _lostAt = null;
         if (Waiting.Length == 0)
-            (_told, _toldAt) = ("", now);
+            (_logged, _loggedAt) = ("", now);
         Waiting = waiting;
-        if (waiting.Length == 0 || now - _toldAt < (waiting == _told ? RepeatTicks : QuietTicks))
+        if (waiting.Length == 0 || now - _loggedAt < (waiting == _logged ? RepeatTicks : QuietTicks))
             return;
-        (_told, _toldAt) = (waiting, now);
+        (_logged, _loggedAt) = (waiting, now);
         port.Tell(DiscoveryEvent.Waits, waiting);
     }
 

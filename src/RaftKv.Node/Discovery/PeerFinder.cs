@@ -37,10 +37,10 @@ internal sealed class PeerFinder
     private long _leaderInPlaceTick;
     private string? _probedLeaderAddress;
     private long? _firstReleasedProbeAt;
-    private bool _hasToldWithheld;
+    private bool _hasLoggedWithheld;
 
     // The first node with a cluster that this node met while it was empty. After that, it neither bootstraps nor joins another cluster.
-    private PeerReport? _met;
+    private PeerReport? _firstClusterSeen;
     private NodeId _joins;
     private bool _isStopping;
 
@@ -148,7 +148,7 @@ internal sealed class PeerFinder
             VerifyAddresses(status);
         _connections.Update(status, _address.Best, _now);
         _admission.Work(status, status.Peers.Count == 0 ? _address.Best : _address.Confirmed, _now);
-        TellWithheld();
+        LogWithheld();
         bool seeks = _now - _ledAt >= ElectionTicks;
         _obstacles.Wait(seeks && !_isStopping ? Seek(status) : "", _now);
         Contact? moved = MovedLeader(status);
@@ -180,7 +180,7 @@ internal sealed class PeerFinder
 
     private long ClusterOf(RaftStatus status) => status.Configuration.Identity is not 0 and var identity && !MayLoseIdentity(status) ? identity
         : _founder.HasBootstrapped ? _founder.Bound!.Identity
-        : _met?.Cluster ?? 0;
+        : _firstClusterSeen?.Cluster ?? 0;
 
     // A cluster without an identity gets one through an entry, which the next leader may overwrite. A node that saw both identities would report two
     // clusters.
@@ -191,7 +191,7 @@ internal sealed class PeerFinder
 
     // If either side has no identity, as when formats were never activated, the configuration decides.
     private bool IsOwn(PeerReport other, RaftStatus status) => other.HasCluster && !IsForeign(other, status)
-        && ((other.Cluster == ClusterOf(status) && (other.Cluster != 0 || _met is not null))
+        && ((other.Cluster == ClusterOf(status) && (other.Cluster != 0 || _firstClusterSeen is not null))
             || status.Configuration.IncarnationOf(other.Node) == other.Disk);
 
     private static bool IsNews(PeerReport said, PeerReport? known) => known is null || said.Run != known.Run || said.HasCluster != known.HasCluster
@@ -204,7 +204,7 @@ internal sealed class PeerFinder
 
         // Pass on a bootstrap that has begun. Initial members that have not begun might never learn of it otherwise, and this node blocks any other
         // proposal.
-        Configuration? begun = hasCluster ? null : _met?.Founding;
+        Configuration? begun = hasCluster ? null : _firstClusterSeen?.Founding;
         return new PeerReport
         {
             Node = _options.Self,
@@ -226,7 +226,8 @@ internal sealed class PeerFinder
         };
     }
 
-    private string Objection() => _met is not null ? $"it has seen one at {_met.Address}, and waits for that cluster until it is restarted"
+    private string Objection() => _firstClusterSeen is not null
+        ? $"it has seen one at {_firstClusterSeen.Address}, and waits for that cluster until it is restarted"
         : _contacts.IsFull ? $"it knows more than {Contacts.CountMax} addresses"
         : _contacts.All.FirstOrDefault(static contact => contact.Answer is { HasCluster: true }) is { } stranger
             ? $"a cluster exists at {stranger.Address}, which it does not join because its own discovery (Peers) does not lead there"
@@ -295,8 +296,8 @@ internal sealed class PeerFinder
     {
         foreach (string address in other.Known)
             _contacts.Name(address, _now);
-        if (other.HasCluster && (isDiscovered || other.Cluster == _founder.Bound?.Identity) && _met is not { Cluster: not 0 })
-            _met = other;
+        if (other.HasCluster && (isDiscovered || other.Cluster == _founder.Bound?.Identity) && _firstClusterSeen is not { Cluster: not 0 })
+            _firstClusterSeen = other;
         if ((other.HasCluster || other.HasSeenBegun) && other.Founding is { } begun
             && (ClusterOf(status) == 0 || ClusterOf(status) == begun.Identity))
         {
@@ -322,17 +323,17 @@ internal sealed class PeerFinder
     private void ReportConflict(PeerReport other, RaftStatus status)
     {
         if (IsForeign(other, status))
-            _port.ReportClusters(HasCluster(status) ? Report(status) with { Address = _address.Best } : _met!, other);
+            _port.ReportClusters(HasCluster(status) ? Report(status) with { Address = _address.Best } : _firstClusterSeen!, other);
         else if (Belonging.AreDuplicates((other.Node, other.Run), (_options.Self, _options.Run)))
             _port.ReportDuplicate(other);
     }
 
     // Logged once, after discovery has responded and its addresses have had time to respond.
-    private void TellWithheld()
+    private void LogWithheld()
     {
-        if (_hasToldWithheld || _deployment.Failure.Length > 0 || _now < LookUpTicks)
+        if (_hasLoggedWithheld || _deployment.Failure.Length > 0 || _now < LookUpTicks)
             return;
-        _hasToldWithheld = true;
+        _hasLoggedWithheld = true;
         if (_connections.Unverified.Count > 0)
             _port.Tell(DiscoveryEvent.Decided, Obstacles.Withheld(_connections.Unverified));
     }
@@ -341,7 +342,7 @@ internal sealed class PeerFinder
     private string Seek(RaftStatus status)
     {
         PeerReport own = Report(status) with { Address = _address.Best };
-        if (!own.HasCluster && _met is null)
+        if (!own.HasCluster && _firstClusterSeen is null)
             return _founder.Work(own, _now);
 
         foreach (NodeId member in status.Configuration.Members())

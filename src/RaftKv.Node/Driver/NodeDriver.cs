@@ -162,7 +162,7 @@ public sealed class NodeDriver
         else if ((_stopping.IsAsked || _parts.Shutdown.RefusesRequests) && input is RequestInput)
             _stopping.Refuse(input, StopReasons.Stopping());
         else
-            HandleAtWork(input);
+            HandleWhileRunning(input);
     }
 
     /// <summary>Dispatches all work that results from the inputs so far. The caller then flushes the transport.</summary>
@@ -204,7 +204,7 @@ public sealed class NodeDriver
         _stopping.Stop(reason);
     }
 
-    private void HandleAtWork(NodeInput input)
+    private void HandleWhileRunning(NodeInput input)
     {
         switch (input)
         {

@@ -18,7 +18,7 @@ internal sealed class Readiness(DriverContext context, DriverParts parts, Stoppi
 
     // Latches, so that a serving member does not become unready because it is about to be promoted.
     private bool _wasCounted;
-    private string? _told;
+    private string? _loggedImpasse;
     private string _leaderless = NoLeader;
 
     /// <summary>Why no leader can be elected, and the remedy. Null if no such reason is known.</summary>
@@ -53,15 +53,15 @@ internal sealed class Readiness(DriverContext context, DriverParts parts, Stoppi
         if (_catchUp.LeaderlessTicks == 0)
         {
             membership.Emptied.Clear();
-            (Impasse, _told, _leaderless) = (null, null, NoLeader);
+            (Impasse, _loggedImpasse, _leaderless) = (null, null, NoLeader);
             return;
         }
         // With peer discovery, the reason includes the peers that the replica waits for.
         if (context.Options.Voters > 0 && (_catchUp.HasLostLeader || context.State.Leader == NodeId.None))
             _leaderless = context.Options.WithOutages(NoLeader);
         Impasse = membership.Founding.Refusal ?? (_catchUp.IsCutOff ? membership.Emptied.Loss(membership.Configuration) : null);
-        if (Impasse is not null && Impasse != _told && _catchUp.LeaderlessTicks >= QuietTimeouts * context.Options.ElectionTicks)
-            context.Observer.Stalled(_told = Impasse);
+        if (Impasse is not null && Impasse != _loggedImpasse && _catchUp.LeaderlessTicks >= QuietTimeouts * context.Options.ElectionTicks)
+            context.Observer.Stalled(_loggedImpasse = Impasse);
     }
 
     // Called only after catching up, so the committed configuration does not predate a lost disk.

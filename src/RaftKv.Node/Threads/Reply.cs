@@ -17,7 +17,7 @@ internal abstract class Reply<T> : IValueTaskSource<T>, IValueTaskSource
     private const int Over = 2;
 
     private static readonly Action<object?> _wake = static waiter => ((ManualResetEventSlim)waiter!).Set();
-    private static readonly SendOrPostCallback _goOn = static reply => ((Reply<T>)reply!).GoOn();
+    private static readonly SendOrPostCallback _continue = static reply => ((Reply<T>)reply!).Continue();
 
     private int _phase;
     private int _isDecided;
@@ -84,7 +84,7 @@ internal abstract class Reply<T> : IValueTaskSource<T>, IValueTaskSource
         if (before == Awaited)
             throw new InvalidOperationException("A ValueTask was awaited twice concurrently. Await it once, or call AsTask.");
         if (before == Over)
-            Schedule(isPlaceForAnybody: false);
+            Schedule(canRunInline: false);
     }
 
     public T GetResult(short token)
@@ -111,7 +111,7 @@ internal abstract class Reply<T> : IValueTaskSource<T>, IValueTaskSource
     }
 
     // Application continuations must not run on a marked thread; see InPlaceAwait.
-    private static bool IsForAnybody() => Home() is null && RuntimeHelpers.TryEnsureSufficientExecutionStack();
+    private static bool CanRunInline() => Home() is null && RuntimeHelpers.TryEnsureSufficientExecutionStack();
 
     private bool Decide() => Interlocked.Exchange(ref _isDecided, 1) == 0;
 
@@ -119,27 +119,27 @@ internal abstract class Reply<T> : IValueTaskSource<T>, IValueTaskSource
     private void End()
     {
         if (Interlocked.Exchange(ref _phase, Over) == Awaited)
-            Schedule(IsForAnybody());
+            Schedule(CanRunInline());
     }
 
-    private void Schedule(bool isPlaceForAnybody)
+    private void Schedule(bool canRunInline)
     {
         // These continuations are not application code: one wakes a blocked thread, and the others complete a task, which schedules its own.
         if (_next == _wake || _next == TaskEnd.OfValue<T>.Action || _next == TaskEnd.Action)
-            GoOn();
+            Continue();
         else if (_home is SynchronizationContext context)
-            context.Post(_goOn, this);
+            context.Post(_continue, this);
         else if (_home is TaskScheduler scheduler)
-            Task.Factory.StartNew(static reply => ((Reply<T>)reply!).GoOn(), this, default, TaskCreationOptions.DenyChildAttach, scheduler);
-        else if (isPlaceForAnybody)
-            GoOn();
+            Task.Factory.StartNew(static reply => ((Reply<T>)reply!).Continue(), this, default, TaskCreationOptions.DenyChildAttach, scheduler);
+        else if (canRunInline)
+            Continue();
         else if (_flow is null)
             ThreadPool.UnsafeQueueUserWorkItem(_next!, _state, preferLocal: true);
         else
-            ThreadPool.UnsafeQueueUserWorkItem(static reply => reply.GoOn(), this, preferLocal: true);
+            ThreadPool.UnsafeQueueUserWorkItem(static reply => reply.Continue(), this, preferLocal: true);
     }
 
-    private void GoOn()
+    private void Continue()
     {
         (Action<object?> next, object? state) = (_next!, _state);
         if (_flow is { } flow)

@@ -12,13 +12,13 @@ internal static class Spares<T>
 
     // A thread that completes one request and starts the next needs no lock.
     [ThreadStatic]
-    private static T? _near;
+    private static T? _threadLocal;
 
     public static T Take()
     {
-        if (_near is { } near)
+        if (_threadLocal is { } near)
         {
-            _near = null;
+            _threadLocal = null;
             return near;
         }
         lock (_lock)
@@ -32,9 +32,9 @@ internal static class Spares<T>
     /// <summary>Returns an object to the pool. Nothing else may still refer to it.</summary>
     public static void GiveBack(T used)
     {
-        if (_near is null)
+        if (_threadLocal is null)
         {
-            _near = used;
+            _threadLocal = used;
             return;
         }
         lock (_lock)

@@ -21,7 +21,7 @@ internal sealed class WorkerPool : Executor
     private bool _stopping;
 
     // Whether a thread has taken a job since the last call to Relieve.
-    private bool _isMoving;
+    private bool _hasTakenJob;
 
     /// <summary>Creates a pool. Its threads start on demand.</summary>
     /// <param name="name">The name of its threads.</param>
@@ -56,9 +56,9 @@ internal sealed class WorkerPool : Executor
     {
         lock (_lock)
         {
-            if (!_isMoving && _ready.Count > 0 && _threads < _threadsMax + StuckMax)
+            if (!_hasTakenJob && _ready.Count > 0 && _threads < _threadsMax + StuckMax)
                 StartThread();
-            _isMoving = false;
+            _hasTakenJob = false;
         }
     }
 
@@ -109,7 +109,7 @@ internal sealed class WorkerPool : Executor
             {
                 if (_ready.TryDequeue(out Job work))
                 {
-                    _isMoving = true;
+                    _hasTakenJob = true;
                     return work;
                 }
                 if (_stopping || _threads > _threadsMax || _idle.Count >= IdleMax)

@@ -25,32 +25,32 @@ internal sealed class ConnectionJournal(ILogger logger, NodeId self, TimeProvide
     public void PeerConnected(NodeId peer, EndPoint address)
     {
         string place = MemberEndPoint.Text(address);
-        if (MayTell($"it sends to member {peer} at {place}"))
+        if (ShouldLog($"it sends to member {peer} at {place}"))
             NodeLog.PeerConnected(logger, self, peer, place);
     }
 
     public void PeerLost(NodeId peer, EndPoint address, string reason)
     {
         string place = MemberEndPoint.Text(address);
-        if (MayTell($"it cannot send to member {peer} at {place}: {reason}"))
+        if (ShouldLog($"it cannot send to member {peer} at {place}: {reason}"))
             NodeLog.PeerLost(logger, self, peer, place, reason);
     }
 
     public void PeerAccepted(NodeId peer, string remote)
     {
-        if (MayTell($"it accepted member {peer} from {HostOf(remote)}"))
+        if (ShouldLog($"it accepted member {peer} from {HostOf(remote)}"))
             NodeLog.PeerAccepted(logger, self, peer, remote);
     }
 
     public void ConnectionRefused(string remote, string reason)
     {
-        if (MayTell($"it closed the connection from {HostOf(remote)}: {reason}"))
+        if (ShouldLog($"it closed the connection from {HostOf(remote)}: {reason}"))
             NodeLog.ConnectionRefused(logger, self, remote, reason);
     }
 
     public void AcceptFailed(string reason)
     {
-        if (MayTell($"it cannot accept a connection: {reason}"))
+        if (ShouldLog($"it cannot accept a connection: {reason}"))
             NodeLog.AcceptFailed(logger, self, reason);
     }
 
@@ -63,7 +63,7 @@ internal sealed class ConnectionJournal(ILogger logger, NodeId self, TimeProvide
         }
     }
 
-    private bool MayTell(string line)
+    private bool ShouldLog(string line)
     {
         lock (_lock)
         {

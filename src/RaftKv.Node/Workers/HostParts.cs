@@ -71,7 +71,7 @@ internal sealed class HostParts : IObservedHost
         _diskThread = Create(ExecutorKind.Log);
         CatchUpPace pace = new(options.CatchUpBytesPerSecond, _time);
         SlowFlushWarning slowFlushes = new(Logger, options.NodeId, _time);
-        Disk = new DiskWorker(_diskThread, log, Transport, Metrics, slowFlushes, pace, _time, full => TellOfRoom(options.NodeId, full), Fail);
+        Disk = new DiskWorker(_diskThread, log, Transport, Metrics, slowFlushes, pace, _time, full => LogDiskSpace(options.NodeId, full), Fail);
         Metrics.Observe(this);
         if (options.AlsoListen.Prepend(ListenEndPoint).FirstOrDefault(place => Listener.IsOpenToAnybody(place, options)) is { } open)
             NodeLog.OpenToAnybody(Logger, options.NodeId, open);
@@ -312,7 +312,7 @@ internal sealed class HostParts : IObservedHost
             Disk.LookForRoom();
     }
 
-    private void TellOfRoom(NodeId node, string? full)
+    private void LogDiskSpace(NodeId node, string? full)
     {
         if (full is not null)
             NodeLog.DiskFull(Logger, node, full);
@@ -321,9 +321,9 @@ internal sealed class HostParts : IObservedHost
     }
 
     // Faults every group. Without the log no group can acknowledge anything, and after a thread or timer fails, it is unknown what was left undone.
-    private void Fail(Exception met)
+    private void Fail(Exception error)
     {
-        RaftKvException reason = _fault = StopReasons.From(met);
+        RaftKvException reason = _fault = StopReasons.From(error);
         // Notify the groups first. Otherwise a caller that reacts by closing the host could stop them before they learn the reason.
         Loop.PostToAll(new FaultInput(reason));
         _faulted.TrySetResult(reason);

@@ -29,9 +29,9 @@ internal sealed class AttestationRounds(NodeDriverOptions options, ITransport tr
     private ReadOnlyMemory<byte> _next;
     private LogIndex _last;
     private bool _hasMoved;
-    private bool _isWalking;
+    private bool _isPassRunning;
 
-    private bool _isWalkDisputed;
+    private bool _isPassDisputed;
 
     /// <summary>Whether the members' states differ with no majority. Stays true until a whole pass finds no such slice.</summary>
     public bool IsDisputed { get; private set; }
@@ -49,7 +49,7 @@ internal sealed class AttestationRounds(NodeDriverOptions options, ITransport tr
         if (_term != core.Term)
             Begin(core.Term, nowTick);
         // An idle group stops comparing after one whole pass, so that it can quiesce.
-        bool isNews = _isWalking || applied > _last;
+        bool isNews = _isPassRunning || applied > _last;
         if (nowTick < _dueAt || _awaitsOwn || !isNews || AttestationRound.Keepers(_configuration, _configuration.Members()) < 2)
             return;
         // Repeat a slice whose digests differ until the missing members have responded.
@@ -61,7 +61,7 @@ internal sealed class AttestationRounds(NodeDriverOptions options, ITransport tr
         _dueAt = nowTick + options.AttestationTicks;
         _awaitsOwn = true;
         if (_next.IsEmpty)
-            (IsDisputed, _isWalkDisputed) = (IsDisputed && _isWalkDisputed, false);
+            (IsDisputed, _isPassDisputed) = (IsDisputed && _isPassDisputed, false);
         _rounds.Add(new AttestationRound(named.Position, _next));
         if (_rounds.Count > RoundsMax)
             _rounds.RemoveAt(0);
@@ -79,7 +79,7 @@ internal sealed class AttestationRounds(NodeDriverOptions options, ITransport tr
             _hasMoved |= !own.From.IsEmpty && own.Position.Index != _last.Next;
             (_next, _last) = (own.Next, own.Position.Index);
             bool isOver = _next.IsEmpty;
-            _isWalking = !isOver || _hasMoved;
+            _isPassRunning = !isOver || _hasMoved;
             _hasMoved &= !isOver;
         }
         Take(options.Self, own.Digest, round);
@@ -115,7 +115,7 @@ internal sealed class AttestationRounds(NodeDriverOptions options, ITransport tr
         else if (round.BecomesDisputed(_configuration))
         {
             bool isNews = !IsDisputed;
-            IsDisputed = _isWalkDisputed = true;
+            IsDisputed = _isPassDisputed = true;
             if (isNews)
                 observer.StateDisputed(round.Position, round.Describe());
         }
@@ -126,7 +126,7 @@ internal sealed class AttestationRounds(NodeDriverOptions options, ITransport tr
 
     private void Begin(Term term, long nowTick)
     {
-        (_term, _dueAt, _awaitsOwn, _next, _last, _hasMoved, _isWalking) =
+        (_term, _dueAt, _awaitsOwn, _next, _last, _hasMoved, _isPassRunning) =
             (term, nowTick + options.AttestationTicks, false, default, LogIndex.Zero, false, false);
         _rounds.Clear();
     }

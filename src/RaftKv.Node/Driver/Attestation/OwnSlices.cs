@@ -16,7 +16,7 @@ internal sealed class OwnSlices(NodeDriverOptions options, ITransport transport)
 
     private readonly List<AttestedInput> _kept = [];
     private AttestedInput? _unanswered;
-    private long _tellAt;
+    private long _resendAt;
     private int _pause;
 
     // The start of the next slice, if all slices from the beginning of the state have matched. Null after a gap.
@@ -33,17 +33,17 @@ internal sealed class OwnSlices(NodeDriverOptions options, ITransport transport)
         _kept.Add(own);
         if (_kept.Count > KeptMax)
             _kept.RemoveAt(0);
-        (_unanswered, _pause, _tellAt) = (own, PauseTicksMin, nowTick + PauseTicksMin);
+        (_unanswered, _pause, _resendAt) = (own, PauseTicksMin, nowTick + PauseTicksMin);
         Tell(own, leader);
     }
 
     public void Tick(NodeId leader, long nowTick)
     {
-        if (_unanswered is not { } own || nowTick < _tellAt)
+        if (_unanswered is not { } own || nowTick < _resendAt)
             return;
         Tell(own, leader);
         _pause *= 2;
-        _tellAt = nowTick + _pause;
+        _resendAt = nowTick + _pause;
         if (_pause > PauseTicksMax)
             _unanswered = null;
     }

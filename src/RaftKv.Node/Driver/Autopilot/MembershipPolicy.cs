@@ -64,21 +64,21 @@ internal static class MembershipPolicy
             .OrderBy(member => member.IsLeader).ThenBy(member => member.IsStopping);
         foreach (MemberView voter in failed)
         {
-            MemberView? heir = isSurplus ? null : Heirs(members, voter.IsStopping ? 0 : rules.SteadyTicks, without: voter).FirstOrDefault();
-            if ((heir is null && !isSurplus) || (voter.IsLeader && HasStoppingLearner(members)))
+            MemberView? successor = isSurplus ? null : Successors(members, voter.IsStopping ? 0 : rules.SteadyTicks, without: voter).FirstOrDefault();
+            if ((successor is null && !isSurplus) || (voter.IsLeader && HasStoppingLearner(members)))
                 continue;
 
             // The pods of a StatefulSet that is scaled to zero get their signals moments apart. Their votes must stay with the first volumes.
-            if (voter.IsStopping && heir?.Ordinal > voter.Ordinal && voter.StoppingTicks < rules.SteadyTicks)
+            if (voter.IsStopping && successor?.Ordinal > voter.Ordinal && voter.StoppingTicks < rules.SteadyTicks)
                 continue;
             if (voter.IsLeader && NextLeader(members) is { } next)
                 return new($"Leadership moves to member {next.Id}, because leader {voter.Id} is shutting down.") { NextLeader = next.Id };
             string reason = voter.IsStopping ? "it is shutting down"
                 : voter.IsAbsent ? "it has been unreachable for longer than ReplaceVoterAfter"
                 : "it has lagged behind the log for longer than ReplaceVoterAfter (check its disk)";
-            return heir is null
+            return successor is null
                 ? new($"Member {voter.Id} becomes a learner, because {reason} and there are surplus voters.") { Demoted = [voter.Id] }
-                : Swap(voter, heir, reason);
+                : Swap(voter, successor, reason);
         }
         return null;
     }
@@ -90,10 +90,10 @@ internal static class MembershipPolicy
         int voters = members.Count(member => member.Votes);
         int step = Math.Min(rules.Voters - voters, voters % 2 == 0 ? 1 : 2);
         List<NodeId> promoted = [];
-        while (promoted.Count < step && Heirs(members, rules.SteadyTicks).FirstOrDefault() is { } heir)
+        while (promoted.Count < step && Successors(members, rules.SteadyTicks).FirstOrDefault() is { } successor)
         {
-            promoted.Add(heir.Id);
-            members = [.. members.Select(member => member == heir ? heir with { Kind = MemberKind.Voter } : member)];
+            promoted.Add(successor.Id);
+            members = [.. members.Select(member => member == successor ? successor with { Kind = MemberKind.Voter } : member)];
         }
         return step > 0 && promoted.Count == step
             ? new($"Promoting {MemberWords.Of(promoted)}, because Voters is {rules.Voters} and the cluster has {voters}.") { Promoted = promoted }
@@ -142,11 +142,11 @@ internal static class MembershipPolicy
     {
         MemberView? voter = members.Where(member => member is { Kind: MemberKind.Voter, IsLeader: false, Zone: not null })
             .MaxBy(member => VotersIn(members, member.Zone));
-        MemberView? heir = ProvenHeirs(members).FirstOrDefault(member => member.Zone is not null);
-        if (voter is null || heir is null)
+        MemberView? successor = ProvenSuccessors(members).FirstOrDefault(member => member.Zone is not null);
+        if (voter is null || successor is null)
             return null;
-        (int crowded, int sparse) = (VotersIn(members, voter.Zone), VotersIn(members, heir.Zone));
-        return crowded - sparse < 2 ? null : Swap(voter, heir, $"zone {voter.Zone} has {crowded} voters and zone {heir.Zone} has {sparse}");
+        (int crowded, int sparse) = (VotersIn(members, voter.Zone), VotersIn(members, successor.Zone));
+        return crowded - sparse < 2 ? null : Swap(voter, successor, $"zone {voter.Zone} has {crowded} voters and zone {successor.Zone} has {sparse}");
     }
 
     // A StatefulSet removes its highest ordinals first and starts its lowest first. The votes never become less evenly spread over the zones.
@@ -154,14 +154,14 @@ internal static class MembershipPolicy
     {
         foreach (MemberView voter in members.Where(member => member.Kind == MemberKind.Voter).OrderByDescending(member => member.Ordinal))
         {
-            MemberView? heir = ProvenHeirs(members, without: voter).FirstOrDefault(learner => learner.Ordinal < voter.Ordinal
+            MemberView? successor = ProvenSuccessors(members, without: voter).FirstOrDefault(learner => learner.Ordinal < voter.Ordinal
                 && (learner.Zone == voter.Zone || VotersIn(members, learner.Zone) < VotersIn(members, voter.Zone)));
-            if (heir is null)
+            if (successor is null)
                 continue;
-            string reason = $"ordinal {heir.Ordinal} is preferred to ordinal {voter.Ordinal}";
+            string reason = $"ordinal {successor.Ordinal} is preferred to ordinal {voter.Ordinal}";
             return voter.IsLeader && NextLeader(members) is { } next
                 ? new($"Leadership moves to member {next.Id}, because leader {voter.Id} gives up its vote: {reason}.") { NextLeader = next.Id }
-                : Swap(voter, heir, reason);
+                : Swap(voter, successor, reason);
         }
 
         return null;
@@ -171,16 +171,16 @@ internal static class MembershipPolicy
         .Where(member => member is { Kind: MemberKind.Voter, IsLeader: false, FitTicks: not null }).MinBy(member => member.Ordinal ?? int.MaxValue);
 
     // The learners that can be promoted, best first: by fewest voters in the zone, then proven, then lowest ordinal, then fit for longest.
-    private static IEnumerable<MemberView> Heirs(IReadOnlyList<MemberView> members, long steadyTicks, MemberView? without = null) => members
+    private static IEnumerable<MemberView> Successors(IReadOnlyList<MemberView> members, long steadyTicks, MemberView? without = null) => members
         .Where(member => member.Kind == MemberKind.Learner && member.FitTicks >= steadyTicks)
         .OrderBy(member => VotersIn(members, member.Zone) - (without is not null && without.Zone == member.Zone ? 1 : 0))
         .ThenByDescending(member => member.IsProven).ThenBy(member => member.Ordinal ?? int.MaxValue).ThenByDescending(member => member.FitTicks);
 
-    private static IEnumerable<MemberView> ProvenHeirs(IReadOnlyList<MemberView> members, MemberView? without = null) =>
-        Heirs(members, steadyTicks: 0, without).Where(member => member.IsProven);
+    private static IEnumerable<MemberView> ProvenSuccessors(IReadOnlyList<MemberView> members, MemberView? without = null) =>
+        Successors(members, steadyTicks: 0, without).Where(member => member.IsProven);
 
     private static int VotersIn(IReadOnlyList<MemberView> members, string? zone) => members.Count(member => member.Votes && member.Zone == zone);
 
-    private static MembershipDecision Swap(MemberView voter, MemberView heir, string reason) =>
-        new($"Member {voter.Id} hands its vote to member {heir.Id}, because {reason}.") { Promoted = [heir.Id], Demoted = [voter.Id] };
+    private static MembershipDecision Swap(MemberView voter, MemberView successor, string reason) =>
+        new($"Member {voter.Id} hands its vote to member {successor.Id}, because {reason}.") { Promoted = [successor.Id], Demoted = [voter.Id] };
 }

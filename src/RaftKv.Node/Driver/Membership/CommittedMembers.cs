@@ -9,13 +9,13 @@ namespace RaftKv.Node.Driver;
 /// </summary>
 internal sealed class CommittedMembers
 {
-    private readonly Action<Configuration> _told;
+    private readonly Action<Configuration> _onCommitted;
     private readonly RaftCore _core;
     private LogIndex? _next;
 
     public CommittedMembers(NodeDriverOptions options, RaftStatus start, RaftCore core)
     {
-        (_told, _core) = (options.MembersCommitted ?? (static _ => { }), core);
+        (_onCommitted, _core) = (options.MembersCommitted ?? (static _ => { }), core);
         if (start.Commit > LogIndex.Zero)
             Tell(start.Commit);
         if (start.ConfigurationIndex > start.Commit)
@@ -39,6 +39,6 @@ internal sealed class CommittedMembers
     {
         Configuration committed = _core.ConfigurationAt(commit);
         if (!committed.Voters.IsEmpty)
-            _told(committed);
+            _onCommitted(committed);
     }
 }

@@ -15,13 +15,13 @@ namespace RaftKv.Node.Driver;
 internal sealed class FormatGate
 {
     private readonly NodeId _self;
-    private readonly LogFormatRange _spoken;
-    private IReadOnlyDictionary<NodeId, LogFormatRange>? _told;
+    private readonly LogFormatRange _supported;
+    private IReadOnlyDictionary<NodeId, LogFormatRange>? _peerFormats;
     private (LogIndex Index, LogFormat Format)? _next;
 
     public FormatGate(RaftStatus start, RaftCore core)
     {
-        (_self, _spoken) = (start.Self, start.Formats);
+        (_self, _supported) = (start.Self, start.Formats);
         Active = core.ConfigurationAt(start.Commit).Format;
         if (start.Configuration.Format != Active)
             _next = (start.ConfigurationIndex, start.Configuration.Format);
@@ -31,10 +31,10 @@ internal sealed class FormatGate
     public LogFormat Active { get; private set; }
 
     /// <summary>The newest format that this build supports.</summary>
-    public LogFormat Newest => _spoken.Max;
+    public LogFormat Newest => _supported.Max;
 
     /// <summary>Returns an error if this build does not support a configuration's format; otherwise null.</summary>
-    public RaftKvException? Refusal(Configuration configuration) => Refusal(configuration, _spoken, _self);
+    public RaftKvException? Refusal(Configuration configuration) => Refusal(configuration, _supported, _self);
 
     /// <summary>Returns an error if the given range does not cover a configuration's format; otherwise null.</summary>
     public static RaftKvException? Refusal(Configuration configuration, LogFormatRange spoken, NodeId self)
@@ -60,9 +60,9 @@ internal sealed class FormatGate
     public void Tick(RaftCore core, ITransport transport)
     {
         IReadOnlyDictionary<NodeId, LogFormatRange> spoken = transport.PeerFormats;
-        if (ReferenceEquals(spoken, _told))
+        if (ReferenceEquals(spoken, _peerFormats))
             return;
-        _told = spoken;
+        _peerFormats = spoken;
         core.PeersSpeak(spoken);
     }
 

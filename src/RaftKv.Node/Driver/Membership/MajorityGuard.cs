@@ -11,32 +11,33 @@ namespace RaftKv.Node.Driver;
 internal sealed class MajorityGuard(DriverContext context)
 {
     // How long to wait for a voter's response: long enough for a process pause, and short enough for the caller to get the rejection.
-    private readonly int _patienceTicks =
+    private readonly int _timeoutTicks =
         Math.Clamp(context.Options.RequestTicks / 2, 2 * context.Options.ElectionTicks, 10 * context.Options.ElectionTicks);
 
     /// <summary>Whether the change may be appended now. If not, it is either rejected or checked again at the next tick.</summary>
-    /// <param name="wish">The request.</param>
+    /// <param name="request">The request.</param>
     /// <param name="members">The configuration in effect, which is committed and not joint.</param>
     /// <param name="refusal">Why the change is rejected, or null while responses are awaited.</param>
-    public bool Allows(MembershipInput wish, Configuration members, out RaftKvException? refusal)
+    public bool Allows(MembershipInput request, Configuration members, out RaftKvException? refusal)
     {
-        refusal = wish.Change.NeedsCaughtUp ? Behind(wish.Change.Node) : null;
+        refusal = request.Change.NeedsCaughtUp ? Behind(request.Change.Node) : null;
         if (refusal is not null)
             return false;
-        if (wish.Change.IsForced || Changer.EnterJoint(members, autoLeave: true, wish.Change.Steps(), out Configuration next) != ChangeError.None
+        if (request.Change.IsForced
+            || Changer.EnterJoint(members, autoLeave: true, request.Change.Steps(), out Configuration next) != ChangeError.None
             || next.Voters.SequenceEqual(members.Voters))
         {
             return true;
         }
         context.Core.Wake();
-        (long askedTick, LogIndex commit) = wish.Judged ??= (context.State.Tick, context.Core.Commit);
+        (long askedTick, LogIndex commit) = request.Judged ??= (context.State.Tick, context.Core.Commit);
         long waited = context.State.Tick - askedTick;
         PeerStatus[] voters = [.. context.Core.Status.Peers.Where(peer => members.IsVoter(peer.Peer))];
         NodeId[] missing =
             [.. voters.Where(peer => !peer.HasAnswered || peer.SilentTicks >= waited || peer.Match < commit).Select(peer => peer.Peer)];
         if (HasMajority(next, members, missing))
             return true;
-        NodeId[] lost = waited >= _patienceTicks ? missing : [.. voters.Where(peer => peer.SilentTicks >= _patienceTicks).Select(peer => peer.Peer)];
+        NodeId[] lost = waited >= _timeoutTicks ? missing : [.. voters.Where(peer => peer.SilentTicks >= _timeoutTicks).Select(peer => peer.Peer)];
         if (!HasMajority(next, members, lost))
         {
             refusal = Refusal(

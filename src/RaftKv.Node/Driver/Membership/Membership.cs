@@ -16,7 +16,7 @@ namespace RaftKv.Node.Driver;
 internal sealed class Membership(DriverContext context, RaftStatus start)
 {
     // Bounds the memory that a sender with many node IDs can use. Nodes beyond the limit are notified later.
-    private const int StrangersMax = 64;
+    private const int NotifiedNodesMax = 64;
 
     // Ticks between membership queries while no leader is known.
     private const int AskTicks = 10;
@@ -26,13 +26,13 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
     private readonly MajorityGuard _guard = new(context);
     private readonly RequestQueue _all = new(context.Options.RequestTicks);
     private readonly List<MembershipInput> _waiting = [];
-    private readonly SortedSet<NodeId> _toTell = [];
+    private readonly SortedSet<NodeId> _toNotify = [];
     private LogIndex _index = start.ConfigurationIndex;
 
     // The last entry known to be committed at which this member belonged to the group; null when there is none.
     private LogIndex? _admittedAt = context.Options.AdmittedAt;
     private (LogIndex Commit, LogIndex Index, Role Role) _seen;
-    private bool _isNotAdmittedTold;
+    private bool _hasReportedNotAdmitted;
 
     /// <summary>The group's log format.</summary>
     public FormatGate Formats { get; } = new(start, context.Core);
@@ -73,15 +73,15 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
         _committed.Follow();
     }
 
-    public void Add(MembershipInput wish, long nowTick, RaftCore core)
+    public void Add(MembershipInput request, long nowTick, RaftCore core)
     {
-        if (core.Role != Role.Leader && !IsReached(wish, core))
+        if (core.Role != Role.Leader && !IsReached(request, core))
         {
-            wish.Fail(Failure(RaftKvError.NotLeader, $"Member {_options.Self} is not the leader.", WriteOutcome.NotApplied, core.Leader));
+            request.Fail(Failure(RaftKvError.NotLeader, $"Member {_options.Self} is not the leader.", WriteOutcome.NotApplied, core.Leader));
             return;
         }
-        _all.Add(wish, nowTick);
-        _waiting.Add(wish);
+        _all.Add(request, nowTick);
+        _waiting.Add(request);
         _seen = default;
     }
 
@@ -94,9 +94,9 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
         _seen = now;
         if (core.Commit > LogIndex.Zero && core.ConfigurationAt(core.Commit).IsMember(_options.Self))
             _admittedAt = core.Commit;
-        foreach (MembershipInput wish in _waiting)
-            CarryOn(wish, core);
-        _waiting.RemoveAll(static wish => wish.IsOver);
+        foreach (MembershipInput request in _waiting)
+            Advance(request, core);
+        _waiting.RemoveAll(static request => request.IsOver);
         return true;
     }
 
@@ -122,10 +122,10 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
             && (notice.Index > _index || !Configuration.IsMember(_options.Self));
         if (!isRemoved)
             return false;
-        foreach (MembershipInput wish in _waiting)
+        foreach (MembershipInput request in _waiting)
         {
-            if (wish.Change.IsReached(notice.Configuration, start.Formats.Max))
-                Succeed(wish);
+            if (request.Change.IsReached(notice.Configuration, start.Formats.Max))
+                Succeed(request);
         }
         return true;
     }
@@ -137,9 +137,9 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
     public bool FindsNotAdmitted(MemberNotice notice)
     {
         bool isNews = _options.Voters == 0
-            && !_isNotAdmittedTold && _admittedAt is null && notice.IsCommitted && Configuration.IsMember(_options.Self)
+            && !_hasReportedNotAdmitted && _admittedAt is null && notice.IsCommitted && Configuration.IsMember(_options.Self)
             && !notice.Configuration.Voters.IsEmpty && !notice.Configuration.IsMember(_options.Self);
-        _isNotAdmittedTold |= isNews;
+        _hasReportedNotAdmitted |= isNews;
         return isNews;
     }
 
@@ -152,12 +152,12 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
 
     public void Tick(long nowTick, RaftCore core, Transport.ITransport transport)
     {
-        while (_all.Expired(nowTick) is MembershipInput wish)
+        while (_all.Expired(nowTick) is MembershipInput request)
         {
-            WriteOutcome outcome = wish.WasAppended ? WriteOutcome.Unknown : WriteOutcome.NotApplied;
-            Fail(wish, RaftKvError.Timeout, "The membership was not changed before the deadline.", outcome, core.Leader);
+            WriteOutcome outcome = request.WasAppended ? WriteOutcome.Unknown : WriteOutcome.NotApplied;
+            Fail(request, RaftKvError.Timeout, "The membership was not changed before the deadline.", outcome, core.Leader);
         }
-        _waiting.RemoveAll(static wish => wish.IsOver);
+        _waiting.RemoveAll(static request => request.IsOver);
         // Check pending requests on every tick, because the end of a leadership transfer and the voters' responses do not change _seen.
         if (_waiting.Count > 0)
             _seen = default;
@@ -168,92 +168,92 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
     public void Speak(long nowTick, NodeId leader, bool isCommitted, Transport.ITransport transport)
     {
         bool asks = leader == NodeId.None && nowTick % AskTicks == 0;
-        if (!asks && (_toTell.Count == 0 || !isCommitted))
+        if (!asks && (_toNotify.Count == 0 || !isCommitted))
             return;
         MemberNotice notice = new(_options.Group, _index, isCommitted, Configuration);
         foreach (NodeId member in asks ? Configuration.Members() : [])
         {
             if (member != _options.Self)
-                _toTell.Add(member);
+                _toNotify.Add(member);
         }
-        foreach (NodeId node in _toTell)
+        foreach (NodeId node in _toNotify)
             transport.SendMembers(node, notice);
-        _toTell.Clear();
+        _toNotify.Clear();
     }
 
     /// <summary>Fails all pending requests, because the node is stopping.</summary>
     public void Stop(RaftKvException reason)
     {
-        while (_all.First is MembershipInput wish)
+        while (_all.First is MembershipInput request)
         {
-            WriteOutcome outcome = wish.WasAppended ? WriteOutcome.Unknown : WriteOutcome.NotApplied;
-            Fail(wish, reason.Error, reason.Message, outcome, NodeId.None, reason.InnerException);
+            WriteOutcome outcome = request.WasAppended ? WriteOutcome.Unknown : WriteOutcome.NotApplied;
+            Fail(request, reason.Error, reason.Message, outcome, NodeId.None, reason.InnerException);
         }
         _waiting.Clear();
     }
 
-    private bool IsReached(MembershipInput wish, RaftCore core) =>
-        IsCommitted(core.Commit) && wish.Change.IsReached(Configuration, start.Formats.Max);
+    private bool IsReached(MembershipInput request, RaftCore core) =>
+        IsCommitted(core.Commit) && request.Change.IsReached(Configuration, start.Formats.Max);
 
-    private void CarryOn(MembershipInput wish, RaftCore core)
+    private void Advance(MembershipInput request, RaftCore core)
     {
-        if (wish.Change.IsReached(Configuration, start.Formats.Max))
+        if (request.Change.IsReached(Configuration, start.Formats.Max))
         {
             if (IsCommitted(core.Commit))
-                Succeed(wish);
+                Succeed(request);
         }
         else if (core.Role == Role.Leader)
-            Propose(wish, core);
-        else if (!wish.WasAppended)
-            Fail(wish, RaftKvError.NotLeader, $"Member {_options.Self} is no longer the leader.", WriteOutcome.NotApplied, core.Leader);
+            Propose(request, core);
+        else if (!request.WasAppended)
+            Fail(request, RaftKvError.NotLeader, $"Member {_options.Self} is no longer the leader.", WriteOutcome.NotApplied, core.Leader);
     }
 
     private void Tell(NodeId node)
     {
-        if (_toTell.Count < StrangersMax)
-            _toTell.Add(node);
+        if (_toNotify.Count < NotifiedNodesMax)
+            _toNotify.Add(node);
     }
 
-    private void Succeed(MembershipInput wish)
+    private void Succeed(MembershipInput request)
     {
-        _all.End(wish);
-        wish.Succeed();
+        _all.End(request);
+        request.Succeed();
     }
 
-    private void Propose(MembershipInput wish, RaftCore core)
+    private void Propose(MembershipInput request, RaftCore core)
     {
-        string? contradiction = wish.Change.IsActivation ? Unspoken(core.Status) : wish.Change.Contradiction(Configuration);
+        string? contradiction = request.Change.IsActivation ? DescribeUnsupportedFormat(core.Status) : request.Change.Contradiction(Configuration);
         if (contradiction is not null)
         {
-            Refuse(wish, contradiction, core);
+            Refuse(request, contradiction, core);
             return;
         }
-        if (!wish.Change.IsActivation && !IsAllowed(wish, core))
+        if (!request.Change.IsActivation && !IsAllowed(request, core))
             return;
         ChangeResult result =
-            wish.Change.IsActivation ? core.RaiseFormat() : core.ChangeMembership(wish.Change.Steps(), wish.Change.Mode);
-        wish.WasAppended |= result.Status == ChangeStatus.Appended;
+            request.Change.IsActivation ? core.RaiseFormat() : core.ChangeMembership(request.Change.Steps(), request.Change.Mode);
+        request.WasAppended |= result.Status == ChangeStatus.Appended;
         if (result.Status == ChangeStatus.Refused)
-            Refuse(wish, Words(result.Error), core);
+            Refuse(request, Words(result.Error), core);
     }
 
     // A change waits until the previous one has finished, and is then checked against the resulting voters.
-    private bool IsAllowed(MembershipInput wish, RaftCore core)
+    private bool IsAllowed(MembershipInput request, RaftCore core)
     {
         if (!IsCommitted(core.Commit) || Configuration.IsJoint || !ReferenceEquals(Configuration, core.Status.Configuration))
         {
-            wish.Judged = null;
+            request.Judged = null;
             return false;
         }
-        if (_guard.Allows(wish, Configuration, out RaftKvException? refusal))
+        if (_guard.Allows(request, Configuration, out RaftKvException? refusal))
             return true;
         if (refusal is not null)
-            Fail(wish, refusal.Error, refusal.Message, wish.WasAppended ? WriteOutcome.Unknown : WriteOutcome.NotApplied, core.Leader);
+            Fail(request, refusal.Error, refusal.Message, request.WasAppended ? WriteOutcome.Unknown : WriteOutcome.NotApplied, core.Leader);
         return false;
     }
 
     // Describes the member that prevents activating this build's newest format, or returns null if none does.
-    private static string? Unspoken(RaftStatus status)
+    private static string? DescribeUnsupportedFormat(RaftStatus status)
     {
         LogFormat newest = status.Formats.Max;
         foreach (PeerStatus peer in status.Peers)
@@ -266,8 +266,8 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
         return null;
     }
 
-    private void Refuse(MembershipInput wish, string reason, RaftCore core) =>
-        Fail(wish, RaftKvError.MembershipRefused, reason, WriteOutcome.NotApplied, core.Leader);
+    private void Refuse(MembershipInput request, string reason, RaftCore core) =>
+        Fail(request, RaftKvError.MembershipRefused, reason, WriteOutcome.NotApplied, core.Leader);
 
     private static string Words(ChangeError error) => error switch
     {
@@ -282,10 +282,10 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
     };
 
     private void Fail(
-        MembershipInput wish, RaftKvError error, string message, WriteOutcome outcome, NodeId leader, Exception? inner = null)
+        MembershipInput request, RaftKvError error, string message, WriteOutcome outcome, NodeId leader, Exception? inner = null)
     {
-        _all.End(wish);
-        wish.Fail(Failure(error, message, outcome, leader, inner));
+        _all.End(request);
+        request.Fail(Failure(error, message, outcome, leader, inner));
     }
 
     private static RaftKvException Failure(

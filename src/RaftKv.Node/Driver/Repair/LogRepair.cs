@@ -24,12 +24,12 @@ internal sealed class LogRepair(DriverContext context, Configuration configurati
     // In election timeouts: how long a member retries without progress, and how long a leader must have led. A leader that has lost its quorum steps
     // down within two.
     private const int Patience = 10;
-    private const int Steadiness = 3;
+    private const int StableLeaderTimeouts = 3;
 
     private readonly NodeDriverOptions _options = context.Options;
     private readonly NodeId[] _peers = [.. configuration.Members().Where(member => member != context.Options.Self)];
     private readonly SortedSet<NodeId> _refused = [];
-    private readonly SortedList<NodeId, (long Since, long HeardAt)> _waitToo = [];
+    private readonly SortedList<NodeId, (long Since, long HeardAt)> _waitingPeers = [];
     private GroupDamage _damage = context.Options.Damage;
     private long _askedAt = -AskTicks;
     private long _progressAt;
@@ -47,11 +47,11 @@ internal sealed class LogRepair(DriverContext context, Configuration configurati
         {
             Refusal = StopReasons.Removed(_options.Self);
         }
-        else if (IsHopeless && !EntryRepair.CanSpare(configuration, [_options.Self]))
+        else if (IsIrreparable && !EntryRepair.CanSpare(configuration, [_options.Self]))
         {
             Refusal = StopReasons.Irreparable(_damage.Places);
         }
-        else if (IsHopeless && IsLedByOthers)
+        else if (IsIrreparable && IsLedByOthers)
         {
             _isWriting = true;
             context.Log.BeginAnew(_options.MachineDurable);
@@ -73,8 +73,8 @@ internal sealed class LogRepair(DriverContext context, Configuration configurati
                 Take(from, answer);
                 break;
             case RepairWait:
-                bool stillWaits = _waitToo.TryGetValue(from, out (long Since, long HeardAt) known) && Now - known.HeardAt <= 2 * AskTicks;
-                _waitToo[from] = (stillWaits ? known.Since : Now, Now);
+                bool stillWaits = _waitingPeers.TryGetValue(from, out (long Since, long HeardAt) known) && Now - known.HeardAt <= 2 * AskTicks;
+                _waitingPeers[from] = (stillWaits ? known.Since : Now, Now);
                 break;
             default:
                 break;
@@ -117,18 +117,18 @@ internal sealed class LogRepair(DriverContext context, Configuration configurati
             Ask(next: false);
     }
 
-    private bool IsHopeless => _damage.IsDoubtful || _refused.Count == _peers.Length || (IsLedByOthers && HasWaitedLong);
+    private bool IsIrreparable => _damage.IsDoubtful || _refused.Count == _peers.Length || (IsLedByOthers && HasWaitedLong);
 
     private bool HasWaitedLong => Now - _progressAt >= Patience * _options.ElectionTicks;
 
-    private bool IsLedByOthers => Leader.HeardAt - Leader.Since >= Steadiness * _options.ElectionTicks;
+    private bool IsLedByOthers => Leader.HeardAt - Leader.Since >= StableLeaderTimeouts * _options.ElectionTicks;
 
     private void Ask(bool next)
     {
         _askedAt = Now;
         if (_damage.IsDoubtful)
         {
-            TellThatItWaits();
+            SendWaitNotices();
             return;
         }
         if (_peers.Length == 0)
@@ -138,15 +138,15 @@ internal sealed class LogRepair(DriverContext context, Configuration configurati
         context.Transport.SendRepair(_peers[_asked], new RepairAsk(_options.Group, _damage.Holes[0]));
     }
 
-    private void TellThatItWaits()
+    private void SendWaitNotices()
     {
         foreach (NodeId peer in _peers)
             context.Transport.SendRepair(peer, new RepairWait(_options.Group));
         List<NodeId> lost = [_options.Self];
-        foreach ((NodeId node, (long since, long heardAt)) in _waitToo)
+        foreach ((NodeId node, (long since, long heardAt)) in _waitingPeers)
         {
             // Count a peer as lost only if it keeps saying so: notices that it sent before its repair may have been delayed.
-            if (Now - heardAt <= 2 * AskTicks && heardAt - since >= Steadiness * _options.ElectionTicks)
+            if (Now - heardAt <= 2 * AskTicks && heardAt - since >= StableLeaderTimeouts * _options.ElectionTicks)
                 lost.Add(node);
         }
         if (!EntryRepair.CanSpare(configuration, lost))

@@ -67,7 +67,7 @@ internal sealed class HandOver(NodeDriverOptions options)
     {
         if (core.Role == Role.Leader)
         {
-            if (!HasHeir(core.Status))
+            if (!HasSuccessor(core.Status))
                 return true;
             // The attempt in progress may have an explicit target. From now on any voter will do.
             _wanted = null;
@@ -110,7 +110,7 @@ internal sealed class HandOver(NodeDriverOptions options)
     {
         if (core.Role != Role.Leader)
             return Failure(RaftKvError.NotLeader, $"Member {options.Self} is not the leader.", core.Leader);
-        if (!HasHeir(core.Status))
+        if (!HasSuccessor(core.Status))
             return Failure(RaftKvError.InvalidTarget, "No other member can be the leader.", core.Leader);
         if (target == options.Self)
             return Failure(RaftKvError.InvalidTarget, $"Member {target} is already the leader.", core.Leader);
@@ -121,7 +121,7 @@ internal sealed class HandOver(NodeDriverOptions options)
         return null;
     }
 
-    private static bool HasHeir(RaftStatus status)
+    private static bool HasSuccessor(RaftStatus status)
     {
         foreach (PeerStatus peer in status.Peers)
         {

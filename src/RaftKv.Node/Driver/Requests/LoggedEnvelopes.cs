@@ -20,9 +20,9 @@ internal sealed class LoggedEnvelopes
     private Term _term;
     private long _bytes;
 
-    // Entries before _left had left the core's window by the time that Ready number _takenUntilThen was taken.
-    private LogIndex _left;
-    private long _takenUntilThen;
+    // Entries before _windowStart had left the core's window by the time that Ready number _readysTakenAtWindowStart was taken.
+    private LogIndex _windowStart;
+    private long _readysTakenAtWindowStart;
 
     /// <summary>Records a command that this member has appended as leader.</summary>
     public void Add(Term term, LogIndex index, EnvelopePool pool, byte[] memory)
@@ -48,24 +48,24 @@ internal sealed class LoggedEnvelopes
             Forget();
             return;
         }
-        if (readysDone < _takenUntilThen)
+        if (readysDone < _readysTakenAtWindowStart)
             return;
         long bytesMax = SlackFactor * (core.HeldBytes + core.UnwrittenBytes);
-        while (_held.TryPeek(out Held held) && held.Index < _left && (held.Index <= applied || _bytes > bytesMax))
+        while (_held.TryPeek(out Held held) && held.Index < _windowStart && (held.Index <= applied || _bytes > bytesMax))
         {
             _held.Dequeue();
             _bytes -= held.Memory.Length;
             if (held.Index <= applied)
                 held.Pool.Return(held.Memory);
         }
-        (_left, _takenUntilThen) = (core.FirstInMemory, readysTaken);
+        (_windowStart, _readysTakenAtWindowStart) = (core.FirstInMemory, readysTaken);
     }
 
     private void Forget()
     {
         _held.Clear();
         _bytes = 0;
-        (_left, _takenUntilThen) = (LogIndex.Zero, 0);
+        (_windowStart, _readysTakenAtWindowStart) = (LogIndex.Zero, 0);
     }
 
     private readonly record struct Held(LogIndex Index, EnvelopePool Pool, byte[] Memory);

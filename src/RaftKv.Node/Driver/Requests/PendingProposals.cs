@@ -85,11 +85,11 @@ internal sealed class PendingProposals(NodeDriverOptions options)
             // For the same reason, a transferring leader has not appended it. Retry at the next tick or leader change, not immediately.
             case ProposeStatus.Transferring:
                 _leaderMissing = true;
-                Revive(proposal);
+                Requeue(proposal);
                 break;
             // The proposal never left this node, unless this was a repeated attempt.
             case ProposeStatus.NoLeader when !proposal.WasRepeated:
-                Revive(proposal);
+                Requeue(proposal);
                 break;
             // The request or its response was lost. Within one term the leader deduplicates by request ID, so it is safe to resend.
             case ProposeStatus.Unknown when core.Term == proposal.SentIn:
@@ -134,7 +134,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
         if (applied.Through.Term > _appliedTerm)
         {
             _appliedTerm = applied.Through.Term;
-            ReviveOverwritten();
+            RequeueOverwritten();
         }
     }
 
@@ -267,7 +267,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     }
 
     // An entry of a later term has been applied, so an unapplied proposal that was sent in an earlier term never will be.
-    private void ReviveOverwritten()
+    private void RequeueOverwritten()
     {
         List<ProposalInput> overwritten = [];
         foreach (ProposalInput proposal in _sent.Values)
@@ -277,10 +277,10 @@ internal sealed class PendingProposals(NodeDriverOptions options)
         }
         overwritten.Sort(static (left, right) => left.RequestId.CompareTo(right.RequestId));
         foreach (ProposalInput proposal in overwritten)
-            Revive(proposal);
+            Requeue(proposal);
     }
 
-    private void Revive(ProposalInput proposal)
+    private void Requeue(ProposalInput proposal)
     {
         _sent.Remove(proposal.RequestId);
         proposal.SentIn = Term.Zero;

@@ -28,7 +28,7 @@ internal sealed class CommitDelay : IDisposable
     private readonly ITimer _timer;
 
     // When the last message was queued, if it carried only the commit index.
-    private long? _toldAt;
+    private long? _commitQueuedAt;
     private long? _forwardedAt;
     private int _streak;
 
@@ -47,14 +47,14 @@ internal sealed class CommitDelay : IDisposable
         lock (_lock)
         {
             long now = _time.GetTimestamp();
-            long? before = _toldAt;
+            long? before = _commitQueuedAt;
             if (before is { } told)
                 _streak = _time.GetElapsedTime(told, now) <= Close ? Math.Min(_streak + 1, StreakMin) : 0;
             if (message is ProposeResponse or ReadIndexResponse)
                 _forwardedAt = now;
-            _toldAt = message is Heartbeat { Round: 0, Quiesce: false } ? now : null;
+            _commitQueuedAt = message is Heartbeat { Round: 0, Quiesce: false } ? now : null;
             // Never delay two in a row, because the second would postpone the timer of the first.
-            if (_toldAt is null || before is not null || _streak < StreakMin)
+            if (_commitQueuedAt is null || before is not null || _streak < StreakMin)
                 return false;
             if (_forwardedAt is { } forwarded && _time.GetElapsedTime(forwarded, now) < ForwardingTime)
                 return false;

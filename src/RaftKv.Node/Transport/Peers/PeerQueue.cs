@@ -32,7 +32,7 @@ internal sealed class PeerQueue(QueueBudget room)
     // At most one digest and one verdict for each group.
     private readonly SortedList<(GroupId Group, bool IsVerdict), AttestationNotice> _attestations = [];
     private bool _areMessagesDue;
-    private bool _mustState;
+    private bool _isStatementDue;
     private bool _mustKeepAlive;
 
     // Datagrams beyond this limit are dropped, like other traffic to a slow peer.
@@ -55,7 +55,7 @@ internal sealed class PeerQueue(QueueBudget room)
         {
             lock (_lock)
                 return (_areMessagesDue && _portions.Count > 0) || _appliedIsNew.Count > 0 || _notices.Count > 0 || _repairs.Count > 0
-                    || _attestations.Count > 0 || _datagrams.Count > 0 || _mustState || _mustKeepAlive;
+                    || _attestations.Count > 0 || _datagrams.Count > 0 || _isStatementDue || _mustKeepAlive;
         }
     }
 
@@ -152,7 +152,7 @@ internal sealed class PeerQueue(QueueBudget room)
     public void SetStatement()
     {
         lock (_lock)
-            _mustState = true;
+            _isStatementDue = true;
     }
 
     /// <summary>Returns whether a statement was requested, and clears the request.</summary>
@@ -160,8 +160,8 @@ internal sealed class PeerQueue(QueueBudget room)
     {
         lock (_lock)
         {
-            bool mustState = _mustState;
-            _mustState = false;
+            bool mustState = _isStatementDue;
+            _isStatementDue = false;
             return mustState;
         }
     }

@@ -36,7 +36,7 @@ internal sealed class PeerSender : IPoolWork, IDisposable
     private readonly Signal _drainEnded = new();
     private volatile string? _outage;
     private long _outageSince;
-    private bool _isOutageTold;
+    private bool _isOutageLogged;
     private bool _wasConnected;
     private Refusal? _refusal;
     private readonly Demand _demand;
@@ -48,8 +48,8 @@ internal sealed class PeerSender : IPoolWork, IDisposable
     private Connection? _drained;
 
     // The buffers taken from the queue and not yet fully sent: progress and notice frames first, then portions. The first may be partly sent.
-    private readonly Queue<FrameBuffer> _line = new();
-    private FrameBuffer _news = null!;
+    private readonly Queue<FrameBuffer> _pending = new();
+    private FrameBuffer _controlFrames = null!;
     private int _sentBytes;
 
     public PeerSender(
@@ -227,13 +227,13 @@ internal sealed class PeerSender : IPoolWork, IDisposable
     private void NoteOutage(string reason)
     {
         if (reason != _outage)
-            (_outageSince, _isOutageTold) = (_options.Clock.GetTimestamp(), false);
+            (_outageSince, _isOutageLogged) = (_options.Clock.GetTimestamp(), false);
         _outage = reason;
         bool isExpected = _options.Discovery is not null && _refusal?.Code == RefusalCode.NotAPeer
             && _options.Clock.GetElapsedTime(_outageSince) < _options.HandshakeTimeout;
-        if (_isOutageTold || isExpected)
+        if (_isOutageLogged || isExpected)
             return;
-        _isOutageTold = true;
+        _isOutageLogged = true;
         _options.Journal.PeerLost(_peer, Address, reason);
     }
 
@@ -329,9 +329,9 @@ internal sealed class PeerSender : IPoolWork, IDisposable
         lock (_sending)
         {
             // Drop the broken connection's pending buffers: they are in its format, and the first may have been partly sent.
-            while (_line.Count > 0)
-                LeaveLine();
-            _news = new FrameBuffer(connection.Format);
+            while (_pending.Count > 0)
+                RemoveFirstPending();
+            _controlFrames = new FrameBuffer(connection.Format);
             _connected = connection;
         }
     }
@@ -339,8 +339,8 @@ internal sealed class PeerSender : IPoolWork, IDisposable
     // Returns false if the socket did not accept everything.
     private bool TrySendAtOnce(Connection connection)
     {
-        LineUp();
-        while (_line.TryPeek(out FrameBuffer? first))
+        TakeQueued();
+        while (_pending.TryPeek(out FrameBuffer? first))
         {
             Finish(first, connection);
             _sentBytes += connection.TrySend(first.Written.Span[_sentBytes..]);
@@ -357,7 +357,7 @@ internal sealed class PeerSender : IPoolWork, IDisposable
         connection.Send([]);
         while (true)
         {
-            while (_line.TryPeek(out FrameBuffer? first))
+            while (_pending.TryPeek(out FrameBuffer? first))
             {
                 Finish(first, connection);
                 connection.Send(first.Written.Span[_sentBytes..]);
@@ -365,43 +365,43 @@ internal sealed class PeerSender : IPoolWork, IDisposable
             }
             if (!_queue.IsDue)
                 return;
-            LineUp();
+            TakeQueued();
         }
     }
 
-    // Moves the queued items to _line, which must be empty.
-    private void LineUp()
+    // Moves the queued items to _pending, which must be empty.
+    private void TakeQueued()
     {
         IReadOnlyList<FrameBuffer> portions =
             _queue.Take(out IReadOnlyList<(GroupId Group, LogIndex Applied)> progress, out MemberNotice[] notices);
         // The statement goes first, so that the peer can check this member's cluster before it accepts the messages.
-        if (_queue.TakeStatement() && _news.Format.HasStatement && _options.Register is { } register)
-            MemberStatement.Add(_news, register.StatementTo(_peer));
+        if (_queue.TakeStatement() && _controlFrames.Format.HasStatement && _options.Register is { } register)
+            MemberStatement.Add(_controlFrames, register.StatementTo(_peer));
         if (progress.Count > 0)
-            ProgressFrame.Add(_news, progress);
+            ProgressFrame.Add(_controlFrames, progress);
         foreach (MemberNotice notice in notices)
-            MembersFrame.Add(_news, notice);
+            MembersFrame.Add(_controlFrames, notice);
         foreach (RepairNotice notice in _queue.TakeRepairs())
         {
-            if (_news.Format.HasRepair)
-                RepairFrame.Add(_news, notice);
+            if (_controlFrames.Format.HasRepair)
+                RepairFrame.Add(_controlFrames, notice);
         }
         foreach (AttestationNotice notice in _queue.TakeAttestations())
         {
-            if (_news.Format.HasAttestation)
-                AttestationFrame.Add(_news, notice);
+            if (_controlFrames.Format.HasAttestation)
+                AttestationFrame.Add(_controlFrames, notice);
         }
         foreach ((GroupId group, ReadOnlyMemory<byte> datagram) in _queue.TakeDatagrams())
         {
-            if (_news.Format.HasDatagrams)
-                DatagramFrame.Add(_news, group, datagram.Span);
+            if (_controlFrames.Format.HasDatagrams)
+                DatagramFrame.Add(_controlFrames, group, datagram.Span);
         }
-        if (_queue.TakeKeepalive() && _news.Format.HasKeepalive && _news.Length == 0 && portions.Count == 0)
-            _news.Add(FrameKind.Keepalive, []);
-        if (_news.Length > 0)
-            _line.Enqueue(_news);
+        if (_queue.TakeKeepalive() && _controlFrames.Format.HasKeepalive && _controlFrames.Length == 0 && portions.Count == 0)
+            _controlFrames.Add(FrameKind.Keepalive, []);
+        if (_controlFrames.Length > 0)
+            _pending.Enqueue(_controlFrames);
         foreach (FrameBuffer portion in portions)
-            _line.Enqueue(portion);
+            _pending.Enqueue(portion);
     }
 
     // Ending a frame takes time, so it is done only just before sending.
@@ -414,15 +414,15 @@ internal sealed class PeerSender : IPoolWork, IDisposable
     private void Sent(FrameBuffer frames)
     {
         _receiver.Sent(_peer, frames.Length);
-        LeaveLine();
+        RemoveFirstPending();
     }
 
-    private void LeaveLine()
+    private void RemoveFirstPending()
     {
-        FrameBuffer first = _line.Dequeue();
+        FrameBuffer first = _pending.Dequeue();
         _sentBytes = 0;
-        if (first == _news)
-            _news.Clear();
+        if (first == _controlFrames)
+            _controlFrames.Clear();
         else
             _queue.GiveBack(first);
     }

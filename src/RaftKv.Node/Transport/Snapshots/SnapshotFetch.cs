@@ -133,7 +133,7 @@ internal sealed class SnapshotFetch(
             if (outcome is { } ended)
             {
                 if (ended == Outcome.Success)
-                    SayDone(connection);
+                    SendDone(connection);
                 return ended;
             }
             patience.Start();
@@ -193,7 +193,7 @@ internal sealed class SnapshotFetch(
     }
 
     // Lets the sender close the snapshot now instead of after a timeout.
-    private static void SayDone(Connection connection)
+    private static void SendDone(Connection connection)
     {
         FrameBuffer done = new(connection.Format);
         done.Add(FrameKind.SnapshotDone, []);

@@ -9,13 +9,13 @@ namespace RaftKv.Node.Workers;
 internal sealed class PeerReads(CatchUpPace pace)
 {
     private readonly Lock _lock = new();
-    private readonly HashSet<LogIndex> _underWay = [];
+    private readonly HashSet<LogIndex> _inFlight = [];
 
     /// <summary>Returns false if a read from the same index is already in flight.</summary>
     public bool TryBegin(LogIndex first)
     {
         lock (_lock)
-            return _underWay.Add(first);
+            return _inFlight.Add(first);
     }
 
     /// <summary>Completes when the throttle allows the entries to be sent.</summary>
@@ -23,6 +23,6 @@ internal sealed class PeerReads(CatchUpPace pace)
     {
         await pace.PayAsync(bytes).ConfigureAwait(true);
         lock (_lock)
-            _underWay.Remove(first);
+            _inFlight.Remove(first);
     }
 }

@@ -40,10 +40,10 @@ internal sealed class GroupRunner(
     private bool _mustPublish;
 
     // Whether any input other than a tick has arrived since the status was last published.
-    private bool _wasDisturbed;
+    private bool _hadInput;
 
     private GroupEntries _own;
-    private EntryLimits _told;
+    private EntryLimits _limits;
 
     /// <summary>The current driver. Only the loop may use it.</summary>
     public NodeDriver Driver => _driver;
@@ -52,7 +52,7 @@ internal sealed class GroupRunner(
     public bool HasWork { get; private set; }
 
     /// <summary>Whether the group's entries are waiting for memory that other groups hold.</summary>
-    public bool WaitsForRoom => entries.IsCut(in _told) && _driver is { IsHeldBack: true, StopReason: null };
+    public bool WaitsForRoom => entries.IsCut(in _limits) && _driver is { IsHeldBack: true, StopReason: null };
 
     /// <summary>Whether the group is in the loop's queue of groups that wait for memory.</summary>
     public bool IsInLine { get; set; }
@@ -97,7 +97,7 @@ internal sealed class GroupRunner(
             Limit();
             _driver.Pump();
             if (_driver.IsMended)
-                GoOnMended();
+                RestartAfterRepair();
         }
         catch (Exception e)
         {
@@ -108,13 +108,17 @@ internal sealed class GroupRunner(
         bool stopped = _driver.StopReason is not null;
         IQuickWork? quick = beginApply(stopped || _driver.Role != Role.Follower || _driver.PendingProposals + _driver.PendingReads > 0);
         RaftStatus last = publisher.Status.Raft;
-        bool isTurned = publisher.Status is var shown
+        bool hasChanged = publisher.Status is var shown
             && (shown.IsRebuilding != _driver.IsRebuilding || shown.IsStateDisputed != _driver.IsStateDisputed
                 || shown.NotReadyReason != _driver.NotReadyReason || shown.Health != _driver.Health);
         _isAtRest = lease is null && _driver.IsAtRest;
         bool comesToRest = _isAtRest && !last.IsQuiesced;
-        if (_mustPublish || publisher.IsOutdated || isTurned || comesToRest || stopped || last.Role != _driver.Role || last.Leader != _driver.Leader)
+        if (_mustPublish || publisher.IsOutdated || hasChanged || comesToRest || stopped
+            || last.Role != _driver.Role || last.Leader != _driver.Leader)
+        {
             Publish();
+        }
+
         if (!_handedOver.Task.IsCompleted && _driver.IsHandedOver)
             _handedOver.SetResult();
         if (stopped)
@@ -124,7 +128,7 @@ internal sealed class GroupRunner(
 
     public void Publish()
     {
-        (_mustPublish, _wasDisturbed, _ticksSincePublished) = (false, false, 0);
+        (_mustPublish, _hadInput, _ticksSincePublished) = (false, false, 0);
         RaftStatus status = _driver.Status;
         publisher.Publish(new RaftNodeStatus
         {
@@ -154,7 +158,7 @@ internal sealed class GroupRunner(
         }
         else
         {
-            _wasDisturbed = true;
+            _hadInput = true;
         }
         try
         {
@@ -175,15 +179,15 @@ internal sealed class GroupRunner(
     // Called before each input, because other groups may have taken memory since.
     private void Limit()
     {
-        _told = entries.LimitsFor(in _own);
-        _driver.Limit(probe?.Intercept(in _told) ?? _told);
+        _limits = entries.LimitsFor(in _own);
+        _driver.Limit(probe?.Intercept(in _limits) ?? _limits);
     }
 
     // A stopped driver reports zero, because it is about to be discarded along with its core's entries.
     private void Report() =>
         entries.Report(ref _own, _driver.StopReason is null ? new GroupEntries(_driver.HeldBytes, _driver.UnwrittenBytes) : default);
 
-    private void GoOnMended()
+    private void RestartAfterRepair()
     {
         _driver = open();
         _mustPublish = true;
@@ -204,7 +208,7 @@ internal sealed class GroupRunner(
     }
 
     // On a leader, time alone changes which peers count as active, until the group quiesces.
-    private bool MayHaveMoved(RaftNodeStatus last) => _wasDisturbed || (_driver.Role == Role.Leader && !last.Raft.IsQuiesced);
+    private bool MayHaveMoved(RaftNodeStatus last) => _hadInput || (_driver.Role == Role.Leader && !last.Raft.IsQuiesced);
 
     private bool IsNews(RaftNodeStatus last) =>
         last.Raft.Term != _driver.Term || last.Raft.Commit != _driver.Commit || last.Applied != _driver.Applied

@@ -38,7 +38,7 @@ internal sealed class NodeLoop : IPoolWork
     private readonly List<GroupRunner> _withWork = [];
 
     // Reused for each delivery. A driver may retain messages, but never their list.
-    private readonly List<Message> _neighbours = [];
+    private readonly List<Message> _groupMessages = [];
     private readonly MessagesInput _delivery;
     private readonly MemoryShare _received;
     private readonly EntryMemory _entries;
@@ -62,7 +62,7 @@ internal sealed class NodeLoop : IPoolWork
     public NodeLoop(Executor thread, Scheduler scheduler, MemoryShare received, EntryMemory entries)
     {
         (_thread, _scheduler, _received, _entries) = (thread, scheduler, received, entries);
-        _delivery = new MessagesInput(_neighbours);
+        _delivery = new MessagesInput(_groupMessages);
     }
 
     /// <summary>How many inputs wait.</summary>
@@ -279,9 +279,9 @@ internal sealed class NodeLoop : IPoolWork
         for (int next = 0; next < messages.Count;)
         {
             GroupId id = messages[next].Group;
-            _neighbours.Clear();
+            _groupMessages.Clear();
             while (next < messages.Count && messages[next].Group == id)
-                _neighbours.Add(messages[next++]);
+                _groupMessages.Add(messages[next++]);
             if (_groups.TryGetValue(id, out GroupRunner? group))
                 Give(group, _delivery);
         }

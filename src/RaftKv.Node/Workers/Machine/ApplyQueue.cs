@@ -43,12 +43,12 @@ internal sealed class ApplyQueue : IApplySink
 
     // Held while a checkpoint is written and reported, and while a snapshot is installed, so that a checkpoint of the old state is never reported
     // after the installation.
-    private readonly Lock _moving = new();
+    private readonly Lock _checkpointLock = new();
     private IMachineReceiver? _receiver;
     private bool _idles;
     private volatile bool _isHalted;
     private int _checkpointQueued;
-    private long _putOffAt;
+    private long _postponedAt;
 
     // Whether the current round has queued exactly one quick command. Owned by the loop.
     private bool _isQuick;
@@ -136,7 +136,7 @@ internal sealed class ApplyQueue : IApplySink
     /// <summary>Schedules a checkpoint, unless one has just failed on a full disk.</summary>
     public void RequestCheckpoint()
     {
-        if (IsPutOff || Interlocked.Exchange(ref _checkpointQueued, 1) != 0)
+        if (IsPostponed || Interlocked.Exchange(ref _checkpointQueued, 1) != 0)
             return;
         // A checkpoint may take long, so it never runs on the .NET thread pool.
         if (_checkpoints is null)
@@ -186,7 +186,7 @@ internal sealed class ApplyQueue : IApplySink
 
     void IApplySink.Install(LogPosition position, LogFormat format, bool hasState) => Add(new ApplyJob(default, () =>
     {
-        lock (_moving)
+        lock (_checkpointLock)
         {
             // First, because the machine waits for its open slices before it replaces its state.
             _slices?.Discard();
@@ -291,7 +291,7 @@ internal sealed class ApplyQueue : IApplySink
     {
         try
         {
-            lock (_moving)
+            lock (_checkpointLock)
             {
                 _machine.Checkpoint();
                 _answer(new CheckpointedInput(_machine.Durable));
@@ -300,13 +300,13 @@ internal sealed class ApplyQueue : IApplySink
         catch (StorageFullException e)
         {
             // The previous checkpoint is intact. The log still has all later entries, and is retained for longer.
-            Volatile.Write(ref _putOffAt, _host.Time.GetTimestamp());
+            Volatile.Write(ref _postponedAt, _host.Time.GetTimestamp());
             NodeLog.CheckpointPutOff(_host.Logger, e.Message);
         }
         Volatile.Write(ref _checkpointQueued, 0);
     }
 
-    private bool IsPutOff => Volatile.Read(ref _putOffAt) is not 0 and var at && _host.Time.GetElapsedTime(at) < CheckpointPause;
+    private bool IsPostponed => Volatile.Read(ref _postponedAt) is not 0 and var at && _host.Time.GetElapsedTime(at) < CheckpointPause;
 
     // A page of entries, or other work that runs after the pages queued before it.
     private readonly record struct ApplyJob(ReadOnlyMemory<Entry> Page, Action? Work);

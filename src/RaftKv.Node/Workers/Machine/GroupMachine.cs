@@ -126,20 +126,20 @@ internal sealed class GroupMachine
         return null;
     }
 
-    private void Fail(Exception met) => _post(new FaultInput(StopReasons.From(met)));
+    private void Fail(Exception error) => _post(new FaultInput(StopReasons.From(error)));
 
     // The driver finds the damage with its next tick, and rebuilds the state.
-    private bool IsRepairable(Exception met) => met.GetBaseException() is StorageCorruptException && Damage is not null
+    private bool IsRepairable(Exception error) => error.GetBaseException() is StorageCorruptException && Damage is not null
         && RepairCoordinator.CanRebuild(_publisher.Status.Raft.Configuration, _publisher.Status.NodeId);
 
     // Marks a damaged state as untrusted, so that the next start fetches a snapshot, provided that another member stores data.
-    private void FailMachine(Exception met)
+    private void FailMachine(Exception error)
     {
         Configuration members = _publisher.Status.Raft.Configuration;
-        bool isDamaged = met.GetBaseException() is StorageCorruptException;
+        bool isDamaged = error.GetBaseException() is StorageCorruptException;
         bool hasOthers = members.Members().Any(member => member != _publisher.Status.NodeId && !members.IsWitness(member));
         if (isDamaged && hasOthers && GivesState)
             _log.Distrust();
-        Fail(met);
+        Fail(error);
     }
 }

@@ -18,7 +18,7 @@ internal sealed class SliceWorker
     private OpenedSlice? _waiting;
 
     // Counts snapshot installations. A slice that was opened before the latest one is discarded.
-    private int _states;
+    private int _installations;
 
     public SliceWorker(HostServices host, IAttestedMachine machine, Action<NodeInput> answer, Action<Exception> failed)
     {
@@ -30,7 +30,7 @@ internal sealed class SliceWorker
     /// <summary>Opens a slice as of an entry. Called between two batches.</summary>
     public void Open(LogPosition position, ReadOnlyMemory<byte> from, int format)
     {
-        OpenedSlice opened = new(position, from, _machine.OpenSlice(from, format), _states);
+        OpenedSlice opened = new(position, from, _machine.OpenSlice(from, format), _installations);
         Interlocked.Exchange(ref _waiting, opened)?.Slice.Dispose();
         _jobs.Add(true);
     }
@@ -39,7 +39,7 @@ internal sealed class SliceWorker
     public void Discard()
     {
         lock (_lock)
-            _states++;
+            _installations++;
         Interlocked.Exchange(ref _waiting, null)?.Slice.Dispose();
     }
 
@@ -58,7 +58,7 @@ internal sealed class SliceWorker
         AttestedInput attested = Attest(opened);
         lock (_lock)
         {
-            if (opened.State == _states)
+            if (opened.State == _installations)
                 _answer(attested);
         }
     }

@@ -16,7 +16,7 @@ internal sealed class Joining(
     private readonly MembershipRequest _request = new(group.Id, MembershipChange.Add(options.NodeId, own));
     private NodeId _leader;
     private EndPoint _address = options.JoinThrough!;
-    private string _told = "";
+    private string _loggedReason = "";
 
     /// <summary>Completes when this node belongs to the cluster or the token is cancelled. Never throws.</summary>
     public async Task RunAsync(CancellationToken stopping)
@@ -31,7 +31,7 @@ internal sealed class Joining(
             }
             if (stopping.IsCancellationRequested)
                 return;
-            if (!IsSentOn(reply.Answer))
+            if (!TryFollowRedirect(reply.Answer))
             {
                 Tell(reply.Answer?.Reason ?? reply.Reason);
                 (_leader, _address) = (NodeId.None, options.JoinThrough!);
@@ -49,7 +49,7 @@ internal sealed class Joining(
     }
 
     // Follows only one redirect from the known member, because a deposed leader's hint is unreliable.
-    private bool IsSentOn(MembershipAnswer? answer)
+    private bool TryFollowRedirect(MembershipAnswer? answer)
     {
         if (_leader != NodeId.None || answer is not { Verdict: MembershipVerdict.NotLeader } || answer.Leader == NodeId.None
             || !MemberEndPoint.TryParse(answer.LeaderAddress, out EndPoint? address))
@@ -62,9 +62,9 @@ internal sealed class Joining(
 
     private void Tell(string reason)
     {
-        if (reason == _told)
+        if (reason == _loggedReason)
             return;
-        _told = reason;
+        _loggedReason = reason;
         NodeLog.JoinRefused(host.Logger, options.NodeId, group.Id, _address, reason);
     }
 }

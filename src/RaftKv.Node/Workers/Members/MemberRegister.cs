@@ -149,7 +149,7 @@ internal sealed class MemberRegister(NodeId self, string clusterId, long run, Cl
         lock (_lock)
         {
             if (statement.Groups.Count == 0)
-                return mayBeNew || IsWelcomeWithNothing(member) ? null : New(member);
+                return mayBeNew || AcceptsEmptyMember(member) ? null : New(member);
             foreach (GroupStatement stated in statement.Groups)
             {
                 if (!_groups.TryGetValue(stated.Group, out Entry own) || own.Identity == 0)
@@ -172,7 +172,7 @@ internal sealed class MemberRegister(NodeId self, string clusterId, long run, Cl
         || _disks.Contains((stated.Group, new MemberIncarnation(member, stated.Disk)));
 
     // Before an identity exists, a late initial member cannot be told apart from a member of another cluster.
-    private bool IsWelcomeWithNothing(NodeId member)
+    private bool AcceptsEmptyMember(NodeId member)
     {
         bool isIdentified = false;
         foreach (Entry group in _groups.Values)

@@ -11,7 +11,7 @@ namespace RaftKv.Node.Workers;
 internal sealed class PeerAddresses
 {
     // Each node's addresses, with the newest last.
-    private readonly Dictionary<NodeId, List<Word>> _words = [];
+    private readonly Dictionary<NodeId, List<CountedAddress>> _words = [];
 
     public bool Contains(NodeId node) => _words.ContainsKey(node);
 
@@ -21,11 +21,11 @@ internal sealed class PeerAddresses
     /// <summary>Records that a group has a node at an address. Returns true if the node or the address is new.</summary>
     public bool Add(NodeId node, EndPoint address)
     {
-        if (!_words.TryGetValue(node, out List<Word>? words))
+        if (!_words.TryGetValue(node, out List<CountedAddress>? words))
             _words.Add(node, words = []);
-        Word? known = words.Find(word => word.Address.Equals(address));
+        CountedAddress? known = words.Find(word => word.Address.Equals(address));
         if (known is null)
-            words.Add(new Word(address) { Groups = 1 });
+            words.Add(new CountedAddress(address) { Groups = 1 });
         else
             known.Groups++;
         return known is null;
@@ -39,7 +39,7 @@ internal sealed class PeerAddresses
     public bool Remove(NodeId node, EndPoint address, out EndPoint? last)
     {
         last = null;
-        List<Word> words = _words[node];
+        List<CountedAddress> words = _words[node];
         int at = words.FindIndex(word => word.Address.Equals(address));
         if (--words[at].Groups > 0)
             return false;
@@ -52,7 +52,7 @@ internal sealed class PeerAddresses
         return true;
     }
 
-    private sealed class Word(EndPoint address)
+    private sealed class CountedAddress(EndPoint address)
     {
         public EndPoint Address { get; } = address;
 

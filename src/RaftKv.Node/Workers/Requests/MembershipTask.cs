@@ -19,9 +19,9 @@ internal sealed class MembershipTask(MembershipChange change) : MembershipInput(
     {
         if (change.IsHandOver)
             return status.Role == Role.Leader && status.Self == change.Node ? Task.CompletedTask : HandOverAsync(change.Node, post);
-        MembershipTask wish = new(change);
-        post(wish);
-        return wish.Task;
+        MembershipTask request = new(change);
+        post(request);
+        return request.Task;
     }
 
     private static async Task HandOverAsync(NodeId target, Action<RequestInput> post)
