@@ -259,7 +259,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
 
     void IRaftNode.ContinueRead(Action continuation) => _parts.Host.ReadThreads.Add(continuation);
 
-    // Opens a host that runs only this group.
+    // A host that carries this group alone.
     private static GroupParts Open(RaftNodeOptions options, Func<IStorageDirectory, IStateMachine> openMachine)
     {
         HostParts? host = null;

@@ -187,7 +187,7 @@ public sealed class LoneNodeTests : IDisposable
     }
 
     [Fact]
-    public async Task A_state_machine_that_throws_faults_only_the_node_and_the_error_names_the_entry()
+    public async Task A_machine_that_throws_faults_the_node_with_the_entry_named_and_the_process_lives()
     {
         ListMachine machine = new() { ThrowOn = command => command.Payload.Span[0] == 13 };
         // With such long ticks, a slow disk does not cause a new election.
