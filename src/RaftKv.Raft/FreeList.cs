@@ -1,7 +1,7 @@
 namespace RaftKv.Raft;
 
-/// <summary>Objects that may be used again.</summary>
-/// <param name="countMax">Objects beyond it are left to the collector.</param>
+/// <summary>A bounded pool of reusable objects.</summary>
+/// <param name="countMax">The most objects to keep. Further objects are left to the garbage collector.</param>
 internal struct FreeList<T>(int countMax)
     where T : class
 {

@@ -4,8 +4,8 @@ using RaftKv.Raft.Roles;
 namespace RaftKv.Raft;
 
 /// <summary>
-/// Feeds the inputs of <see cref="RaftCore"/> to the protocol, and collects what follows from them. A broken invariant ends here: the member is
-/// faulted and takes no more input.
+/// Feeds the inputs of <see cref="RaftCore"/> to the protocol, and collects the output. It catches invariant violations, after which the member is
+/// faulted and ignores all input.
 /// </summary>
 internal sealed class ProtocolRunner
 {
@@ -95,7 +95,7 @@ internal sealed class ProtocolRunner
         _isSettled = false;
         try
         {
-            // Usually nothing is to be sent because of it, and entries to apply need no more than to be asked for.
+            // A completed write usually causes no messages, and entries to apply are found without a pump.
             _mustPump |= _protocol.Persisted(readyNumber);
         }
         catch (InvariantViolationException violation)
@@ -110,7 +110,7 @@ internal sealed class ProtocolRunner
             return;
         try
         {
-            // Nothing follows from it unless a full backlog kept entries back.
+            // There is new work only if the apply limit was delaying entries.
             if (_protocol.Applier.ReportApplied(index))
                 Touch();
         }
@@ -136,10 +136,10 @@ internal sealed class ProtocolRunner
             Touch();
     }
 
-    /// <summary>Hands a request to the present role, after waking a group that rests.</summary>
-    /// <param name="input">What the request needs, so that it allocates nothing.</param>
+    /// <summary>Wakes the group if it is quiesced, and passes a request to the current role.</summary>
+    /// <param name="input">The request's argument, passed separately to avoid allocating a closure.</param>
     /// <param name="request">The request.</param>
-    /// <param name="faulted">The answer of a faulted member.</param>
+    /// <param name="faulted">The result to return if the member is faulted.</param>
     public TResult Request<TInput, TResult>(TInput input, Func<RoleState, TInput, TResult> request, TResult faulted)
         where TInput : allows ref struct
     {
@@ -160,7 +160,7 @@ internal sealed class ProtocolRunner
 
     public TResult Request<TResult>(Func<RoleState, TResult> request, TResult faulted) => Request(request, static (role, ask) => ask(role), faulted);
 
-    /// <summary>Tells the protocol of something that has happened outside.</summary>
+    /// <summary>Reports an external event to the protocol.</summary>
     public void Report<TInput>(TInput input, Action<Protocol, TInput> report)
     {
         if (_fault is not null)
@@ -178,7 +178,7 @@ internal sealed class ProtocolRunner
 
     public void Report(Action<Protocol> report) => Report(report, static (protocol, tell) => tell(protocol));
 
-    // Something came in: what follows from it is worked out when somebody asks, so that inputs which come together share one Ready.
+    // Notes that an input arrived. Output is computed on demand, so that inputs that arrive together share one Ready.
     private void Touch()
     {
         _mustPump = true;

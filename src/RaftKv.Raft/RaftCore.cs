@@ -9,21 +9,21 @@ namespace RaftKv.Raft;
 /// completions; the output is <see cref="Ready"/>. Equal inputs give equal outputs, on every platform.
 /// </summary>
 /// <remarks>
-/// The caller feeds inputs, takes a Ready while <see cref="HasReady"/>, and reports completions. It may take several Readys before
-/// it reports the first. The core never blocks, never calls back and holds nothing that must be disposed. A caller that hands each
-/// Ready back with <see cref="Return"/> allocates nothing per entry beyond the entry itself.
+/// The caller feeds inputs, takes a Ready whenever <see cref="HasReady"/> is true, and reports completions. It may take several Readys before it
+/// reports the first. The core never blocks, never calls back and holds nothing that must be disposed. If the caller passes each Ready to
+/// <see cref="Return"/>, the core allocates nothing per entry beyond the entry itself.
 /// </remarks>
 public sealed class RaftCore
 {
     private readonly ProtocolRunner _runner;
     private readonly Protocol _protocol;
 
-    /// <summary>Starts a member from what its disk holds.</summary>
-    /// <param name="options">How it behaves.</param>
-    /// <param name="restored">What it remembers.</param>
-    /// <param name="random">Its own stream of randomness.</param>
+    /// <summary>Starts a member from its persisted state.</summary>
+    /// <param name="options">The member's settings.</param>
+    /// <param name="restored">The state read from the disk.</param>
+    /// <param name="random">A random number generator that only this core uses.</param>
     /// <exception cref="ArgumentOutOfRangeException">An option is out of its range.</exception>
-    /// <exception cref="ArgumentException">What was restored contradicts itself.</exception>
+    /// <exception cref="ArgumentException">The restored state is inconsistent.</exception>
     public RaftCore(RaftOptions options, RaftRestore restored, SplittableRandom random)
     {
         ArgumentNullException.ThrowIfNull(options);
@@ -40,31 +40,31 @@ public sealed class RaftCore
     /// <summary>The member's state now.</summary>
     public RaftStatus Status => _runner.Status;
 
-    /// <summary>What the member is doing; free of cost.</summary>
+    /// <summary>The member's role. Cheap to read.</summary>
     public Role Role => _protocol.Role.Kind;
 
-    /// <summary>Its term; free of cost.</summary>
+    /// <summary>The current term. Cheap to read.</summary>
     public Term Term => _protocol.Term;
 
-    /// <summary>The leader it knows, or nobody; free of cost.</summary>
+    /// <summary>The known leader, or <see cref="NodeId.None"/>. Cheap to read.</summary>
     public NodeId Leader => _protocol.Leader;
 
-    /// <summary>The last entry known to be committed; free of cost.</summary>
+    /// <summary>The commit index. Cheap to read.</summary>
     public LogIndex Commit => _protocol.Commit;
 
     /// <summary>
-    /// The first entry that is kept in memory; those before it are held by Readys only, if at all. One past the last entry when none
-    /// is kept. Free of cost.
+    /// The index of the first entry in memory, or the last index plus one if there is none. Only Readys can still reference earlier entries. Cheap to
+    /// read.
     /// </summary>
     public LogIndex FirstInMemory => _protocol.Log.WindowFirst;
 
-    /// <summary>Bytes of entries that are on their way to the disk; free of cost.</summary>
+    /// <summary>The bytes of entries that are not durable yet. Cheap to read.</summary>
     public long UnwrittenBytes => _protocol.Log.UnwrittenBytes;
 
-    /// <summary>Bytes of the other entries in memory, and of those that are handed out to be applied, which may be the same; free of cost.</summary>
+    /// <summary>The bytes of durable entries in memory, plus the bytes handed out for applying. An entry may count twice. Cheap to read.</summary>
     public long HeldBytes => _protocol.Log.BytesInMemory - _protocol.Log.UnwrittenBytes + _protocol.Applier.OutstandingBytes;
 
-    /// <summary>Whether entries that could be applied wait until others are, or until more may be handed out; free of cost.</summary>
+    /// <summary>Whether the apply limit is delaying entries that are ready to apply. Cheap to read.</summary>
     public bool IsHeldBack => _protocol.Applier.IsHeldBack(_protocol.Log, _protocol.Commit);
 
     /// <summary>For tests that compare whole logs.</summary>
@@ -72,12 +72,14 @@ public sealed class RaftCore
 
     private static ChangeResult FaultedChange => new(ChangeStatus.Faulted, ChangeError.None, default, NodeId.None);
 
-    /// <summary>One unit of time passed. It goes on for a member that rests with its idle group, at next to no cost.</summary>
+    /// <summary>Advances time by one tick. Call it for a quiesced member too, where it costs almost nothing.</summary>
     public void Tick() => _runner.Tick();
 
-    /// <summary>A message arrived. Whatever is not accepted leaves the state as it was.</summary>
-    /// <param name="message">Read during this call only; entries and payloads are kept.</param>
-    /// <exception cref="InvalidOperationException">Its Ready was handed back; nothing has changed.</exception>
+    /// <summary>
+    /// Processes a message. The result tells whether the message was accepted; see <see cref="ReceiveStatus"/> for the effects of a rejected message.
+    /// </summary>
+    /// <param name="message">The message. The core keeps its entries and payloads, but not the message itself.</param>
+    /// <exception cref="InvalidOperationException">The message's Ready was already returned. Nothing has changed.</exception>
     public ReceiveStatus Receive(Message message)
     {
         ArgumentNullException.ThrowIfNull(message);
@@ -86,15 +88,15 @@ public sealed class RaftCore
     }
 
     /// <summary>Proposes one command.</summary>
-    /// <param name="requestId">Increasing within one run of this member, at least 0.</param>
-    /// <param name="payload">Bytes that nobody writes any more.</param>
+    /// <param name="requestId">A non-negative ID that increases with each request until the member restarts.</param>
+    /// <param name="payload">The command, which must not be modified afterwards.</param>
     public ProposeResult Propose(long requestId, ReadOnlyMemory<byte> payload)
     {
         Proposal proposal = new(requestId, payload);
         return Propose(new ReadOnlySpan<Proposal>(in proposal));
     }
 
-    /// <summary>Proposes commands that take consecutive places in the log; either all are taken or none.</summary>
+    /// <summary>Proposes commands for consecutive log indexes. Either all are accepted or none.</summary>
     /// <param name="proposals">At least one, ascending by request number.</param>
     public ProposeResult Propose(ReadOnlySpan<Proposal> proposals)
     {
@@ -104,8 +106,8 @@ public sealed class RaftCore
     }
 
     /// <summary>
-    /// How many bytes of entries to keep in memory from now on, in place of what the options say. May be told at any time: a caller that runs
-    /// many cores shares out what it has. Only what is refused and what is read back from the log depends on it.
+    /// Replaces the memory limits from the options. It may be called at any time, for example to divide a budget among many cores. The limits affect
+    /// only which entries are rejected and which are read back from the disk.
     /// </summary>
     public void Limit(in EntryLimits limits)
     {
@@ -115,9 +117,9 @@ public sealed class RaftCore
         _runner.Limit(limits);
     }
 
-    /// <summary>Changes who belongs to the group; only the leader can. The change is in effect as soon as it is appended.</summary>
+    /// <summary>Changes the group's membership. Only the leader can do this. The change takes effect as soon as it is appended (Raft 6).</summary>
     /// <param name="changes">The steps, in order; at least one.</param>
-    /// <param name="mode">By which way.</param>
+    /// <param name="mode">Whether to use joint consensus, and how to leave it.</param>
     public ChangeResult ChangeMembership(ReadOnlySpan<MemberChange> changes, ChangeMode mode = ChangeMode.Automatic)
     {
         if (!_runner.IsFaulted)
@@ -125,14 +127,14 @@ public sealed class RaftCore
         return _runner.Request(changes, (role, all) => role.Change(all, mode), FaultedChange);
     }
 
-    /// <summary>Ends a joint configuration that is committed; only the leader can.</summary>
+    /// <summary>Leaves a committed joint configuration. Only the leader can do this.</summary>
     public ChangeResult LeaveJoint() => _runner.Request(static role => role.LeaveJoint(), FaultedChange);
 
     /// <summary>
-    /// What the other members speak, each by its own word to this one, in this run and on a connection that stands. Whoever is not named
-    /// has not said it. By this a leader raises the format, and promotes newcomers (<see cref="RaftOptions.Formats"/>).
+    /// Sets the formats that each peer has reported directly to this member on a connection that is still open. Omit peers that have not reported. A
+    /// leader uses this to raise the format and to promote new members (<see cref="RaftOptions.Formats"/>).
     /// </summary>
-    /// <param name="formats">Takes the place of what was told before. Kept: nobody changes it any more.</param>
+    /// <param name="formats">Replaces the previous reports. The core keeps the dictionary, so do not modify it afterwards.</param>
     public void PeersSpeak(IReadOnlyDictionary<NodeId, LogFormatRange> formats)
     {
         ArgumentNullException.ThrowIfNull(formats);
@@ -144,81 +146,84 @@ public sealed class RaftCore
     }
 
     /// <summary>
-    /// Raises the format to the newest that every member has said it speaks, whatever <see cref="RaftOptions.RaisesFormat"/> says; only the
-    /// leader can. It is in effect as soon as it is appended, and for good once that is committed.
+    /// Raises the format to the newest that every member supports, regardless of <see cref="RaftOptions.RaisesFormat"/>. Only the leader can do this.
+    /// The format takes effect when its entry is appended, and is permanent once that entry is committed.
     /// </summary>
     public ChangeResult RaiseFormat() => _runner.Request(static role => role.RaiseFormat(), FaultedChange);
 
     /// <summary>
-    /// Campaigns now instead of when this member's election timeout ends, which is drawn at random: in a new group, or where a leader is known
-    /// to be gone. A leader that is heard is not disturbed.
+    /// Starts an election without waiting for the randomized election timeout. Use it in a new group, or when the leader is known to be gone. It has
+    /// no effect while this member is in contact with a leader.
     /// </summary>
     public CampaignStatus Campaign() => _runner.Request(static role => role.CampaignNow(), CampaignStatus.Faulted);
 
     /// <summary>
-    /// Neither campaigns with a log that ends before an entry, nor votes for one. For a member with an empty disk that has heard how far the group
-    /// has committed: with others like it, it would elect a leader of a second history.
+    /// Prevents this member from campaigning with, or voting for, a log that ends before an index. Use it when a member with an empty disk has
+    /// learned the group's commit index. Otherwise several such members could elect a leader that lacks the committed entries.
     /// </summary>
-    /// <param name="through">The entry; zero requires nothing. Takes the place of what was told before.</param>
+    /// <param name="through">The required index, which replaces any earlier value. Zero removes the requirement.</param>
     public void RequireLog(LogIndex through) => _runner.Report(through, static (protocol, index) => protocol.RequireLog(index));
 
-    /// <summary>Wakes a group that rests, so that a leader hears who is there.</summary>
+    /// <summary>Wakes a quiesced group, so that the leader learns which members are reachable.</summary>
     public void Wake() => _runner.Report(static protocol => protocol.Rest.Disturb());
 
     /// <summary>
-    /// Begins an empty log with the first list of members, as entry 1 of term 1, in which nobody leads. It is written and committed like any entry.
+    /// Writes the initial configuration to an empty log, as entry 1 of term 1. That term has no leader. The entry is persisted and committed like any
+    /// other entry.
     /// </summary>
-    /// <param name="founding">The list. All who begin a log of one group must be given the same.</param>
-    /// <returns>False, and nothing was done, when this member has a log, a list of members or a leader.</returns>
+    /// <param name="founding">The initial configuration. It must be identical on all members that bootstrap the group.</param>
+    /// <returns>False if this member already has a log, a configuration or a leader. Nothing has changed in that case.</returns>
     public bool Bootstrap(Configuration founding)
     {
         ArgumentNullException.ThrowIfNull(founding);
         return _runner.Request(founding, static (role, members) => role.Bootstrap(members), false);
     }
 
-    /// <summary>Hands leadership over (thesis 3.10). A member that does not lead asks the leader.</summary>
+    /// <summary>Transfers leadership (thesis 3.10). A follower forwards the request to the leader.</summary>
     /// <param name="target">A voter that keeps data.</param>
     public TransferStatus TransferLeadership(NodeId target) =>
         _runner.Request(target, static (role, next) => role.Transfer(next), TransferStatus.Faulted);
 
-    /// <summary>Ends a hand-over of leadership that is under way; only the leader can. <see cref="TransferAborted"/> follows.</summary>
+    /// <summary>Cancels the leadership transfer in progress, and emits <see cref="TransferAborted"/>. Only the leader can do this.</summary>
     public TransferCancelStatus CancelTransfer() => _runner.Request(static role => role.CancelTransfer(), TransferCancelStatus.Faulted);
 
-    /// <summary>Asks for a read index that is not older than this call; the answer arrives in <see cref="Ready.Reads"/>.</summary>
-    /// <param name="requestId">Increasing within one run of this member, at least 0.</param>
+    /// <summary>Requests a read index that is not older than this call (thesis 6.4). The result arrives in <see cref="Ready.Reads"/>.</summary>
+    /// <param name="requestId">A non-negative ID that increases with each request until the member restarts.</param>
     public ReadStatus Read(long requestId) => _runner.Request(requestId, static (role, id) => role.Read(id), ReadStatus.Faulted);
 
-    /// <summary>Every Ready up to this number is durable.</summary>
-    /// <param name="readyNumber">A number that was taken; smaller ones than before are ignored.</param>
+    /// <summary>Reports that every Ready up to this number is durable.</summary>
+    /// <param name="readyNumber">The number of a Ready that was taken. A number below an earlier report is ignored.</param>
     public void Persisted(long readyNumber) => _runner.Persisted(readyNumber);
 
-    /// <summary>The state machine holds every entry up to this one.</summary>
+    /// <summary>Reports that the state machine has applied every entry up to an index.</summary>
     /// <param name="index">An entry that was handed out.</param>
     public void Applied(LogIndex index) => _runner.Applied(index);
 
-    /// <summary>Answers <see cref="Ready.ReadLog"/>.</summary>
+    /// <summary>Delivers the entries requested by <see cref="Ready.ReadLog"/>.</summary>
     /// <param name="range">The range that was asked for.</param>
     /// <param name="entries">The first entries of the range, as many as fit a page; none if they cannot be read now.</param>
     public void LogRead(LogRange range, ReadOnlyMemory<Entry> entries) =>
         _runner.Report((range, entries), static (protocol, read) => protocol.LogRead(read.range, read.entries));
 
-    /// <summary>The log's entries up to a position were dropped from the disk, because the state machine holds them durably.</summary>
+    /// <summary>Reports that the log on disk was compacted through a position, which the state machine has stored durably.</summary>
     /// <param name="newBase">A position of this log, applied here.</param>
     public void Compacted(LogPosition newBase) => _runner.Report(newBase, static (protocol, position) => protocol.CompactTo(position));
 
-    /// <summary>The configuration that was in effect at an entry; a snapshot of the state there carries it.</summary>
+    /// <summary>Returns the configuration that was in effect at an index. A snapshot at that index must include it.</summary>
     /// <param name="index">An entry of the log, or its base.</param>
     public Configuration ConfigurationAt(LogIndex index) => _protocol.Configurations.At(index);
 
-    /// <summary>Whether fetched state would be news here; asked before the state machine is replaced.</summary>
-    /// <param name="position">The position the state includes.</param>
+    /// <summary>Whether a fetched snapshot should be installed. Call this before replacing the state machine's state.</summary>
+    /// <param name="position">The last position that the snapshot includes.</param>
     public bool ShouldInstallSnapshot(LogPosition position) => !_runner.IsFaulted && _protocol.ShouldInstall(position);
 
     /// <summary>
-    /// State was fetched, is durable, and has replaced the state machine's. If the log on the disk does not hold the position,
-    /// the caller has emptied it before.
+    /// Reports that a fetched snapshot is durable and has replaced the state machine's state. If the log on disk does not contain the position, the
+    /// caller must empty that log first.
     /// </summary>
-    /// <param name="position">The position the state includes; <see cref="ShouldInstallSnapshot"/> was true for it.</param>
+    /// <param name="position">
+    /// The last position that the snapshot includes. <see cref="ShouldInstallSnapshot"/> must have returned true for it.
+    /// </param>
     /// <param name="configuration">The configuration as of that position.</param>
     public void SnapshotInstalled(LogPosition position, Configuration configuration) =>
         _runner.Report((position, configuration), static (protocol, state) => protocol.InstallSnapshot(state.position, state.configuration));
@@ -234,15 +239,17 @@ public sealed class RaftCore
         return _runner.IsFaulted ? null : (_protocol.Role as FollowerRole)?.RespondWhileInstalling(heartbeat);
     }
 
-    /// <summary>Fetching state goes on; the leader is told, so that it keeps waiting.</summary>
-    /// <param name="receivedBytes">Bytes here so far.</param>
+    /// <summary>Reports progress in fetching a snapshot. The core notifies the leader, so that the leader keeps waiting.</summary>
+    /// <param name="receivedBytes">The bytes received so far.</param>
     public void SnapshotProgressed(long receivedBytes) =>
         _runner.Report(receivedBytes, static (protocol, bytes) => protocol.SnapshotReceiver.Progressed(bytes));
 
-    /// <summary>Fetching state failed; the leader will offer it again.</summary>
+    /// <summary>Reports that fetching a snapshot failed. The leader will offer it again.</summary>
     public void SnapshotFailed() => _runner.Report(static protocol => protocol.SnapshotReceiver.Failed());
 
-    /// <summary>A message to a peer could not be delivered: streaming to it starts over from what is certain.</summary>
+    /// <summary>
+    /// Reports that a message to a peer could not be delivered. Replication to that peer restarts from its last acknowledged entry.
+    /// </summary>
     public void ReportUnreachable(NodeId peer) => _runner.Report(peer, static (protocol, id) =>
     {
         protocol.Rest.Disturb();
@@ -265,17 +272,17 @@ public sealed class RaftCore
     /// </summary>
     public void EndLease() => _runner.Report(static protocol => (protocol.Role as LeaderRole)?.EndLease());
 
-    /// <summary>Takes the work that has gathered; an empty one when there is none.</summary>
+    /// <summary>Takes the pending work. The result is empty if there is none.</summary>
     public Ready TakeReady() => _runner.TakeReady();
 
     /// <summary>
-    /// Hands a Ready back, so that it, its arrays and its messages are used again instead of allocated anew. The caller may do so, in
-    /// any order, once it uses nothing of it any more: what was to be written is written, and the messages have been encoded, or received
-    /// by cores in this process. Entries and their payloads may be kept, and <see cref="Ready.Apply"/> until it was reported applied.
+    /// Returns a Ready to the core, which reuses the instance, its arrays and its messages. Readys may be returned in any order. The data must have
+    /// been written, and the messages encoded or received by cores in this process. The caller may keep entries and their payloads, and may keep
+    /// <see cref="Ready.Apply"/> until it reports those entries as applied.
     /// </summary>
-    /// <param name="ready">A Ready of this core that was not handed back before.</param>
-    /// <exception cref="ArgumentException">It is another core's; nothing has changed.</exception>
-    /// <exception cref="InvalidOperationException">It was handed back before; nothing has changed.</exception>
+    /// <param name="ready">A Ready from this core that has not been returned yet.</param>
+    /// <exception cref="ArgumentException">The Ready belongs to another core. Nothing has changed.</exception>
+    /// <exception cref="InvalidOperationException">The Ready was already returned. Nothing has changed.</exception>
     public void Return(Ready ready)
     {
         ArgumentNullException.ThrowIfNull(ready);

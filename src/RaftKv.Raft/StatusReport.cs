@@ -3,7 +3,7 @@ using RaftKv.Raft.Roles;
 
 namespace RaftKv.Raft;
 
-/// <summary>Makes <see cref="RaftStatus"/> of the protocol's state.</summary>
+/// <summary>Builds a <see cref="RaftStatus"/> from the protocol's state.</summary>
 internal static class StatusReport
 {
     public static RaftStatus Of(Protocol protocol, long refused, string? fault)

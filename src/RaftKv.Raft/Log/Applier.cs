@@ -1,11 +1,9 @@
 namespace RaftKv.Raft.Log;
 
-/// <summary>
-/// Hands out committed entries, each once and in order, in pages whose bytes are bounded until they are reported applied.
-/// </summary>
+/// <summary>Hands out committed entries for applying, once each and in order. It limits the bytes that are handed out but not yet applied.</summary>
 internal sealed class Applier(LogIndex applied, long bytesMax)
 {
-    // How far ahead entries are read back from the disk in one request.
+    // The most entries that one request reads back from the disk.
     private const int FetchEntriesMax = 4096;
 
     private readonly Queue<Page> _pages = new();
@@ -13,10 +11,10 @@ internal sealed class Applier(LogIndex applied, long bytesMax)
     private LogRange? _fetching;
     private bool _mayRetry;
 
-    /// <summary>How many bytes may be handed out; one page may be in any case.</summary>
+    /// <summary>The limit on <see cref="OutstandingBytes"/>. A single entry may exceed it.</summary>
     public long BytesMax { get; set; } = bytesMax;
 
-    /// <summary>How many bytes are handed out.</summary>
+    /// <summary>The size of the entries that are handed out but not yet applied.</summary>
     public long OutstandingBytes { get; private set; }
 
     public LogIndex Applied { get; private set; } = applied;
@@ -27,7 +25,7 @@ internal sealed class Applier(LogIndex applied, long bytesMax)
     public bool HasPage(RaftLog log, LogIndex commit) =>
         Room && (!_fetched.IsEmpty || (Wants(log, commit) && log.InWindow(HandedOut.Next)));
 
-    /// <summary>The range to read back, if the next entries are not in memory and were not asked for.</summary>
+    /// <summary>Returns the range to read from the disk, if the next entries are neither in memory nor already requested.</summary>
     public LogRange? Wanted(RaftLog log, LogIndex commit)
     {
         LogIndex first = HandedOut.Next;
@@ -39,14 +37,14 @@ internal sealed class Applier(LogIndex applied, long bytesMax)
     }
 
     /// <summary>
-    /// An answer to a read; ignored if it is not the one awaited. A read for a peer may begin at the same entry and reach further than
-    /// what is committed.
+    /// Accepts the result of a log read, if it is for the requested range. A read for a peer may start at the same index but include uncommitted
+    /// entries, so it is ignored.
     /// </summary>
     public void Fetched(LogRange range, ReadOnlyMemory<Entry> entries)
     {
         if (range != _fetching)
             return;
-        // An empty answer means that it cannot be read now: asking again waits for the next tick.
+        // An empty result means that the log cannot be read now. Retry on the next tick.
         _mayRetry = entries.IsEmpty;
         if (_mayRetry)
             return;
@@ -69,13 +67,13 @@ internal sealed class Applier(LogIndex applied, long bytesMax)
         Invariant.Check(entries[0].Index == HandedOut.Next && entries[^1].Index <= commit);
         HandedOut = entries[^1].Index;
         OutstandingBytes += page.Bytes;
-        // Until it is applied, for the Ready that carries it may be handed back before.
+        // Pin the chunk until the page is applied, because the caller may return the page's Ready earlier.
         page.Chunk?.Pin();
         _pages.Enqueue(new Page(HandedOut, page.Bytes, page.Chunk));
         return page;
     }
 
-    /// <summary>The state machine holds everything up to an entry. Whether that frees room for entries that were kept back.</summary>
+    /// <summary>Records that entries up to an index are applied. Returns true if that frees room to hand out more.</summary>
     public bool ReportApplied(LogIndex index)
     {
         Invariant.Check(index <= HandedOut);
@@ -107,7 +105,7 @@ internal sealed class Applier(LogIndex applied, long bytesMax)
         Applied = HandedOut = index;
     }
 
-    /// <summary>What was handed out is committed and durable, and its pages and bytes are counted.</summary>
+    /// <summary>Checks that the handed-out entries are committed and durable, and that the byte count matches the pages.</summary>
     public void Audit(RaftLog log, LogIndex commit)
     {
         Invariant.Check(Applied <= HandedOut && HandedOut <= commit && HandedOut <= log.Durable);
@@ -121,7 +119,7 @@ internal sealed class Applier(LogIndex applied, long bytesMax)
         Invariant.Check(bytes == OutstandingBytes && (_pages.Count == 0 || last == HandedOut));
     }
 
-    /// <summary>Whether entries that could be applied wait until others are.</summary>
+    /// <summary>Whether the byte limit is delaying entries that are ready to apply.</summary>
     public bool IsHeldBack(RaftLog log, LogIndex commit) => !Room && Wants(log, commit);
 
     private bool Room => OutstandingBytes < BytesMax;

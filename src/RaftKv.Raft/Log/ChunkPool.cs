@@ -1,10 +1,10 @@
 namespace RaftKv.Raft.Log;
 
-/// <summary>Chunks to be filled anew.</summary>
+/// <summary>A pool of reusable entry chunks.</summary>
 internal sealed class ChunkPool
 {
-    // A window gives up a chunk for each that it begins, but a member that catches up begins several before it gives up any: what one
-    // read of the log or a few messages bring. 128 KiB at most.
+    // In steady state, the window releases one chunk for each that it takes. A member that is catching up takes several first, enough for one log
+    // read or a few messages. The pool holds at most 128 KiB.
     private const int ChunksMax = 16;
 
     private FreeList<EntryChunk> _free = new(ChunksMax);

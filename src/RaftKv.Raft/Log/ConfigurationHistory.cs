@@ -7,7 +7,7 @@ internal sealed class ConfigurationHistory
 {
     private readonly List<ConfigurationEntry> _entries = [];
 
-    // Of configurations that are not kept any more.
+    // The disk identities from configurations that have been discarded.
     private readonly List<MemberIncarnation> _formerIncarnations = [];
 
     public ConfigurationHistory(RaftRestore restored)
@@ -24,13 +24,13 @@ internal sealed class ConfigurationHistory
 
     public Configuration Current { get; private set; }
 
-    /// <summary>The entry that carries the current one.</summary>
+    /// <summary>The index of the current configuration's entry.</summary>
     public LogIndex Index { get; private set; }
 
-    /// <summary>The first entry kept that carries the group's present identity; zero when none does.</summary>
+    /// <summary>The index of the first retained configuration that has the group's current identity, or zero if there is none.</summary>
     public LogIndex IdentifiedAt { get; private set; }
 
-    /// <summary>Whether anybody was added or removed since the group was founded; also when the configurations since then are not all kept.</summary>
+    /// <summary>Whether a member was added or removed since bootstrap. Also true if older configurations have been discarded.</summary>
     public bool HasChanged
     {
         get
@@ -49,7 +49,7 @@ internal sealed class ConfigurationHistory
     }
 
     /// <summary>
-    /// Entries from an index on are gone: what was in effect before them is in effect again. Whether that changed anything.
+    /// Discards the configurations at or after an index, which restores the previous configuration. Returns true if any was discarded.
     /// </summary>
     public bool TruncateFrom(LogIndex index)
     {
@@ -70,7 +70,7 @@ internal sealed class ConfigurationHistory
         return _entries[i].Configuration;
     }
 
-    /// <summary>Whether a member once stated a disk identity that another one has taken the place of, as far as is known here.</summary>
+    /// <summary>Whether a disk identity is known to be one that the member had earlier and has since replaced.</summary>
     public bool IsFormer(NodeId node, long incarnation)
     {
         if (Current.IncarnationOf(node) == incarnation)
@@ -83,7 +83,7 @@ internal sealed class ConfigurationHistory
         return _formerIncarnations.Contains(new MemberIncarnation(node, incarnation));
     }
 
-    /// <summary>How many configurations entries after an index carry.</summary>
+    /// <summary>Counts the configuration entries after an index.</summary>
     public int CountAfter(LogIndex index)
     {
         int count = 0;
@@ -101,7 +101,7 @@ internal sealed class ConfigurationHistory
         }
     }
 
-    /// <summary>The configurations kept are those that the log's entries carry, and no others.</summary>
+    /// <summary>Checks that the retained configurations match the log's configuration entries exactly.</summary>
     public void Audit(RaftLog log)
     {
         Invariant.Check(_entries[0].Index <= log.Base.Index && Index == _entries[^1].Index && Current == _entries[^1].Configuration);
@@ -131,7 +131,7 @@ internal sealed class ConfigurationHistory
 
     private void NoteIdentity()
     {
-        // A group that was forced into another cluster had another one before.
+        // A group that was forced into a new cluster had a different identity before.
         int first = _entries.Count;
         while (first > 0 && Current.Identity != 0 && _entries[first - 1].Configuration.Identity == Current.Identity)
             first--;

@@ -1,14 +1,14 @@
 namespace RaftKv.Raft.Log;
 
 /// <summary>
-/// A stretch of consecutive entries. Slots are written once: truncation starts a new chunk with a copy of what stays, so slices
-/// that left the core (in messages, in Ready) never change under their holder and need no copy.
+/// A block of consecutive entries. Each slot is written only once: truncation copies the remaining entries to a new chunk. Slices in messages and in
+/// a Ready therefore never change, and need no copy.
 /// </summary>
 /// <remarks>
-/// Whoever holds a slice has pinned the chunk. Once the log has given it up and nobody holds a slice any more, it is used again; a
-/// slice that never comes back leaves it to the collector.
+/// The holder of a slice pins the chunk. The chunk is reused after the log has released it and all pins are gone. If a slice is never returned, the
+/// chunk is left to the garbage collector.
 /// </remarks>
-/// <param name="pool">Where it goes when nobody needs it any more.</param>
+/// <param name="pool">The pool that receives the chunk when it is no longer in use.</param>
 internal sealed class EntryChunk(ChunkPool pool)
 {
     public const int EntriesMax = 512;
@@ -35,10 +35,10 @@ internal sealed class EntryChunk(ChunkPool pool)
 
     public Entry this[int offset] => _entries[offset];
 
-    /// <summary>Begins anew.</summary>
-    /// <param name="first">The first entry to come.</param>
+    /// <summary>Prepares the chunk for new entries.</summary>
+    /// <param name="first">The index of the first entry that will be added.</param>
     /// <param name="startBytes">See <see cref="StartBytes"/>.</param>
-    /// <param name="bytesMax">How many bytes make it full; one entry may have more.</param>
+    /// <param name="bytesMax">The size at which the chunk is full. The last entry may exceed it.</param>
     public void Begin(LogIndex first, long startBytes, long bytesMax) =>
         (First, StartBytes, _bytesMax, _isGivenUp) = (first, startBytes, bytesMax, false);
 
@@ -51,7 +51,7 @@ internal sealed class EntryChunk(ChunkPool pool)
         Reuse();
     }
 
-    /// <summary>The log needs it no more.</summary>
+    /// <summary>Releases the log's reference to the chunk.</summary>
     public void GiveUp()
     {
         _isGivenUp = true;
@@ -80,7 +80,7 @@ internal sealed class EntryChunk(ChunkPool pool)
 
     public long BytesBefore(int offset) => offset == 0 ? StartBytes : _endBytes[offset - 1];
 
-    /// <summary>Entries from an offset up to a count and a number of bytes, at least one.</summary>
+    /// <summary>Returns entries from an offset, limited by count and by size. Returns at least one entry.</summary>
     public EntrySlice Slice(int offset, int countMax, long bytesMax)
     {
         int count = Math.Min(countMax, Count - offset);
@@ -94,7 +94,7 @@ internal sealed class EntryChunk(ChunkPool pool)
         return new EntrySlice(_entries.AsMemory(offset, count), _endBytes[offset + count - 1] - BytesBefore(offset), this);
     }
 
-    /// <summary>Entries are where they say they are, of the terms that the log says, and counted with their bytes.</summary>
+    /// <summary>Checks each entry's index, term and cumulative byte count.</summary>
     public void Audit(TermRuns terms)
     {
         long bytes = StartBytes;
@@ -112,7 +112,7 @@ internal sealed class EntryChunk(ChunkPool pool)
         if (!_isGivenUp || _pins > 0)
             return;
         _isGivenUp = false;
-        // A slice used after it was handed back shows itself at once, and entries are not kept alive.
+        // Clear the slots, so that use of a returned slice fails immediately and the entries can be garbage collected.
         _entries.AsSpan(0, Count).Clear();
         Count = 0;
         pool.Add(this);

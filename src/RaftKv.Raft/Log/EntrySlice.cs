@@ -1,12 +1,12 @@
 namespace RaftKv.Raft.Log;
 
-/// <summary>Consecutive entries that leave the core.</summary>
+/// <summary>Consecutive entries that the core passes to its caller.</summary>
 /// <param name="Entries">The entries.</param>
 /// <param name="Bytes">The sum of their sizes.</param>
-/// <param name="Chunk">Where they lie in the log, to be pinned by whoever keeps them; null when they lie elsewhere.</param>
+/// <param name="Chunk">The chunk that stores the entries, or null if they are stored elsewhere. Pin it to keep the entries.</param>
 internal readonly record struct EntrySlice(ReadOnlyMemory<Entry> Entries, long Bytes, EntryChunk? Chunk)
 {
-    /// <summary>Entries that lie outside of the log.</summary>
+    /// <summary>Creates a slice of entries that are not stored in a chunk.</summary>
     public static EntrySlice Outside(ReadOnlyMemory<Entry> entries)
     {
         long bytes = 0;

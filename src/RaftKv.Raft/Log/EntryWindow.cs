@@ -1,9 +1,9 @@
 namespace RaftKv.Raft.Log;
 
-/// <summary>The newest entries of the log, in memory. Older ones are read back from the disk by whoever needs them.</summary>
+/// <summary>The newest entries of the log, in memory. Older entries must be read from the disk.</summary>
 internal sealed class EntryWindow(LogIndex last)
 {
-    // A window gives up whole chunks: each has no more than half of what it is to be cut to, within these.
+    // The window evicts whole chunks, so a chunk's size is half of the window's target size, clamped to these bounds.
     private const long ChunkBytesMin = 32 * 1024;
     private const long ChunkBytesMax = 512 * 1024;
 
@@ -11,7 +11,7 @@ internal sealed class EntryWindow(LogIndex last)
     private readonly ChunkPool _pool = new();
     private EntryChunk? _last;
 
-    /// <summary>The first entry held; one past the last when none is.</summary>
+    /// <summary>The index of the first entry in the window. Equals <see cref="End"/> if the window is empty.</summary>
     public LogIndex First { get; private set; } = last.Next;
 
     /// <summary>One past the last entry.</summary>
@@ -22,7 +22,7 @@ internal sealed class EntryWindow(LogIndex last)
     /// <summary>Bytes of all entries up to the last, counted from an arbitrary origin.</summary>
     public long EndBytes { get; private set; }
 
-    /// <summary>What the window is to be cut to: it is made of pieces that suit that.</summary>
+    /// <summary>The target size of the window, which determines the size of new chunks.</summary>
     public long BytesWanted { private get; set; } = ChunkBytesMax;
 
     public bool Holds(LogIndex index) => index >= First && index < End;
@@ -73,9 +73,9 @@ internal sealed class EntryWindow(LogIndex last)
         First = End = last.Next;
     }
 
-    /// <summary>Forgets whole chunks at the front that nobody needs in memory, until the rest fits.</summary>
-    /// <param name="bytesMax">What may stay.</param>
-    /// <param name="through">The last entry that may be forgotten.</param>
+    /// <summary>Evicts whole chunks from the front until the window fits a size.</summary>
+    /// <param name="bytesMax">The most bytes to keep.</param>
+    /// <param name="through">The last entry that may be evicted.</param>
     public void Shrink(long bytesMax, LogIndex through)
     {
         int drop = 0;
@@ -87,17 +87,17 @@ internal sealed class EntryWindow(LogIndex last)
         First = _chunks.Count == 0 ? End : _chunks[0].First;
     }
 
-    /// <summary>Entries from one on, as far as they lie together in memory: at least one.</summary>
+    /// <summary>Returns the requested entries up to the end of the first entry's chunk. Returns at least one entry.</summary>
     public EntrySlice Slice(LogIndex first, LogIndex last, long bytesMax)
     {
         (EntryChunk chunk, int offset) = Find(first);
         return chunk.Slice(offset, (int)Math.Min(last.Value - first.Value + 1, EntryChunk.EntriesMax), bytesMax);
     }
 
-    /// <summary>Entries between two, both included, in one piece.</summary>
-    /// <param name="first">The first of them.</param>
-    /// <param name="last">The last of them.</param>
-    /// <param name="joined">Where they are put together if they lie apart; grown as needed.</param>
+    /// <summary>Returns an inclusive range of entries as one slice.</summary>
+    /// <param name="first">The first index.</param>
+    /// <param name="last">The last index.</param>
+    /// <param name="joined">The buffer to copy the entries to if they span chunks. It grows as needed.</param>
     public EntrySlice Whole(LogIndex first, LogIndex last, ref Entry[] joined)
     {
         EntrySlice slice = Slice(first, last, long.MaxValue / 2);
@@ -119,7 +119,10 @@ internal sealed class EntryWindow(LogIndex last)
         }
     }
 
-    /// <summary>Bytes of all entries up to one, from the origin of <see cref="EndBytes"/>; of one before the window, up to the window.</summary>
+    /// <summary>
+    /// Returns the cumulative bytes through an index, on the scale of <see cref="EndBytes"/>. For an index before the window, returns the bytes at
+    /// the window's start.
+    /// </summary>
     public long BytesThrough(LogIndex index)
     {
         if (index < First)
@@ -128,7 +131,7 @@ internal sealed class EntryWindow(LogIndex last)
         return chunk.BytesThrough(offset);
     }
 
-    /// <summary>The chunks hold all entries from the first to the log's end, one after the other.</summary>
+    /// <summary>Checks that the chunks are contiguous and reach the end of the log.</summary>
     public void Audit(TermRuns terms)
     {
         LogIndex next = First;

@@ -3,8 +3,8 @@ using System.Runtime.InteropServices;
 namespace RaftKv.Raft.Log;
 
 /// <summary>
-/// Compares the whole log with itself and with what it was at the last audit: what was committed stays as it was, and nobody writes to
-/// an entry. Takes time in proportion to the entries in memory and their bytes.
+/// Checks that the log is consistent, and that no committed entry and no payload has changed since the last audit. The cost is proportional to the
+/// number and size of the entries in memory.
 /// </summary>
 internal sealed class LogAudit
 {
@@ -17,7 +17,7 @@ internal sealed class LogAudit
     public void Run(RaftLog log, LogIndex commit)
     {
         log.Audit();
-        // Beyond the base nothing is left to compare with.
+        // The entry that was committed at the last audit must still be in the log, unless it has been compacted.
         Invariant.Check(log.Base.Index >= _committed.Index || log.Contains(_committed));
         _now.Clear();
         for (LogIndex index = log.WindowFirst; index <= log.LastIndex; index = index.Next)

@@ -1,8 +1,6 @@
 namespace RaftKv.Raft.Log;
 
-/// <summary>
-/// The log as the core sees it: the terms of all entries, the newest entries themselves, and how far they are on their way to the disk.
-/// </summary>
+/// <summary>The core's view of the log: the terms of all entries, the newest entries themselves, and the progress of disk writes.</summary>
 internal sealed class RaftLog
 {
     private readonly TermRuns _terms;
@@ -10,7 +8,7 @@ internal sealed class RaftLog
     private readonly List<Write> _writes = [];
     private LogIndex _handedOut;
 
-    // Of the entries up to the last committed one; less when that had left the window before it was committed.
+    // The cumulative bytes through the commit index. It lags if the committed entry was evicted before it was committed.
     private long _committedBytes;
 
     public RaftLog(RaftRestore restored)
@@ -27,7 +25,7 @@ internal sealed class RaftLog
 
     public LogIndex LastIndex => _terms.Last;
 
-    /// <summary>The last entry that is known to be on the disk as it stands in the log.</summary>
+    /// <summary>The last index up to which the disk is known to match this log.</summary>
     public LogIndex Durable { get; private set; }
 
     /// <summary>The first entry in memory.</summary>
@@ -35,7 +33,7 @@ internal sealed class RaftLog
 
     public bool HasUnwritten => _handedOut < LastIndex;
 
-    /// <summary>Whether a batch is on its way to the disk.</summary>
+    /// <summary>Whether a batch is being written to the disk.</summary>
     public bool IsWriting => _writes.Count > 0;
 
     /// <summary>Bytes of the entries in memory.</summary>
@@ -45,8 +43,8 @@ internal sealed class RaftLog
     public long UnwrittenBytes => _window.EndBytes - _window.BytesThrough(Durable);
 
     /// <summary>
-    /// Bytes of the entries since the start that are not committed. Those that are while they are not in memory count until one that is
-    /// follows.
+    /// The bytes of uncommitted entries appended since startup. An entry that is committed after its eviction still counts, until an entry in memory
+    /// is committed.
     /// </summary>
     public long UncommittedBytes => _window.EndBytes - _committedBytes;
 
@@ -67,9 +65,9 @@ internal sealed class RaftLog
     }
 
     /// <summary>
-    /// Removes an entry and all after it. What a batch under way carries beyond it will be on the disk for a moment and must not
-    /// count as durable, so the batch is shortened in the books: an index that is written twice counts once its last batch is done.
-    /// Test: RaftLogTests.An_entry_replaced_while_its_write_is_under_way_is_durable_only_after_the_second_write.
+    /// Removes an entry and all later entries. A batch in flight may still write removed entries, which must not count as durable, so the batch's
+    /// recorded end is lowered. An index that is written twice is durable only after the second write. Test:
+    /// RaftLogTests.An_entry_replaced_while_its_write_is_under_way_is_durable_only_after_the_second_write.
     /// </summary>
     public void TruncateFrom(LogIndex index)
     {
@@ -85,9 +83,9 @@ internal sealed class RaftLog
             _writes[i] = _writes[i] with { Last = LogIndex.Min(_writes[i].Last, index.Previous) };
     }
 
-    /// <summary>The entries that no batch has carried yet; noted under the batch's number.</summary>
+    /// <summary>Returns the entries that are not in any batch yet, and records them under a batch number.</summary>
     /// <param name="number">The batch's number.</param>
-    /// <param name="joined">Where they are put together if they lie apart; grown as needed.</param>
+    /// <param name="joined">The buffer to copy the entries to if they span chunks. It grows as needed.</param>
     public EntrySlice TakeUnwritten(long number, ref Entry[] joined)
     {
         if (!HasUnwritten)
@@ -98,7 +96,7 @@ internal sealed class RaftLog
         return entries;
     }
 
-    /// <summary>Batches up to a number are on the disk. Whether the durable end moved.</summary>
+    /// <summary>Records that batches up to a number are durable. Returns true if <see cref="Durable"/> advanced.</summary>
     public bool Persisted(long number)
     {
         LogIndex before = Durable;
@@ -115,7 +113,7 @@ internal sealed class RaftLog
 
     public EntrySlice Slice(LogIndex first, LogIndex last, long bytesMax) => _window.Slice(first, last, bytesMax);
 
-    /// <summary>Everything up to an entry is committed.</summary>
+    /// <summary>Updates the byte count for a new commit index.</summary>
     public void CommittedTo(LogIndex index)
     {
         if (index == LastIndex)
@@ -124,21 +122,23 @@ internal sealed class RaftLog
             _committedBytes = _window.BytesThrough(index);
     }
 
-    /// <summary>Forgets entries that the disk has, the oldest first, until the rest fits.</summary>
-    /// <param name="bytesMax">What may stay in memory.</param>
-    /// <param name="through">The last entry that may be forgotten.</param>
+    /// <summary>Evicts durable entries, oldest first, until the window fits a size.</summary>
+    /// <param name="bytesMax">The most bytes to keep in memory.</param>
+    /// <param name="through">The last entry that may be evicted.</param>
     public void ShrinkWindow(long bytesMax, LogIndex through)
     {
         if (_window.Bytes > bytesMax)
             _window.Shrink(bytesMax, LogIndex.Min(Durable, through));
     }
 
-    /// <summary>What the window will be cut to.</summary>
+    /// <summary>Sets the target size of the window.</summary>
     public void WantWindow(long bytes) => _window.BytesWanted = bytes;
 
     public void CompactTo(LogPosition newBase) => _terms.CompactTo(newBase);
 
-    /// <summary>The disk's log begins anew after a position of this one, which it did not hold: what follows is written to it again.</summary>
+    /// <summary>
+    /// Handles a reset of the log on disk to a position that so far was only in memory. The entries after that position are written again.
+    /// </summary>
     public void BeginAnewAfter(LogPosition newBase)
     {
         _terms.CompactTo(newBase);
@@ -157,7 +157,7 @@ internal sealed class RaftLog
         _writes.Clear();
     }
 
-    /// <summary>Terms, entries and writes under way agree with each other.</summary>
+    /// <summary>Checks that the terms, the entries and the writes in flight are consistent.</summary>
     public void Audit()
     {
         _terms.Audit();

@@ -1,6 +1,6 @@
 namespace RaftKv.Raft.Log;
 
-/// <summary>The terms of all entries of a log, as runs: a few words in memory however long the log.</summary>
+/// <summary>The terms of all log entries, run-length encoded. Memory use depends on the number of terms, not of entries.</summary>
 /// <remarks>Terms never decrease along a log, so the runs are ascending both by index and by term.</remarks>
 internal sealed class TermRuns
 {
@@ -76,9 +76,10 @@ internal sealed class TermRuns
     }
 
     /// <summary>
-    /// The last position at or before <paramref name="limit"/>'s index whose term is not above its term: where two logs may still agree.
+    /// Returns the last position whose index and term do not exceed those of <paramref name="limit"/>. This is the last position at which two logs
+    /// can match (Raft 5.3).
     /// </summary>
-    /// <remarks>Everything between can be skipped, because its term cannot occur at that place in the other log.</remarks>
+    /// <remarks>The entries after it can be skipped, because their terms are too high to occur at those indexes in the other log.</remarks>
     public LogPosition LastNotAbove(LogPosition limit)
     {
         LogIndex end = LogIndex.Min(limit.Index, Last);
@@ -94,7 +95,7 @@ internal sealed class TermRuns
         return Base;
     }
 
-    /// <summary>The runs begin right after the base, ascend by index and by term, and end with the log.</summary>
+    /// <summary>Checks that the runs start right after the base, ascend by index and term, and lie within the log.</summary>
     public void Audit()
     {
         Invariant.Check(Last >= Base.Index && (_starts.Count > 0) == (Last > Base.Index));

@@ -1,6 +1,6 @@
 namespace RaftKv.Raft.Membership;
 
-/// <summary>The last entry that one member is known to hold.</summary>
+/// <summary>The last log index that a member has acknowledged.</summary>
 /// <param name="Node">The member.</param>
-/// <param name="Index">The entry.</param>
+/// <param name="Index">The index.</param>
 public readonly record struct Ack(NodeId Node, LogIndex Index);

@@ -1,44 +1,48 @@
 namespace RaftKv.Raft.Membership;
 
-/// <summary>Why a configuration cannot be changed as asked.</summary>
+/// <summary>The reason that a configuration change is rejected.</summary>
 public enum ChangeError : byte
 {
-    /// <summary>It can.</summary>
+    /// <summary>The change is valid.</summary>
     None = 0,
 
-    /// <summary>It is joint already: leave first.</summary>
+    /// <summary>The configuration is already joint. Leave the joint configuration first.</summary>
     AlreadyJoint = 1,
 
-    /// <summary>It is not joint: there is nothing to leave.</summary>
+    /// <summary>The configuration is not joint, so it cannot be left.</summary>
     NotJoint = 2,
 
-    /// <summary>No voter that keeps data would be left.</summary>
+    /// <summary>The change would leave no voter that stores data.</summary>
     NoVoterLeft = 3,
 
-    /// <summary>More than one voter would come or go, which only a joint configuration may do (thesis 4.1).</summary>
+    /// <summary>
+    /// The change adds or removes more than one voter. That needs joint consensus, or the old and new quorums might not overlap (thesis 4.1).
+    /// </summary>
     NeedsJoint = 4,
 
-    /// <summary>A member's number is less than 1.</summary>
+    /// <summary>A member ID is less than 1.</summary>
     InvalidMember = 5,
 
-    /// <summary>A witness's log lacks payloads: it has to be removed, and a member with an empty disk and another number added.</summary>
+    /// <summary>
+    /// A witness cannot take another role, because its log has no payloads. Remove it, and add a member with an empty disk and a new ID.
+    /// </summary>
     WitnessHoldsNoData = 6,
 
-    /// <summary>A member that is not there cannot move.</summary>
+    /// <summary>The change sets the address of a node that is not a member.</summary>
     UnknownMember = 7,
 
-    /// <summary>The text is no address; see <see cref="MemberAddress"/>.</summary>
+    /// <summary>The address is invalid. See <see cref="MemberAddress"/>.</summary>
     InvalidAddress = 8,
 
-    /// <summary>There is no newer format that every member has said it speaks, since it was last connected.</summary>
+    /// <summary>There is no newer format that every member has reported as supported on its current connection.</summary>
     NoNewerFormat = 9,
 
-    /// <summary>Who would come has said that it does not speak the format in effect.</summary>
+    /// <summary>The new member has reported that it does not support the active format.</summary>
     FormatNotSpoken = 10,
 
     /// <summary>
-    /// A member that keeps data becomes no witness: it may be the only one to hold an entry, and then nobody could lead. It has to be removed,
-    /// and a witness with an empty disk and another number added.
+    /// A member that stores data cannot become a witness. It may have the only copy of an entry, and then no member could become the leader. Remove
+    /// it, and add a witness with an empty disk and a new ID.
     /// </summary>
     HoldsData = 11,
 }

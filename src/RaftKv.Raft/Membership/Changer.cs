@@ -1,9 +1,12 @@
 namespace RaftKv.Raft.Membership;
 
-/// <summary>What a change makes of a configuration: pure functions (Raft 6, thesis 4.1 and 4.3).</summary>
+/// <summary>Pure functions that compute the configuration that results from a change (Raft 6, thesis 4.1 and 4.3).</summary>
 public static class Changer
 {
-    /// <summary>A change of at most one voter, which needs no joint configuration because old and new majorities overlap.</summary>
+    /// <summary>
+    /// Applies a change that adds or removes at most one voter. It needs no joint configuration, because the old and new quorums overlap (thesis
+    /// 4.1).
+    /// </summary>
     /// <param name="current">The configuration in effect; not joint.</param>
     /// <param name="changes">The steps, in order.</param>
     /// <param name="next">The result, or <paramref name="current"/> after an error.</param>
@@ -23,9 +26,11 @@ public static class Changer
         return ChangeError.None;
     }
 
-    /// <summary>Any change, by way of a configuration in which the old and the new voters both decide.</summary>
+    /// <summary>
+    /// Applies any change by entering a joint configuration, in which decisions need a quorum of both the old and the new voters (Raft 6).
+    /// </summary>
     /// <param name="current">The configuration in effect; not joint.</param>
-    /// <param name="autoLeave">Whether the leader leaves the joint configuration by itself once it is committed.</param>
+    /// <param name="autoLeave">Whether the leader automatically leaves the joint configuration once it is committed.</param>
     /// <param name="changes">The steps, in order.</param>
     /// <param name="next">The joint result, or <paramref name="current"/> after an error.</param>
     public static ChangeError EnterJoint(
@@ -46,7 +51,7 @@ public static class Changer
         return ChangeError.None;
     }
 
-    /// <summary>Ends a joint configuration: the new voters decide alone.</summary>
+    /// <summary>Leaves a joint configuration, so that only the new voters form the quorum.</summary>
     /// <param name="current">The configuration in effect; joint.</param>
     /// <param name="next">The result, or <paramref name="current"/> after an error.</param>
     public static ChangeError LeaveJoint(Configuration current, out Configuration next)
@@ -63,7 +68,7 @@ public static class Changer
 
     /// <summary>Raises the format; the members stay as they are.</summary>
     /// <param name="current">The configuration in effect; not joint.</param>
-    /// <param name="format">The format from now on: a newer one.</param>
+    /// <param name="format">The new format, which must be newer than the current format.</param>
     /// <param name="next">The result, or <paramref name="current"/> after an error.</param>
     public static ChangeError Raise(Configuration current, LogFormat format, out Configuration next)
     {

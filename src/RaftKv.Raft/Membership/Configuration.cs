@@ -3,12 +3,11 @@ using System.Text;
 
 namespace RaftKv.Raft.Membership;
 
-/// <summary>Who belongs to a group and who decides. An immutable value: equal sets are equal configurations.</summary>
+/// <summary>The members of a group and their roles. A configuration is immutable and is compared by value.</summary>
 /// <remarks>
-/// In text:
-/// <c>voters=(1 2 3)&amp;&amp;(1 2) learners=(4) learners_next=(5) joining=(4) witnesses=(3) incarnations=(1:77) addresses=(1:db:80)
-/// format=3.1 identity=77 changed autoleave</c>;
-/// all but the first set are left out when empty, false or the first format. Joint consensus is Raft 6 and thesis 4.3, learners are thesis 4.2.1.
+/// The text form is <c>voters=(1 2 3)&amp;&amp;(1 2) learners=(4) learners_next=(5) joining=(4) witnesses=(3) incarnations=(1:77) addresses=(1:db:80)
+/// format=3.1 identity=77 changed autoleave</c>. Every part except the voters is omitted if it is empty, false or the default. See Raft 6 and thesis
+/// 4.3 for joint consensus, and thesis 4.2.1 for learners.
 /// </remarks>
 public sealed class Configuration : IEquatable<Configuration>
 {
@@ -21,17 +20,17 @@ public sealed class Configuration : IEquatable<Configuration>
     private readonly MemberIncarnation[] _incarnations;
     private readonly MemberAddress[] _addresses;
 
-    /// <summary>Makes a configuration of the given sets.</summary>
-    /// <param name="voters">Who decides.</param>
-    /// <param name="votersOutgoing">Who decides beside them while the configuration is joint; empty when it is not.</param>
-    /// <param name="learners">Who receives the log without deciding.</param>
+    /// <summary>Creates a configuration from the given sets.</summary>
+    /// <param name="voters">The voters.</param>
+    /// <param name="votersOutgoing">The old voters of a joint configuration. Empty if the configuration is not joint.</param>
+    /// <param name="learners">The members that receive the log but do not vote.</param>
     /// <param name="learnersNext">Outgoing voters that become learners when the joint configuration is left.</param>
-    /// <param name="autoLeave">Whether the leader leaves the joint configuration by itself once it is committed.</param>
+    /// <param name="autoLeave">Whether the leader automatically leaves the joint configuration once it is committed.</param>
     /// <param name="joining">Learners that become voters once they have caught up.</param>
-    /// <param name="witnesses">Voters, and joining learners, that keep no payloads and never lead.</param>
-    /// <param name="incarnations">The disk identity under which each member was admitted, as far as it is known.</param>
-    /// <param name="addresses">Where each member is reached, as far as it is known.</param>
-    /// <param name="format">In which form the members write; not given, the first one.</param>
+    /// <param name="witnesses">The voters and joining learners that store no payloads and never become the leader.</param>
+    /// <param name="incarnations">The disk identity with which each member was admitted, where known.</param>
+    /// <param name="addresses">The address of each member, where known.</param>
+    /// <param name="format">The log format that the members write. The default is the first format.</param>
     /// <exception cref="ArgumentException">The sets contradict each other.</exception>
     public Configuration(
         ReadOnlySpan<NodeId> voters,
@@ -61,16 +60,18 @@ public sealed class Configuration : IEquatable<Configuration>
             throw new ArgumentException(contradiction);
     }
 
-    /// <summary>Nobody.</summary>
+    /// <summary>The configuration without members.</summary>
     public static Configuration Empty { get; } = new([]);
 
-    /// <summary>Who decides, ascending.</summary>
+    /// <summary>The voters, in ascending order.</summary>
     public ReadOnlySpan<NodeId> Voters => _voters;
 
-    /// <summary>Who decides beside <see cref="Voters"/> while joint, ascending.</summary>
+    /// <summary>
+    /// The old voters of a joint configuration, in ascending order. Decisions need a quorum of both these and <see cref="Voters"/>.
+    /// </summary>
     public ReadOnlySpan<NodeId> VotersOutgoing => _votersOutgoing;
 
-    /// <summary>Who receives the log without deciding, ascending.</summary>
+    /// <summary>The members that receive the log but do not vote, in ascending order.</summary>
     public ReadOnlySpan<NodeId> Learners => _learners;
 
     /// <summary>Outgoing voters that become learners when the joint configuration is left, ascending.</summary>
@@ -80,38 +81,41 @@ public sealed class Configuration : IEquatable<Configuration>
     public ReadOnlySpan<NodeId> Joining => _joining;
 
     /// <summary>
-    /// Voters that keep terms, votes and positions but no payloads, and never lead, and learners about to become such; ascending.
+    /// The witnesses, including those that are still joining, in ascending order. A witness stores terms, votes and log positions but no payloads,
+    /// and never becomes the leader.
     /// </summary>
     public ReadOnlySpan<NodeId> Witnesses => _witnesses;
 
-    /// <summary>The disk identity under which each member was admitted, as far as it is known; ascending by member.</summary>
+    /// <summary>The disk identity with which each member was admitted, where known, ordered by member ID.</summary>
     public ReadOnlySpan<MemberIncarnation> Incarnations => _incarnations;
 
-    /// <summary>Where each member is reached, as far as it is known; ascending by member.</summary>
+    /// <summary>The address of each member, where known, ordered by member ID.</summary>
     public ReadOnlySpan<MemberAddress> Addresses => _addresses;
 
-    /// <summary>Whether the leader leaves the joint configuration by itself once it is committed.</summary>
+    /// <summary>Whether the leader automatically leaves the joint configuration once it is committed.</summary>
     public bool AutoLeave { get; }
 
-    /// <summary>In which form the members write what they replicate, from the entry on that carries this configuration.</summary>
+    /// <summary>The format of log entries, starting with the entry that contains this configuration.</summary>
     public LogFormat Format { get; }
 
     /// <summary>
-    /// The identity of the group: a number that the first leader able to write it drew at random, once and for all. Two logs with different ones
-    /// were never one.
+    /// The group's permanent identity, a random number chosen by the first leader that can write it. Logs with different identities belong to
+    /// different clusters.
     /// </summary>
-    /// <value>Default 0: none was drawn yet. Only formats from <see cref="ConfigurationCodec.IdentityFormat"/> on have a place for it.</value>
+    /// <value>
+    /// The default is 0, which means not chosen yet. Only <see cref="ConfigurationCodec.IdentityFormat"/> and later formats can store an identity.
+    /// </value>
     public long Identity { get; init; }
 
     /// <summary>
-    /// Whether anybody was added or removed since the group was founded, or nobody knows. Said only where there is an <see cref="Identity"/>.
+    /// Whether a member was, or may have been, added or removed since bootstrap. It is set only if the group has an <see cref="Identity"/>.
     /// </summary>
     public bool HasChanged { get; init; }
 
-    /// <summary>Whether two sets of voters must agree.</summary>
+    /// <summary>Whether decisions need a quorum of both the old and the new voters.</summary>
     public bool IsJoint => _votersOutgoing.Length > 0;
 
-    /// <summary>A configuration of voters alone.</summary>
+    /// <summary>Creates a configuration that has only voters.</summary>
     public static Configuration Of(params ReadOnlySpan<long> voters)
     {
         NodeId[] ids = new NodeId[voters.Length];
@@ -120,16 +124,16 @@ public sealed class Configuration : IEquatable<Configuration>
         return new Configuration(ids);
     }
 
-    /// <summary>Whether a member's vote and acknowledgements count.</summary>
+    /// <summary>Whether a member's votes and acknowledgements count toward a quorum.</summary>
     public bool IsVoter(NodeId node) => Contains(_voters, node) || Contains(_votersOutgoing, node);
 
-    /// <summary>Whether a member receives the log without deciding.</summary>
+    /// <summary>Whether a member receives the log but does not vote.</summary>
     public bool IsLearner(NodeId node) => Contains(_learners, node);
 
     /// <summary>Whether a member is a voter without payloads.</summary>
     public bool IsWitness(NodeId node) => Contains(_witnesses, node);
 
-    /// <summary>The disk identity under which a member was admitted; 0 when none is known.</summary>
+    /// <summary>Returns the disk identity with which a member was admitted, or 0 if it is unknown.</summary>
     public long IncarnationOf(NodeId node)
     {
         foreach (MemberIncarnation incarnation in _incarnations)
@@ -140,7 +144,7 @@ public sealed class Configuration : IEquatable<Configuration>
         return 0;
     }
 
-    /// <summary>Where a member is reached; null when that is not known.</summary>
+    /// <summary>Returns a member's address, or null if it is unknown.</summary>
     public string? AddressOf(NodeId node)
     {
         foreach (MemberAddress address in _addresses)
@@ -151,7 +155,7 @@ public sealed class Configuration : IEquatable<Configuration>
         return null;
     }
 
-    /// <summary>Whether a message's sender is the member that was admitted, as far as both are known.</summary>
+    /// <summary>Whether a sender's disk identity matches the recorded identity. Also true if either is unknown.</summary>
     public bool Admits(NodeId node, long incarnation)
     {
         long admitted = IncarnationOf(node);
@@ -161,7 +165,7 @@ public sealed class Configuration : IEquatable<Configuration>
     /// <summary>Whether a member receives the log.</summary>
     public bool IsMember(NodeId node) => IsVoter(node) || IsLearner(node);
 
-    /// <summary>Everybody who receives the log, ascending, each once.</summary>
+    /// <summary>Returns all voters and learners, in ascending order and without duplicates.</summary>
     public NodeId[] Members()
     {
         SortedSet<NodeId> all = [.. _voters];
@@ -171,7 +175,7 @@ public sealed class Configuration : IEquatable<Configuration>
     }
 
     /// <summary>Reads the text form.</summary>
-    /// <exception cref="FormatException">The text is not one; nothing was made.</exception>
+    /// <exception cref="FormatException">The text is not a valid configuration.</exception>
     public static Configuration Parse(string text)
     {
         ArgumentNullException.ThrowIfNull(text);
@@ -223,7 +227,7 @@ public sealed class Configuration : IEquatable<Configuration>
     /// <summary>Whether the other object is an equal configuration.</summary>
     public override bool Equals(object? obj) => Equals(obj as Configuration);
 
-    /// <summary>Equal configurations have equal numbers, on every platform.</summary>
+    /// <summary>Returns a hash code that is the same on every platform.</summary>
     public override int GetHashCode()
     {
         long hash = AutoLeave ? 7 : 3;

@@ -4,15 +4,18 @@ using System.Text;
 namespace RaftKv.Raft.Membership;
 
 /// <summary>
-/// The payload of an <see cref="EntryKind.Configuration"/> entry: the whole configuration, so that none depends on another.
+/// Encodes the payload of an <see cref="EntryKind.Configuration"/> entry. Each payload is a complete configuration, independent of earlier entries.
 /// </summary>
 /// <remarks>
-/// Version byte 1, flags byte (bit 0: auto leave), then six sets (voters, outgoing voters, learners, learners next, joining,
-/// witnesses), each a 16-bit count and 64-bit numbers, then the incarnations: a 16-bit count and pairs of 64-bit numbers, then,
-/// unless there are none, the addresses: a 16-bit count and for each a 64-bit number, a length byte and ASCII characters.
-/// Little endian. Sets are ascending, so that a configuration has one form only. Where the format is not the first one the version
-/// byte is 2, and after the flags stand the format's two numbers, library and machine, 16 bits each. Where the group has an identity the
-/// version byte is 3, bit 1 of the flags says that members have changed, and the identity, 64 bits and never 0, follows on the format.
+/// Version 1 is the version byte, a flags byte (bit 0: auto leave), six sets, the incarnations, and the addresses if there are any. Numbers are
+/// little endian.
+/// <para>The sets are voters, outgoing voters, learners, learners next, joining and witnesses. Each is a 16-bit count and 64-bit IDs, in ascending
+/// order so that the encoding is unique. The incarnations are a 16-bit count and pairs of 64-bit numbers. The addresses are a 16-bit count and, for
+/// each, a 64-bit ID, a length byte and ASCII characters.</para>
+/// <para>Version 2 is used if the log format is not the first format. The library and state machine format numbers follow the flags, 16 bits
+/// each.</para>
+/// <para>Version 3 is used if the group has an identity. The identity (64 bits, never 0) follows the format, and bit 1 of the flags means that the
+/// membership has changed.</para>
 /// </remarks>
 public static class ConfigurationCodec
 {
@@ -25,10 +28,12 @@ public static class ConfigurationCodec
     private const int SetCount = 6;
     private const int PairBytes = 2 * sizeof(long);
 
-    /// <summary>The library's format from which on configurations may have an identity; builds that do not speak it cannot read one.</summary>
+    /// <summary>
+    /// The first library format in which a configuration can have an identity. Builds without this format cannot read such a configuration.
+    /// </summary>
     public const int IdentityFormat = 3;
 
-    /// <summary>The bytes of a configuration.</summary>
+    /// <summary>Encodes a configuration.</summary>
     public static byte[] Encode(Configuration configuration)
     {
         ArgumentNullException.ThrowIfNull(configuration);
@@ -67,7 +72,7 @@ public static class ConfigurationCodec
         return bytes;
     }
 
-    /// <summary>Reads a configuration; false when the bytes are not exactly one.</summary>
+    /// <summary>Decodes a configuration. Returns false unless the bytes are exactly one valid configuration.</summary>
     public static bool TryDecode(ReadOnlySpan<byte> bytes, out Configuration configuration)
     {
         configuration = Configuration.Empty;
@@ -110,7 +115,7 @@ public static class ConfigurationCodec
         }
     }
 
-    // The first format has one form, the one without it.
+    // Reads the format. An explicit first format is invalid, because that format is encoded by omitting it.
     private static bool TryReadFormat(ref ReadOnlySpan<byte> rest, out LogFormat format)
     {
         format = default;
@@ -122,7 +127,7 @@ public static class ConfigurationCodec
         return format.IsValid && format != LogFormat.First;
     }
 
-    // Groups that write an earlier format have none.
+    // Reads the identity, which is invalid in formats before <see cref="IdentityFormat"/>.
     private static bool TryReadIdentity(ref ReadOnlySpan<byte> rest, LogFormat format, out long identity)
     {
         identity = 0;

@@ -1,14 +1,19 @@
 namespace RaftKv.Raft.Membership;
 
-/// <summary>Decisions of a configuration, joint or not (Raft 6, thesis 4.3): a majority of each set of voters must agree.</summary>
-/// <remarks>Pure functions. An empty set agrees with everything, so that a configuration that is not joint is the special case.</remarks>
+/// <summary>
+/// Computes commit indexes and election results. In a joint configuration, a majority of each set of voters must agree. Otherwise the old and the new
+/// voters could each elect a leader (Raft 6, thesis 4.3).
+/// </summary>
+/// <remarks>
+/// These are pure functions. An empty set agrees with everything, so a simple configuration acts as a joint configuration without outgoing voters.
+/// </remarks>
 public static class JointQuorum
 {
     private const int StackVoters = 32;
 
     /// <summary>The last index that a quorum is known to hold.</summary>
-    /// <param name="configuration">Who decides.</param>
-    /// <param name="acks">What is known; members without an entry hold nothing.</param>
+    /// <param name="configuration">The configuration that defines the quorum.</param>
+    /// <param name="acks">The acknowledged indexes. A missing member counts as index 0.</param>
     /// <returns>The index; <see cref="long.MaxValue"/> when there is no voter.</returns>
     public static LogIndex CommittedIndex(Configuration configuration, ReadOnlySpan<Ack> acks)
     {
@@ -19,7 +24,7 @@ public static class JointQuorum
 
     /// <summary>The last index that a majority of one set of voters is known to hold.</summary>
     /// <param name="voters">The set.</param>
-    /// <param name="acks">What is known; members without an entry hold nothing.</param>
+    /// <param name="acks">The acknowledged indexes. A missing member counts as index 0.</param>
     /// <returns>The index; <see cref="long.MaxValue"/> when there is no voter.</returns>
     public static LogIndex CommittedIndex(ReadOnlySpan<NodeId> voters, ReadOnlySpan<Ack> acks)
     {
@@ -28,7 +33,7 @@ public static class JointQuorum
         Span<long> held = voters.Length <= StackVoters ? stackalloc long[voters.Length] : new long[voters.Length];
         for (int i = 0; i < voters.Length; i++)
         {
-            // Sorted as it grows: groups are small, and this runs for every acknowledgement.
+            // Insertion sort, because groups are small and this runs for every acknowledgement.
             long next = HeldBy(voters[i], acks);
             int place = i;
             for (; place > 0 && held[place - 1] > next; place--)
@@ -38,8 +43,8 @@ public static class JointQuorum
         return new LogIndex(held[(voters.Length - 1) / 2]);
     }
 
-    /// <summary>Where an election stands.</summary>
-    /// <param name="configuration">Who decides.</param>
+    /// <summary>Returns the state of an election.</summary>
+    /// <param name="configuration">The configuration that defines the quorum.</param>
     /// <param name="votes">The votes so far; at most one per member.</param>
     public static VoteResult VoteResult(Configuration configuration, ReadOnlySpan<Ballot> votes)
     {
@@ -54,8 +59,8 @@ public static class JointQuorum
         return lost ? Membership.VoteResult.Lost : Membership.VoteResult.Pending;
     }
 
-    /// <summary>Where an election among one set of voters stands.</summary>
-    /// <param name="voters">The set; an empty one is won.</param>
+    /// <summary>Returns the state of an election among one set of voters.</summary>
+    /// <param name="voters">The voters. For an empty set, the election is won.</param>
     /// <param name="votes">The votes so far; at most one per member.</param>
     public static VoteResult VoteResult(ReadOnlySpan<NodeId> voters, ReadOnlySpan<Ballot> votes)
     {

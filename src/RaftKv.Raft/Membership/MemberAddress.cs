@@ -1,14 +1,14 @@
 namespace RaftKv.Raft.Membership;
 
-/// <summary>Where a member is reached. The protocol carries the text along with the configuration and never looks into it.</summary>
+/// <summary>A member's network address. The protocol replicates the text with the configuration, and does not interpret it.</summary>
 /// <param name="Node">The member.</param>
 /// <param name="Address">1 to 255 printable ASCII characters without spaces and parentheses.</param>
 public readonly record struct MemberAddress(NodeId Node, string Address)
 {
-    /// <summary>The most characters an address has.</summary>
+    /// <summary>The maximum length of an address.</summary>
     public const int LengthMax = 255;
 
-    /// <summary>Whether a text can be an address.</summary>
+    /// <summary>Whether a string is a valid address.</summary>
     public static bool IsValid(string? address)
     {
         if (address is not { Length: > 0 and <= LengthMax })
@@ -21,6 +21,6 @@ public readonly record struct MemberAddress(NodeId Node, string Address)
         return true;
     }
 
-    /// <summary>Member and address with a colon between.</summary>
+    /// <summary>Returns the member ID and the address, separated by a colon.</summary>
     public override string ToString() => string.Create(System.Globalization.CultureInfo.InvariantCulture, $"{Node}:{Address}");
 }

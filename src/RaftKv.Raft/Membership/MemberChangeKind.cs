@@ -1,23 +1,25 @@
 namespace RaftKv.Raft.Membership;
 
-/// <summary>What a change makes of one member.</summary>
+/// <summary>The kind of change to one member.</summary>
 public enum MemberChangeKind : byte
 {
-    /// <summary>A voter, at once: a newcomer counts before it holds the log. Prefer <see cref="Join"/>.</summary>
+    /// <summary>Makes the member a voter immediately, so it counts toward the quorum before it has the log. Prefer <see cref="Join"/>.</summary>
     AddVoter = 0,
 
-    /// <summary>A learner; a voter is demoted.</summary>
+    /// <summary>Adds a learner, or demotes a voter.</summary>
     AddLearner = 1,
 
-    /// <summary>No member.</summary>
+    /// <summary>Removes the member.</summary>
     Remove = 2,
 
-    /// <summary>A voter without payloads that never leads; who keeps data becomes none.</summary>
+    /// <summary>
+    /// Adds a witness, which is a voter that stores no payloads and never leads. A member that stores data cannot become a witness.
+    /// </summary>
     AddWitness = 3,
 
-    /// <summary>A learner that the leader promotes to voter by itself once it has caught up (thesis 4.2.1).</summary>
+    /// <summary>Adds a learner that the leader automatically promotes to voter once it has caught up (thesis 4.2.1).</summary>
     Join = 4,
 
-    /// <summary>What it is; it only moves to <see cref="MemberChange.Address"/>.</summary>
+    /// <summary>Changes the member's address to <see cref="MemberChange.Address"/>, and keeps its role.</summary>
     Readdress = 5,
 }

@@ -1,6 +1,6 @@
 namespace RaftKv.Raft.Membership;
 
-/// <summary>A configuration taken apart for changing.</summary>
+/// <summary>A mutable copy of a configuration, used to apply changes.</summary>
 internal sealed class MemberSets
 {
     private readonly SortedSet<NodeId> _voters;
@@ -121,8 +121,7 @@ internal sealed class MemberSets
         _voters.Add(node);
     }
 
-    // An outgoing voter still decides, and must not be learner and voter at once: it becomes a learner when the joint
-    // configuration is left.
+    // Makes a member a learner. An outgoing voter still votes and cannot be both, so it becomes a learner when the joint configuration is left.
     private void MakeLearner(NodeId node)
     {
         if (_learners.Contains(node))

@@ -1,14 +1,14 @@
 namespace RaftKv.Raft.Membership;
 
-/// <summary>Where an election stands.</summary>
+/// <summary>The state of an election.</summary>
 public enum VoteResult : byte
 {
-    /// <summary>The votes to come decide.</summary>
+    /// <summary>The result depends on votes that have not arrived.</summary>
     Pending = 0,
 
-    /// <summary>A quorum granted.</summary>
+    /// <summary>A quorum granted its votes.</summary>
     Won = 1,
 
-    /// <summary>No quorum can grant any more.</summary>
+    /// <summary>Too many voters refused for the candidate to reach a quorum.</summary>
     Lost = 2,
 }

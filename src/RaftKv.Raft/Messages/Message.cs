@@ -3,8 +3,8 @@ using System.Diagnostics.CodeAnalysis;
 namespace RaftKv.Raft.Messages;
 
 /// <summary>
-/// One message between members. A closed family; instances are immutable and may be shared, until their <see cref="Ready"/> is
-/// handed back.
+/// A message between members. The set of subclasses is fixed. A message is immutable and may be shared until its <see cref="Ready"/> is returned to
+/// the core.
 /// </summary>
 public abstract class Message
 {
@@ -13,15 +13,15 @@ public abstract class Message
 
     private protected Message(MessageKind kind) => Kind = kind;
 
-    /// <summary>A message of this member that is used again and again: to whom, in which term and what it says follows each time.</summary>
+    /// <summary>Creates a pooled message from this member. The recipient, term and body are set on each use.</summary>
     [SetsRequiredMembers]
     private protected Message(MessageKind kind, RaftOptions sender)
         : this(kind) => _header = new MessageHeader(sender.Group, sender.Self, NodeId.None, default, sender.Incarnation);
 
-    /// <summary>Which member of the family this is.</summary>
+    /// <summary>The kind of message.</summary>
     public MessageKind Kind { get; }
 
-    /// <summary>From whom to whom it goes, in which group and term.</summary>
+    /// <summary>The group, sender, recipient and term.</summary>
     public required MessageHeader Header { get => _header; init => _header = value; }
 
     /// <summary>The group it belongs to.</summary>
@@ -30,13 +30,13 @@ public abstract class Message
     /// <summary>The sender.</summary>
     public NodeId From => _header.From;
 
-    /// <summary>The addressee.</summary>
+    /// <summary>The recipient.</summary>
     public NodeId To => _header.To;
 
     /// <summary>The sender's term, or the term that a campaign would enter (<see cref="MessageHeader.Term"/>).</summary>
     public Term Term => _header.Term;
 
-    /// <summary>The sender's disk identity; 0 when it states none.</summary>
+    /// <summary>The sender's disk identity, or 0 if it has none.</summary>
     public long Incarnation => _header.Incarnation;
 
     internal void ThrowIfHandedBack()
@@ -45,14 +45,14 @@ public abstract class Message
             throw new InvalidOperationException($"This {Kind} was used after its {nameof(Ready)} had been handed back.");
     }
 
-    /// <summary>Used again, for another addressee.</summary>
+    /// <summary>Prepares a pooled message for a new recipient and term.</summary>
     internal void Readdress(NodeId to, Term term) => (_header, _isHandedBack) = (_header with { To = to, Term = term }, false);
 
-    /// <summary>The caller uses it no more.</summary>
+    /// <summary>Marks the message as returned to the core, so that further use fails.</summary>
     internal void HandBack()
     {
         _isHandedBack = true;
-        // Nobody takes such a message for one that was sent, whoever may still hold it.
+        // Invalidate the header, so that a stale reference cannot be mistaken for a sent message.
         _header = _header with { To = NodeId.None, Term = new Term(-1) };
     }
 }

@@ -1,6 +1,6 @@
 namespace RaftKv.Raft.Messages;
 
-/// <summary>The kinds of messages. The numbers are the wire's: never reused.</summary>
+/// <summary>The kinds of messages. The values are part of the wire format, and are never reused.</summary>
 public enum MessageKind : byte
 {
     /// <summary><see cref="Messages.PreVoteRequest"/>.</summary>

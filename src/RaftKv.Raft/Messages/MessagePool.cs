@@ -2,10 +2,10 @@ using RaftKv.Raft.Log;
 
 namespace RaftKv.Raft.Messages;
 
-/// <summary>Makes the messages that every entry needs, of those that were handed back where there are any.</summary>
+/// <summary>Creates the frequent kinds of messages, and reuses returned instances where possible.</summary>
 internal sealed class MessagePool(RaftOptions options)
 {
-    // Of each kind: enough for a group's messages on a network of usual length; more would only be kept by groups that fell idle.
+    // The pool size for each kind. It covers a group's messages in flight at typical latency. A larger pool would waste memory in idle groups.
     private const int MessagesMax = 128;
 
     private FreeList<AppendRequest> _appends = new(MessagesMax);
@@ -45,7 +45,7 @@ internal sealed class MessagePool(RaftOptions options)
         return message;
     }
 
-    /// <summary>A message that nobody uses any more. Rare kinds are left to the collector.</summary>
+    /// <summary>Returns a message to the pool. Rare kinds are left to the garbage collector.</summary>
     public void TakeBack(Message message)
     {
         message.HandBack();

@@ -2,7 +2,7 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Raft.Messages;
 
-/// <summary>What every message must satisfy by itself, whoever receives it.</summary>
+/// <summary>Validates a message's fields, independently of the receiver's state.</summary>
 internal static class MessageRules
 {
     public static bool IsWellFormed(Message message)

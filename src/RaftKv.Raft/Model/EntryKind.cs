@@ -1,12 +1,14 @@
 namespace RaftKv.Raft;
 
-/// <summary>What a log entry means. The numbers are the wire's and the disk's.</summary>
+/// <summary>The kind of a log entry. The values are part of the wire and disk formats.</summary>
 public enum EntryKind : byte
 {
     /// <summary>A proposal of the user's state machine.</summary>
     Command = 0,
 
-    /// <summary>The empty entry with which a leader opens its term, so that it can commit what it inherited (Raft 8).</summary>
+    /// <summary>
+    /// The empty entry that a leader appends at the start of its term, so that it can commit entries of earlier terms (Raft 5.4.2, 8).
+    /// </summary>
     Noop = 1,
 
     /// <summary>A membership configuration, encoded by <see cref="Membership.ConfigurationCodec"/>.</summary>

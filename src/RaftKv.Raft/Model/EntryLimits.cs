@@ -1,10 +1,10 @@
 namespace RaftKv.Raft;
 
-/// <summary>How many bytes of entries a core keeps in memory, by what for.</summary>
+/// <summary>The limits on the entry bytes that a core keeps in memory.</summary>
 /// <param name="WindowBytes">See <see cref="RaftOptions.EntryWindowBytes"/>.</param>
 /// <param name="ApplyBytes">See <see cref="RaftOptions.ApplyBytesMax"/>.</param>
 /// <param name="UnwrittenBytes">
-/// How many bytes may be on their way to the disk before new entries are refused: proposals as <see cref="ProposeStatus.Busy"/>, those of a
-/// leader as <see cref="ReceiveStatus.NoRoom"/>, which is as if they had been lost. 0 refuses all.
+/// The limit on entry bytes that wait for the disk. At the limit, proposals are rejected with <see cref="ProposeStatus.Busy"/>, and a leader's
+/// entries are dropped with <see cref="ReceiveStatus.NoRoom"/>, as if the message were lost. 0 rejects all entries.
 /// </param>
 public readonly record struct EntryLimits(long WindowBytes, long ApplyBytes, long UnwrittenBytes);

@@ -3,7 +3,7 @@ using System.Globalization;
 namespace RaftKv.Raft;
 
 /// <summary>The index of an entry in the replicated log (Raft 5.3). The first entry has index 1.</summary>
-/// <param name="Value">Counts from 1; 0 is the empty log; negative values never pass the codec.</param>
+/// <param name="Value">The index, from 1. The last index of an empty log is 0. The codec rejects negative values.</param>
 public readonly record struct LogIndex(long Value) : IComparable<LogIndex>
 {
     /// <summary>The index before the first entry.</summary>
@@ -24,18 +24,18 @@ public readonly record struct LogIndex(long Value) : IComparable<LogIndex>
     /// <summary>Orders by number.</summary>
     public int CompareTo(LogIndex other) => Value.CompareTo(other.Value);
 
-    /// <summary>The number alone.</summary>
+    /// <summary>Returns the number as text.</summary>
     public override string ToString() => Value.ToString(CultureInfo.InvariantCulture);
 
-    /// <summary>Whether the left number is the smaller.</summary>
+    /// <summary>Whether the left index is less than the right index.</summary>
     public static bool operator <(LogIndex left, LogIndex right) => left.Value < right.Value;
 
-    /// <summary>Whether the left number is the larger.</summary>
+    /// <summary>Whether the left index is greater than the right index.</summary>
     public static bool operator >(LogIndex left, LogIndex right) => left.Value > right.Value;
 
-    /// <summary>Whether the left number is not the larger.</summary>
+    /// <summary>Whether the left index is less than or equal to the right index.</summary>
     public static bool operator <=(LogIndex left, LogIndex right) => left.Value <= right.Value;
 
-    /// <summary>Whether the left number is not the smaller.</summary>
+    /// <summary>Whether the left index is greater than or equal to the right index.</summary>
     public static bool operator >=(LogIndex left, LogIndex right) => left.Value >= right.Value;
 }

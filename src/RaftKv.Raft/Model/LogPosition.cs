@@ -12,7 +12,7 @@ public readonly record struct LogPosition(Term Term, LogIndex Index) : IComparab
     /// <summary>Compares which of two logs is more up to date, given their last positions.</summary>
     public int CompareTo(LogPosition other) => Term == other.Term ? Index.CompareTo(other.Index) : Term.CompareTo(other.Term);
 
-    /// <summary>Term and index with a slash between.</summary>
+    /// <summary>Returns the term and the index, separated by a slash.</summary>
     public override string ToString() => $"{Term}/{Index}";
 
     /// <summary>Whether the left log is less up to date.</summary>

@@ -12,18 +12,18 @@ public readonly record struct NodeId(long Value) : IComparable<NodeId>
     /// <summary>Orders by number.</summary>
     public int CompareTo(NodeId other) => Value.CompareTo(other.Value);
 
-    /// <summary>The number alone.</summary>
+    /// <summary>Returns the number as text.</summary>
     public override string ToString() => Value.ToString(CultureInfo.InvariantCulture);
 
-    /// <summary>Whether the left number is the smaller.</summary>
+    /// <summary>Whether the left ID is less than the right ID.</summary>
     public static bool operator <(NodeId left, NodeId right) => left.Value < right.Value;
 
-    /// <summary>Whether the left number is the larger.</summary>
+    /// <summary>Whether the left ID is greater than the right ID.</summary>
     public static bool operator >(NodeId left, NodeId right) => left.Value > right.Value;
 
-    /// <summary>Whether the left number is not the larger.</summary>
+    /// <summary>Whether the left ID is less than or equal to the right ID.</summary>
     public static bool operator <=(NodeId left, NodeId right) => left.Value <= right.Value;
 
-    /// <summary>Whether the left number is not the smaller.</summary>
+    /// <summary>Whether the left ID is greater than or equal to the right ID.</summary>
     public static bool operator >=(NodeId left, NodeId right) => left.Value >= right.Value;
 }

@@ -1,6 +1,6 @@
 namespace RaftKv.Raft;
 
-/// <summary>A list whose array its reader sees, and which is filled anew once the reader is done with it.</summary>
+/// <summary>A reusable list that exposes its array to the reader. It is refilled after the reader has finished.</summary>
 internal struct Batch<T>
 {
     private const int ItemsAtFirst = 2;
@@ -17,11 +17,11 @@ internal struct Batch<T>
     {
         if (_items is null || Count == _items.Length)
             Array.Resize(ref _items, Math.Max(ItemsAtFirst, 2 * Count));
-        // Through a span, which is asked once for the type of its array, and not for that of each item.
+        // Store through a span, which checks the array's type instead of each item's type (array covariance).
         _items.AsSpan()[Count++] = item;
     }
 
-    /// <summary>Takes over everything another list holds.</summary>
+    /// <summary>Moves all items of another list to the end of this list.</summary>
     public void MoveFrom(ref Batch<T> other)
     {
         if (Count == 0)

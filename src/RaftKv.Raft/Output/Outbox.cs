@@ -2,10 +2,10 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Raft;
 
-/// <summary>Gathers what the next <see cref="Ready"/> will carry, in that very Ready, and takes back those that were used up.</summary>
+/// <summary>Collects output directly in the next <see cref="Ready"/>, and pools the instances that the caller returns.</summary>
 internal sealed class Outbox(MessagePool messages)
 {
-    // More than are under way at once where the disk keeps up; groups that fell idle keep no more than this.
+    // The pool size. It exceeds the number in flight while the disk keeps up, and limits the memory of idle groups.
     private const int ReadysMax = 32;
 
     private FreeList<Ready> _free = new(ReadysMax);
@@ -29,7 +29,7 @@ internal sealed class Outbox(MessagePool messages)
 
     public void Add(SnapshotOrder order) => Next.Answers.Add(order);
 
-    /// <summary>What has gathered, under a number; another one gathers from now on.</summary>
+    /// <summary>Numbers and returns the collected output. Later output goes into a new Ready.</summary>
     public Ready Take(long number)
     {
         Ready taken = Next;

@@ -3,11 +3,11 @@ using RaftKv.Raft.Log;
 namespace RaftKv.Raft;
 
 /// <summary>What must reach the disk as one atomic record, in the order of <see cref="Ready.Number"/>.</summary>
-/// <remarks>Part of its <see cref="Ready"/>: it is handed back with it.</remarks>
+/// <remarks>The batch belongs to its <see cref="Ready"/>, and is invalid after that is returned to the core.</remarks>
 public sealed class PersistBatch
 {
-    // What a batch that was put together may keep for the next one: a few messages of small entries, 64 KiB of references. One that
-    // grew beyond it leaves its array to the collector.
+    // The largest copy buffer that is kept for the next batch: 64 KiB of references, enough for a few messages of small entries. A larger buffer is
+    // left to the garbage collector.
     private const int JoinedMax = 16 * EntryChunk.EntriesMax;
 
     private EntryChunk? _chunk;

@@ -3,7 +3,7 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Raft;
 
-/// <summary>Something an observer may want to know.</summary>
+/// <summary>A notification about a change in a member's state.</summary>
 public abstract class RaftEvent
 {
     private protected RaftEvent()
@@ -17,70 +17,70 @@ public abstract class RaftEvent
 /// <summary>The member changed its role.</summary>
 public sealed class RoleChanged : RaftEvent
 {
-    /// <summary>What it was.</summary>
+    /// <summary>The previous role.</summary>
     public required Role Previous { get; init; }
 
-    /// <summary>What it is.</summary>
+    /// <summary>The new role.</summary>
     public required Role Current { get; init; }
 }
 
-/// <summary>The member learned of another leader, or lost the one it knew.</summary>
+/// <summary>The member learned of a new leader, or no longer has a leader.</summary>
 public sealed class LeaderChanged : RaftEvent
 {
-    /// <summary>The leader, or nobody.</summary>
+    /// <summary>The leader, or <see cref="NodeId.None"/>.</summary>
     public required NodeId Leader { get; init; }
 }
 
-/// <summary>Another configuration is in effect.</summary>
+/// <summary>A different configuration took effect.</summary>
 public sealed class ConfigurationChanged : RaftEvent
 {
-    /// <summary>The entry that carries it.</summary>
+    /// <summary>The index of the configuration's entry.</summary>
     public required LogIndex Index { get; init; }
 
     /// <summary>The configuration.</summary>
     public required Configuration Configuration { get; init; }
 }
 
-/// <summary>A hand-over of leadership ended without one: the leader goes on.</summary>
+/// <summary>A leadership transfer was aborted, and this member remains the leader.</summary>
 public sealed class TransferAborted : RaftEvent
 {
-    /// <summary>Who should have led.</summary>
+    /// <summary>The target of the transfer.</summary>
     public required NodeId Target { get; init; }
 }
 
-/// <summary>A leader's disk has finished nothing for an election timeout while writes wait: it hands over and steps down.</summary>
+/// <summary>The leader's disk has completed no pending write for an election timeout, so the leader transfers leadership and steps down.</summary>
 public sealed class DiskStuck : RaftEvent;
 
-/// <summary>A member was recognized as one that lost its disk: it does not count until it is admitted again.</summary>
+/// <summary>A member was found to have lost its disk. Its votes and acknowledgements are ignored until it is readmitted.</summary>
 public sealed class AmnesiaFound : RaftEvent
 {
     /// <summary>The member.</summary>
     public required NodeId Node { get; init; }
 }
 
-/// <summary>The member came to rest with its idle group, or is awake again.</summary>
+/// <summary>The member quiesced because its group is idle, or resumed.</summary>
 public sealed class QuiesceChanged : RaftEvent
 {
-    /// <summary>Whether it rests now.</summary>
+    /// <summary>Whether the member is now quiesced.</summary>
     public required bool IsQuiesced { get; init; }
 }
 
 /// <summary>A message was refused; the member's state did not change.</summary>
 public sealed class MessageRefused : RaftEvent
 {
-    /// <summary>Why.</summary>
+    /// <summary>The reason.</summary>
     public required ReceiveStatus Status { get; init; }
 
-    /// <summary>Who sent it, by its own word.</summary>
+    /// <summary>The sender, as claimed in the message.</summary>
     public required NodeId From { get; init; }
 
     /// <summary>What kind of message it was.</summary>
     public required MessageKind Kind { get; init; }
 }
 
-/// <summary>An invariant is broken. The core stands still from here on; the process lives.</summary>
+/// <summary>An invariant was violated. The core stops permanently, but the process continues.</summary>
 public sealed class CoreFaulted : RaftEvent
 {
-    /// <summary>The condition that did not hold, with the state around it.</summary>
+    /// <summary>The violated condition, and the member's state at that time.</summary>
     public required string Reason { get; init; }
 }

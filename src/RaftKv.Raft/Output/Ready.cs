@@ -3,10 +3,13 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Raft;
 
-/// <summary>Work the core owes its caller. Ordering is in the shape: there is no other rule.</summary>
+/// <summary>
+/// A batch of work for the core's caller: data to persist, messages to send and entries to apply. The only ordering rules are those on its
+/// properties.
+/// </summary>
 /// <remarks>
-/// Several may be under way at once. Everything in it is immutable and stays valid for as long as the caller holds it, or until the
-/// caller hands it back with <see cref="RaftCore.Return"/>, which it need not do. Entries and their payloads outlive it in any case.
+/// Several instances may be in flight at once. The contents are immutable, and stay valid until the caller passes the instance to
+/// <see cref="RaftCore.Return"/>, which is optional. Entries and their payloads stay valid after that too.
 /// </remarks>
 public sealed class Ready
 {
@@ -23,37 +26,39 @@ public sealed class Ready
 
     internal Ready(Outbox owner) => _owner = owner;
 
-    /// <summary>Echoed in <see cref="RaftCore.Persisted"/>; counts from 1 without gaps.</summary>
+    /// <summary>The number to pass to <see cref="RaftCore.Persisted"/>. Numbers start at 1 and have no gaps.</summary>
     public long Number => Held._number;
 
-    /// <summary>What to write; null when there is nothing to write.</summary>
+    /// <summary>The data to write, or null if there is none.</summary>
     public PersistBatch? Persist => Held._persists ? _batch : null;
 
-    /// <summary>Messages that may leave at once, beside the write.</summary>
+    /// <summary>Messages that may be sent immediately, in parallel with the write (thesis 10.2.1).</summary>
     public ReadOnlyMemory<Message> SendNow => Held._now.Items;
 
-    /// <summary>Messages that promise something: they leave once this and every earlier <see cref="Persist"/> is durable.</summary>
+    /// <summary>
+    /// Messages, such as votes and acknowledgements, that must not be sent until this and every earlier <see cref="Persist"/> is durable.
+    /// </summary>
     public ReadOnlyMemory<Message> SendAfterPersist => Held._afterPersist.Items;
 
-    /// <summary>Entries that are committed and durable here, in order, each exactly once per run.</summary>
+    /// <summary>Entries to apply, in order. They are committed and locally durable. Each is delivered exactly once between restarts.</summary>
     public ReadOnlyMemory<Entry> Apply => Held._apply;
 
-    /// <summary>Entries the core needs back from the log, answered by <see cref="RaftCore.LogRead"/>.</summary>
+    /// <summary>Ranges to read from the log on disk. Pass the results to <see cref="RaftCore.LogRead"/>.</summary>
     public ReadOnlyMemory<LogRange> ReadLog => Held._answers?.Ranges ?? default;
 
-    /// <summary>State to fetch from the leader, because its log no longer reaches back to this member's.</summary>
+    /// <summary>Snapshots to fetch from the leader, because it has compacted entries that this member needs.</summary>
     public ReadOnlyMemory<SnapshotOrder> Snapshots => Held._answers?.Snapshots ?? default;
 
-    /// <summary>Answers to <see cref="RaftCore.Read"/>.</summary>
+    /// <summary>The results of <see cref="RaftCore.Read"/>.</summary>
     public ReadOnlyMemory<ReadResult> Reads => Held._answers?.Reads ?? default;
 
-    /// <summary>Answers to proposals that were forwarded.</summary>
+    /// <summary>The results of forwarded proposals.</summary>
     public ReadOnlyMemory<ProposalResult> Proposals => Held._answers?.Proposals ?? default;
 
-    /// <summary>What an observer may want to know; nothing depends on it.</summary>
+    /// <summary>Notifications for observers. The protocol does not depend on their handling.</summary>
     public ReadOnlyMemory<RaftEvent> Events => Held._answers?.Events ?? default;
 
-    /// <summary>Whether nothing has gathered yet.</summary>
+    /// <summary>Whether it has no messages, results or events yet.</summary>
     internal bool IsEmpty => _now.Count == 0 && _afterPersist.Count == 0 && _answers is null or { IsEmpty: true };
 
     internal ReadyAnswers Answers => _answers ??= new ReadyAnswers();
@@ -66,7 +71,7 @@ public sealed class Ready
 
     internal void SendAfterPersisting(Message message) => _afterPersist.Add(message);
 
-    /// <summary>What waits for no disk write can leave at once.</summary>
+    /// <summary>Makes the deferred messages sendable immediately. Called when no disk write is pending.</summary>
     internal void ReleaseAfterPersist()
     {
         if (_afterPersist.Count > 0)
@@ -91,7 +96,7 @@ public sealed class Ready
         _applyChunk = page.Chunk;
     }
 
-    /// <summary>Forgets the messages and answers it has gathered.</summary>
+    /// <summary>Discards the collected messages and results.</summary>
     internal void Clear()
     {
         _now.Clear();
@@ -99,7 +104,7 @@ public sealed class Ready
         _answers?.Clear();
     }
 
-    /// <summary>The caller uses nothing of it any more.</summary>
+    /// <summary>Releases the contents for reuse, after the caller has finished with them.</summary>
     internal void HandBack(MessagePool messages)
     {
         _ = Held;

@@ -1,6 +1,6 @@
 namespace RaftKv.Raft;
 
-/// <summary>The parts of a <see cref="Ready"/> that most of them lack, kept apart so that the common ones stay small.</summary>
+/// <summary>The rarely used parts of a <see cref="Ready"/>, stored separately so that a typical Ready stays small.</summary>
 internal sealed class ReadyAnswers
 {
     private Batch<LogRange> _ranges;

@@ -1,8 +1,10 @@
 namespace RaftKv.Raft.Reads;
 
-/// <summary>Reads of a member that does not lead. Those that gather while one question is under way share the next one.</summary>
-/// <param name="giveUpTicks">How long a question may stay without an answer.</param>
-/// <param name="nextSequence">Numbers questions across the roles of one run: an answer to an earlier one must not fit a later one.</param>
+/// <summary>A follower's pending reads (thesis 6.4). Reads that arrive while a read index request is in flight share the next request.</summary>
+/// <param name="giveUpTicks">How long to wait for a response.</param>
+/// <param name="nextSequence">
+/// Numbers the requests across role changes, so that a response to an earlier request cannot match a later request.
+/// </param>
 internal sealed class ForwardedReads(int giveUpTicks, Func<long> nextSequence)
 {
     private List<long> _waiting = [];
@@ -11,10 +13,10 @@ internal sealed class ForwardedReads(int giveUpTicks, Func<long> nextSequence)
 
     public int Count => _waiting.Count + _asked.Count;
 
-    /// <summary>The question under way.</summary>
+    /// <summary>The sequence number of the request in flight.</summary>
     public long Sequence { get; private set; }
 
-    /// <summary>Whether a question must be sent: the first time or again.</summary>
+    /// <summary>Whether a request must be sent or resent.</summary>
     public bool MustAsk { get; private set; }
 
     public void Add(long requestId)
@@ -26,10 +28,10 @@ internal sealed class ForwardedReads(int giveUpTicks, Func<long> nextSequence)
 
     public void Asked() => MustAsk = false;
 
-    /// <summary>Another leader: whatever was asked of the last one is asked again.</summary>
+    /// <summary>Schedules the pending request to be sent to the new leader.</summary>
     public void LeaderChanged() => MustAsk = _asked.Count > 0;
 
-    /// <summary>Asks again when an answer is late; returns the reads that waited too long.</summary>
+    /// <summary>Schedules a retry if the response is late. Returns the reads that timed out.</summary>
     public IReadOnlyList<long> Tick()
     {
         if (_asked.Count == 0)
@@ -46,7 +48,7 @@ internal sealed class ForwardedReads(int giveUpTicks, Func<long> nextSequence)
         return late;
     }
 
-    /// <summary>An answer: the reads it serves.</summary>
+    /// <summary>Handles a response, and returns the reads that it completes.</summary>
     public IReadOnlyList<long> Answered(long sequence)
     {
         if (sequence != Sequence || _asked.Count == 0)

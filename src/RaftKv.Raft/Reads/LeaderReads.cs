@@ -1,15 +1,15 @@
 namespace RaftKv.Raft.Reads;
 
 /// <summary>
-/// Reads that wait for the leader to be confirmed (thesis 6.4). One round serves every read that arrived before it started and
-/// none that arrived after; one round is under way at a time.
+/// Reads that wait for a quorum to confirm the leader (thesis 6.4). One round is in flight at a time. It serves only reads that arrived before it
+/// started, because a new leader may have committed writes since then.
 /// </summary>
 internal sealed class LeaderReads
 {
     private List<LeaderRead> _waiting = [];
     private List<LeaderRead> _asked = [];
 
-    // Those that the last round served; the list is used again with the next one.
+    // The reads that the last round served. The next round reuses the list.
     private List<LeaderRead> _served = [];
     private readonly List<LeaderRead> _none = [];
     private long _askedRound;
@@ -17,12 +17,12 @@ internal sealed class LeaderReads
 
     public int Count => _waiting.Count + _asked.Count;
 
-    /// <summary>Whether reads wait and no round is under way.</summary>
+    /// <summary>Whether reads are waiting and no round is in flight.</summary>
     public bool CanStart => _waiting.Count > 0 && _asked.Count == 0;
 
     public void Add(LeaderRead read) => _waiting.Add(read);
 
-    /// <summary>All reads that wait join a round that starts now, at the commit index of now.</summary>
+    /// <summary>Assigns all waiting reads to a new round, with the current commit index as their read index.</summary>
     public void Start(long round, LogIndex commit)
     {
         Invariant.Check(_asked.Count == 0);
@@ -31,9 +31,7 @@ internal sealed class LeaderReads
         _askedIndex = commit;
     }
 
-    /// <summary>
-    /// A quorum echoed a round: the reads it serves, with their index; empty when it serves none. Good until the next call.
-    /// </summary>
+    /// <summary>Returns the reads that a confirmed round serves, if any, and their read index. The list is valid until the next call.</summary>
     public (List<LeaderRead> Reads, LogIndex Index) Confirmed(long round)
     {
         if (_asked.Count == 0 || round < _askedRound)
@@ -43,7 +41,7 @@ internal sealed class LeaderReads
         return (_served, _askedIndex);
     }
 
-    /// <summary>All reads, for a leader that steps down.</summary>
+    /// <summary>Removes and returns all reads. Used when the leader steps down.</summary>
     public List<LeaderRead> TakeAll()
     {
         List<LeaderRead> all = [.. _asked, .. _waiting];

@@ -1,6 +1,6 @@
 namespace RaftKv.Raft.Replication;
 
-/// <summary>Proposals on their way to the leader, and those whose answer is awaited.</summary>
+/// <summary>A follower's proposals that wait to be forwarded, or that wait for the leader's response.</summary>
 internal sealed class ForwardedProposals(int countMax, int giveUpTicks)
 {
     private readonly List<Proposal> _unsent = [];
@@ -19,7 +19,7 @@ internal sealed class ForwardedProposals(int countMax, int giveUpTicks)
         return true;
     }
 
-    /// <summary>The next message's worth; what is returned is awaited from now on.</summary>
+    /// <summary>Takes the proposals for the next message, and starts waiting for their results.</summary>
     public Proposal[] TakeUnsent(long bytesMax)
     {
         int count = 0;
@@ -27,7 +27,7 @@ internal sealed class ForwardedProposals(int countMax, int giveUpTicks)
         while (count < _unsent.Count)
         {
             bytes += _unsent[count].Payload.Length + Entry.OverheadBytes;
-            // The numbers in a message must ascend, and a proposal that is repeated keeps its number.
+            // Request IDs must ascend within a message, but a retried proposal keeps its old ID.
             if (count > 0 && (bytes > bytesMax || _unsent[count].RequestId <= _unsent[count - 1].RequestId))
                 break;
             count++;
@@ -40,7 +40,7 @@ internal sealed class ForwardedProposals(int countMax, int giveUpTicks)
         return batch;
     }
 
-    /// <summary>An answer came; false when none was awaited for this number.</summary>
+    /// <summary>Records a result. Returns false if no result was expected for this ID.</summary>
     public bool Answered(long requestId)
     {
         for (int i = 0; i < _awaited.Count; i++)
@@ -53,7 +53,7 @@ internal sealed class ForwardedProposals(int countMax, int giveUpTicks)
         return false;
     }
 
-    /// <summary>Time passes; returns the numbers that were awaited too long.</summary>
+    /// <summary>Advances time, and returns the IDs of the proposals that timed out.</summary>
     public IReadOnlyList<long> Tick()
     {
         _now++;
@@ -67,7 +67,7 @@ internal sealed class ForwardedProposals(int countMax, int giveUpTicks)
         return ids;
     }
 
-    /// <summary>The numbers whose fate is unknown, when the leader is gone.</summary>
+    /// <summary>Takes the IDs of the sent proposals. Their outcome is unknown after the leader is lost.</summary>
     public IReadOnlyList<long> TakeAwaited()
     {
         List<long> ids = _awaited.ConvertAll(awaited => awaited.RequestId);
@@ -75,7 +75,7 @@ internal sealed class ForwardedProposals(int countMax, int giveUpTicks)
         return ids;
     }
 
-    /// <summary>The numbers that were never sent.</summary>
+    /// <summary>Takes the IDs of the proposals that were never sent.</summary>
     public IReadOnlyList<long> TakeUnsentIds()
     {
         List<long> ids = _unsent.ConvertAll(proposal => proposal.RequestId);

@@ -1,8 +1,11 @@
 namespace RaftKv.Raft.Replication;
 
-/// <summary>The window of append messages without an answer, bounded in messages and in bytes (thesis 10.2.1).</summary>
-/// <param name="messagesMax">How many may be under way.</param>
-/// <param name="bytesMax">How many entry bytes may be under way before another message is held back.</param>
+/// <summary>
+/// The window of unacknowledged append messages, limited in count and in bytes (thesis 10.2.2). Without the limits, a slow peer would accumulate an
+/// unbounded backlog.
+/// </summary>
+/// <param name="messagesMax">The most messages in flight.</param>
+/// <param name="bytesMax">The entry bytes in flight at which further messages must wait.</param>
 internal sealed class Inflight(int messagesMax, long bytesMax)
 {
     private Sent[] _ring = new Sent[Math.Min(messagesMax, 8)];
@@ -24,7 +27,7 @@ internal sealed class Inflight(int messagesMax, long bytesMax)
         Bytes += bytes;
     }
 
-    /// <summary>Forgets the messages whose entries are all acknowledged.</summary>
+    /// <summary>Removes the messages whose entries are all acknowledged.</summary>
     public void FreeThrough(LogIndex index)
     {
         while (Count > 0 && _ring[_start].Last <= index)
@@ -35,7 +38,7 @@ internal sealed class Inflight(int messagesMax, long bytesMax)
         }
     }
 
-    /// <summary>The messages ascend, and their bytes are counted.</summary>
+    /// <summary>Checks that the messages are in index order and that the byte count matches.</summary>
     public void Audit()
     {
         long bytes = 0;

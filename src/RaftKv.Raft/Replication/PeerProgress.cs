@@ -1,10 +1,9 @@
 namespace RaftKv.Raft.Replication;
 
-/// <summary>What a leader knows about one peer, and the only places where that changes.</summary>
+/// <summary>The leader's replication state for one peer (nextIndex and matchIndex in Raft figure 2).</summary>
 /// <remarks>
-/// Probe: one message, then wait for its answer or the next heartbeat's. Replicate: stream within the window, assuming that what
-/// was sent arrives. Snapshot: nothing until the snapshot is installed, failed or given up.
-/// Invariant: Match is less than Next.
+/// In Probe, the leader sends one message and waits for the response or the next heartbeat. In Replicate, it streams entries optimistically, up to
+/// the in-flight limit. In Snapshot, it sends no entries until the snapshot is installed, fails or times out. Match is always less than Next.
 /// </remarks>
 internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options)
 {
@@ -20,43 +19,43 @@ internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options
 
     public Inflight Inflight { get; } = new(options.InflightMessagesMax, options.InflightBytesMax);
 
-    /// <summary>Whether it is a witness by the configuration in effect.</summary>
+    /// <summary>Whether the peer is a witness in the current configuration.</summary>
     public bool IsWitness { get; set; }
 
-    /// <summary>The disk identity it states; 0 while it was not heard from.</summary>
+    /// <summary>The disk identity that the peer reports, or 0 before its first response.</summary>
     public long Incarnation { get; set; }
 
-    /// <summary>Heard from since the last quorum check.</summary>
+    /// <summary>Whether the peer has responded since the last quorum check.</summary>
     public bool Active { get; set; } = true;
 
-    /// <summary>Heard from between the last two quorum checks.</summary>
+    /// <summary>Whether the peer responded between the last two quorum checks.</summary>
     public bool WasActive { get; set; }
 
-    /// <summary>Heard from within an election timeout, or little more.</summary>
+    /// <summary>Whether the peer has responded within the last one to two election timeouts.</summary>
     public bool IsHeard => Active || WasActive;
 
-    /// <summary>The tick of its last answer; without one, the tick since which one is awaited.</summary>
+    /// <summary>The tick of the peer's last response. If there is none, the tick at which the leader began to wait.</summary>
     public long SilentSince { get; set; }
 
-    /// <summary>Whether it has answered since this leader was elected, or woke.</summary>
+    /// <summary>Whether the peer has responded since this leader was elected or resumed from quiescence.</summary>
     public bool HasAnswered { get; set; }
 
-    /// <summary>The last confirmation round it echoed.</summary>
+    /// <summary>The last confirmation round that the peer echoed.</summary>
     public long Round { get; set; }
 
-    /// <summary>The commit index it will know once all messages to it have arrived.</summary>
+    /// <summary>The commit index that the peer will know once all sent messages arrive.</summary>
     public LogIndex CommitSent { get; set; }
 
-    /// <summary>In probe: a message is under way.</summary>
+    /// <summary>Whether a probe is in flight. Used only in the Probe state.</summary>
     public bool ProbeSent { get; set; }
 
-    /// <summary>A disk read for it is under way that starts at this entry; zero when none is.</summary>
+    /// <summary>The first index of the log read in flight for this peer, or zero if there is none.</summary>
     public LogIndex Fetching { get; set; }
 
-    /// <summary>What <see cref="Match"/> was at the last heartbeat answer: if it stands still, something may have been lost.</summary>
+    /// <summary>The value of <see cref="Match"/> at the last heartbeat. If it has not advanced since then, a message may have been lost.</summary>
     public LogIndex MatchAtHeartbeat { get; set; }
 
-    /// <summary>Heartbeats since the peer last spoke of the snapshot.</summary>
+    /// <summary>The number of heartbeats since the peer's last snapshot report.</summary>
     public int SnapshotSilence { get; set; }
 
     /// <summary>How long the peer takes to acknowledge entries.</summary>
@@ -83,7 +82,7 @@ internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options
         Next = last.Next;
     }
 
-    /// <summary>Everything up to an entry is durable there. Whether that is news.</summary>
+    /// <summary>Records that the peer's log is durable up to an index. Returns true if <see cref="Match"/> advanced.</summary>
     public bool Acknowledged(LogIndex match)
     {
         bool news = match > Match;
@@ -99,7 +98,10 @@ internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options
         return news;
     }
 
-    /// <summary>The position before <paramref name="previous"/>'s successor is not there. Whether that says anything new.</summary>
+    /// <summary>
+    /// Handles the rejection of an append that followed <paramref name="previous"/>, by moving <see cref="Next"/> back (Raft 5.3). Returns false if
+    /// the rejection is stale.
+    /// </summary>
     public bool Rejected(LogIndex previous, LogIndex shared)
     {
         if (State == PeerState.Snapshot || previous <= Match)
@@ -117,28 +119,28 @@ internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options
         return true;
     }
 
-    /// <summary>Waits for a snapshot; nothing else is sent.</summary>
+    /// <summary>Pauses replication until the peer has a snapshot.</summary>
     public void NeedsSnapshot()
     {
         Become(PeerState.Snapshot);
         SnapshotSilence = 0;
     }
 
-    /// <summary>The snapshot failed, or nothing was heard of it: search anew.</summary>
+    /// <summary>Resumes probing after a snapshot failed or timed out.</summary>
     public void SnapshotEnded()
     {
         if (State == PeerState.Snapshot)
             Become(PeerState.Probe);
     }
 
-    /// <summary>A message may have been lost: search again from what is certain.</summary>
+    /// <summary>Resumes probing from <see cref="Match"/>, because a message may have been lost.</summary>
     public void Unreachable()
     {
         if (State == PeerState.Replicate)
             Become(PeerState.Probe);
     }
 
-    /// <summary>What the peer holds and what it is sent next lie within the leader's log.</summary>
+    /// <summary>Checks that <see cref="Match"/> and <see cref="Next"/> lie within the leader's log.</summary>
     public void Audit(LogIndex last)
     {
         Invariant.Check(Match < Next && Match <= last && Next <= last.Next);

@@ -1,6 +1,6 @@
 namespace RaftKv.Raft.Replication;
 
-/// <summary>Remembers which of one run's increasing request numbers were taken, for the newest 65,536 of them.</summary>
+/// <summary>Tracks which of a session's latest 65,536 request IDs have been seen.</summary>
 internal sealed class RequestWindow
 {
     private const int Size = 65_536;
@@ -9,7 +9,7 @@ internal sealed class RequestWindow
     private readonly ulong[] _taken = new ulong[Size / WordBits];
     private long _highest = -1;
 
-    /// <summary>Takes a number, once: false for one that was taken or is too old to tell.</summary>
+    /// <summary>Marks an ID as seen. Returns false if it was already seen, or is too old to be tracked.</summary>
     public bool TryTake(long requestId)
     {
         if (requestId < 0 || requestId <= _highest - Size)
@@ -25,7 +25,7 @@ internal sealed class RequestWindow
         return true;
     }
 
-    /// <summary>Whether a number was taken, or is too old to tell.</summary>
+    /// <summary>Whether an ID was seen, or is too old to be tracked.</summary>
     public bool MayHaveTaken(long requestId) =>
         requestId <= _highest && (requestId <= _highest - Size || (Word(requestId) & Bit(requestId)) != 0);
 
@@ -33,7 +33,7 @@ internal sealed class RequestWindow
 
     private ref ulong Word(long requestId) => ref _taken[requestId / WordBits % _taken.Length];
 
-    // The places of the numbers skipped still carry what stood there one window ago.
+    // Clears the bits of skipped IDs, which still hold values from the previous pass through the ring.
     private void ForgetBetween(long highest, long requestId)
     {
         if (requestId - Size >= highest)

@@ -1,12 +1,12 @@
 namespace RaftKv.Raft.Replication;
 
 /// <summary>
-/// A leader's memory of forwarded proposals, so that a repeated or reordered frame is never appended twice. One reign's memory is
-/// enough, because a forwarded proposal is taken only in the term it was forwarded in.
+/// Deduplicates forwarded proposals at the leader, so that a duplicated or reordered message is never appended twice. One term's history is enough,
+/// because a proposal is accepted only in the term in which it was forwarded.
 /// </summary>
 internal sealed class TakenRequests
 {
-    // A member that restarts begins a new run; frames of its last runs may still be on the way.
+    // The most sessions to track. A restarted member has a new session, but messages from its earlier sessions may still be in flight.
     private const int RunsMax = 64;
 
     private readonly List<Run> _runs = [];
@@ -17,7 +17,7 @@ internal sealed class TakenRequests
         return run.Window.TryTake(requestId);
     }
 
-    /// <summary>Whether a proposal was taken, or belongs to a run that may have been forgotten.</summary>
+    /// <summary>Whether a proposal was seen, or belongs to a session that may have been evicted.</summary>
     public bool MayHaveTaken(NodeId origin, long session, long requestId) =>
         Find(origin, session) is { } place ? _runs[place].Window.MayHaveTaken(requestId) : _runs.Count == RunsMax;
 
@@ -31,7 +31,7 @@ internal sealed class TakenRequests
         return null;
     }
 
-    // The run that was silent for longest stands first, and is the first to be forgotten.
+    // Moves a session to the end of the list, so that the least recently used session is evicted first.
     private Run Latest(int place)
     {
         Run run = _runs[place];

@@ -1,25 +1,25 @@
 namespace RaftKv.Raft;
 
-/// <summary>What became of a request to campaign.</summary>
+/// <summary>The result of a request to start an election.</summary>
 public enum CampaignStatus : byte
 {
-    /// <summary>The others are being asked; <see cref="RoleChanged"/> tells how it ends.</summary>
+    /// <summary>The election has started. <see cref="RoleChanged"/> reports its outcome.</summary>
     Started = 0,
 
     /// <summary>This member leads already.</summary>
     LeadsAlready = 1,
 
     /// <summary>
-    /// This member is no voter that keeps data, its disk does not answer, or it has lost its disk and was not admitted again. Nothing has changed.
+    /// This member is not a voter that stores data, its disk is stalled, or it lost its disk and was not readmitted. Nothing has changed.
     /// </summary>
     MayNotLead = 2,
 
     /// <summary>
-    /// A leader was heard of within the last election timeout. Nothing has changed; <see cref="RaftCore.TransferLeadership"/> is the way to take
-    /// over from it.
+    /// This member heard from a leader within the last election timeout. Nothing has changed. Use <see cref="RaftCore.TransferLeadership"/> to
+    /// replace that leader.
     /// </summary>
     LeaderInContact = 3,
 
-    /// <summary>The core stands still after a broken invariant.</summary>
+    /// <summary>The core has stopped after an invariant violation.</summary>
     Faulted = 4,
 }

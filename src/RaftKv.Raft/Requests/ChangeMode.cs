@@ -1,14 +1,14 @@
 namespace RaftKv.Raft;
 
-/// <summary>By which way a configuration is changed.</summary>
+/// <summary>Selects whether a configuration change uses joint consensus.</summary>
 public enum ChangeMode : byte
 {
-    /// <summary>At once where one voter at most comes or goes, otherwise by a joint configuration that is left automatically.</summary>
+    /// <summary>Changes directly if at most one voter is added or removed. Otherwise acts as <see cref="Joint"/>.</summary>
     Automatic = 0,
 
-    /// <summary>By a joint configuration that the leader leaves by itself once it is committed.</summary>
+    /// <summary>Uses a joint configuration, which the leader leaves automatically once it is committed.</summary>
     Joint = 1,
 
-    /// <summary>By a joint configuration that stays until <see cref="RaftCore.LeaveJoint"/>.</summary>
+    /// <summary>Uses a joint configuration, which stays in effect until <see cref="RaftCore.LeaveJoint"/> is called.</summary>
     JointUntilLeft = 2,
 }

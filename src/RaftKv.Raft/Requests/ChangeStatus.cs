@@ -1,26 +1,29 @@
 namespace RaftKv.Raft;
 
-/// <summary>What became of a configuration change. All but <see cref="Appended"/> changed nothing.</summary>
+/// <summary>The outcome of a configuration change. Only <see cref="Appended"/> means that anything changed.</summary>
 public enum ChangeStatus : byte
 {
-    /// <summary>It is in the leader's log and in effect; it is done once its entry is applied at that very position.</summary>
+    /// <summary>The change is in the leader's log and in effect. It is complete once an entry with the same term and index is applied.</summary>
     Appended = 0,
 
-    /// <summary>This member does not lead; ask the leader.</summary>
+    /// <summary>This member is not the leader. Send the request to the leader.</summary>
     NotLeader = 1,
 
     /// <summary>Another change is not committed yet, or a joint configuration is not left yet.</summary>
     InFlight = 2,
 
-    /// <summary>The leader has not committed an entry of its own term yet (Ongaro's single-server bug note, 2015).</summary>
+    /// <summary>
+    /// The leader has not committed an entry in its term yet. An earlier change could otherwise compete with this change, with quorums that do not
+    /// overlap (Ongaro's note on the single-server change bug, 2015).
+    /// </summary>
     NoCommitInTerm = 3,
 
-    /// <summary>Leadership is being handed over.</summary>
+    /// <summary>A leadership transfer is in progress.</summary>
     Transferring = 4,
 
-    /// <summary>The configuration cannot be changed so; see <see cref="ChangeResult.Error"/>.</summary>
+    /// <summary>The change is invalid. See <see cref="ChangeResult.Error"/>.</summary>
     Refused = 5,
 
-    /// <summary>The core stands still after a broken invariant.</summary>
+    /// <summary>The core has stopped after an invariant violation.</summary>
     Faulted = 6,
 }

@@ -1,11 +1,11 @@
 namespace RaftKv.Raft;
 
-/// <summary>One command on its way into the log.</summary>
-/// <param name="requestId">The proposer's number, increasing within one run of its member.</param>
-/// <param name="payload">Bytes that nobody writes any more.</param>
+/// <summary>A command proposed for the log.</summary>
+/// <param name="requestId">The proposer's request ID, which increases until its member restarts.</param>
+/// <param name="payload">The command, which must not be modified afterwards.</param>
 public readonly struct Proposal(long requestId, ReadOnlyMemory<byte> payload)
 {
-    /// <summary>The proposer's number, increasing within one run of its member.</summary>
+    /// <summary>The proposer's request ID, which increases until its member restarts.</summary>
     public long RequestId { get; } = requestId;
 
     /// <summary>The command.</summary>

@@ -1,7 +1,9 @@
 namespace RaftKv.Raft;
 
-/// <summary>The immediate answer to a proposal.</summary>
-/// <param name="Status">What became of it.</param>
-/// <param name="Position">Where the first entry went, if <see cref="ProposeStatus.Appended"/>; a batch follows it without gaps.</param>
-/// <param name="Leader">The leader known here, or nobody.</param>
+/// <summary>The immediate result of a proposal.</summary>
+/// <param name="Status">The outcome.</param>
+/// <param name="Position">
+/// The first entry's position, if the status is <see cref="ProposeStatus.Appended"/>. The rest of the batch follows without gaps.
+/// </param>
+/// <param name="Leader">The known leader, or <see cref="NodeId.None"/>.</param>
 public readonly record struct ProposeResult(ProposeStatus Status, LogPosition Position, NodeId Leader);

@@ -6,6 +6,6 @@ public enum ReadOutcome : byte
     /// <summary>The leader was confirmed after the request was made: serve once <see cref="ReadResult.Index"/> is applied.</summary>
     Confirmed = 0,
 
-    /// <summary>Leadership changed or no answer came in time. Nothing was promised; ask again.</summary>
+    /// <summary>The leader changed, or the request timed out. Retry the read.</summary>
     Dropped = 1,
 }

@@ -1,9 +1,9 @@
 namespace RaftKv.Raft;
 
-/// <summary>The immediate answer to a read request.</summary>
+/// <summary>The immediate result of a read request.</summary>
 public enum ReadStatus : byte
 {
-    /// <summary>The answer arrives in <see cref="Ready.Reads"/>.</summary>
+    /// <summary>The result will arrive in <see cref="Ready.Reads"/>.</summary>
     Waiting = 0,
 
     /// <summary>No leader is known; ask again later.</summary>
@@ -12,6 +12,6 @@ public enum ReadStatus : byte
     /// <summary><see cref="RaftOptions.PendingReadsMax"/> reads are waiting already.</summary>
     Busy = 2,
 
-    /// <summary>The core stands still after a broken invariant.</summary>
+    /// <summary>The core has stopped after an invariant violation.</summary>
     Faulted = 3,
 }

@@ -1,48 +1,48 @@
 namespace RaftKv.Raft;
 
-/// <summary>What became of a message. Nothing that one says is believed unless it was <see cref="Accepted"/>.</summary>
+/// <summary>The result of receiving a message. The message's contents are used only if the result is <see cref="Accepted"/>.</summary>
 /// <remarks>
-/// Three things are facts whatever else a message says, once its address, form and term have been judged: that its term exists (Raft 5.1),
-/// that the leader of a term is alive, and which disk its sender has. They are kept although the rest is refused.
+/// There are three exceptions. Once the address, form and term are validated, even a rejected message shows that its term exists (Raft 5.1), which
+/// disk its sender has and, if a leader sent it, that the leader is alive. The core keeps these facts.
 /// </remarks>
 public enum ReceiveStatus : byte
 {
-    /// <summary>It was handled.</summary>
+    /// <summary>The message was processed.</summary>
     Accepted = 0,
 
-    /// <summary>It belongs to an earlier term or round and says nothing new. Ordinary after delays and repeats.</summary>
+    /// <summary>The message is from an earlier term or round. This is normal after delays and duplicates.</summary>
     Stale = 1,
 
-    /// <summary>It belongs to another group.</summary>
+    /// <summary>The message belongs to another group.</summary>
     WrongGroup = 2,
 
-    /// <summary>It is addressed to another member, or claims to come from this one or from nobody.</summary>
+    /// <summary>The message is addressed to another member, or its sender is this member or is missing.</summary>
     WrongAddress = 3,
 
-    /// <summary>It answers for a member that the leader does not replicate to.</summary>
+    /// <summary>The message is a response from a member that the leader does not replicate to.</summary>
     UnknownSender = 4,
 
-    /// <summary>Its parts contradict each other, or what is certain here.</summary>
+    /// <summary>The message is inconsistent in itself, or contradicts this member's state.</summary>
     Malformed = 5,
 
-    /// <summary>Its term leaps further ahead than <see cref="RaftOptions.TermLeapMax"/>.</summary>
+    /// <summary>The message's term is ahead by more than <see cref="RaftOptions.TermLeapMax"/>.</summary>
     TermTooFar = 6,
 
-    /// <summary>It speaks of log entries past the end of the log.</summary>
+    /// <summary>The message refers to entries past the end of the log.</summary>
     IndexPastEnd = 7,
 
-    /// <summary>A leader is in contact, so the request to vote is not heard (thesis 4.2.3).</summary>
+    /// <summary>The vote request is ignored, because this member is in contact with a leader (thesis 4.2.3).</summary>
     LeaderInContact = 8,
 
-    /// <summary>This member's role has no use for it.</summary>
+    /// <summary>The message does not apply to this member's current role.</summary>
     NotForThisRole = 9,
 
-    /// <summary>The core stands still after a broken invariant.</summary>
+    /// <summary>The core has stopped after an invariant violation.</summary>
     Faulted = 10,
 
-    /// <summary>The sender lost its disk since it was admitted: what it votes and acknowledges does not count.</summary>
+    /// <summary>The sender lost its disk after it was admitted, so its votes and acknowledgements are ignored.</summary>
     Amnesiac = 11,
 
-    /// <summary>It brings entries while more than <see cref="EntryLimits.UnwrittenBytes"/> are on their way to the disk.</summary>
+    /// <summary>The message contains entries, but the bytes that wait for the disk have reached <see cref="EntryLimits.UnwrittenBytes"/>.</summary>
     NoRoom = 12,
 }

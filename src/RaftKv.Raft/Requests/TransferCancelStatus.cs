@@ -1,22 +1,20 @@
 namespace RaftKv.Raft;
 
-/// <summary>What became of the wish to keep leadership after all.</summary>
+/// <summary>The result of a request to cancel a leadership transfer.</summary>
 public enum TransferCancelStatus : byte
 {
-    /// <summary>The target was not told to campaign and will not be: this member leads on and takes proposals again.</summary>
+    /// <summary>The target was not told to campaign, and will not be. This member remains the leader and accepts proposals again.</summary>
     Cancelled = 0,
 
-    /// <summary>
-    /// The target was told to campaign already: this member leads on and takes proposals again, but may still be unseated.
-    /// </summary>
+    /// <summary>The target was already told to campaign. This member accepts proposals again, but may still be deposed.</summary>
     MayStillHappen = 1,
 
-    /// <summary>Leadership is not being handed over.</summary>
+    /// <summary>No leadership transfer is in progress.</summary>
     NotUnderWay = 2,
 
     /// <summary>This member does not lead; only the leader can cancel.</summary>
     NotLeader = 3,
 
-    /// <summary>The core stands still after a broken invariant.</summary>
+    /// <summary>The core has stopped after an invariant violation.</summary>
     Faulted = 4,
 }

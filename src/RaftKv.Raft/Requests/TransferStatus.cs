@@ -1,12 +1,12 @@
 namespace RaftKv.Raft;
 
-/// <summary>What became of a request to hand leadership over.</summary>
+/// <summary>The result of a request to transfer leadership.</summary>
 public enum TransferStatus : byte
 {
-    /// <summary>It is under way; proposals are refused until the target leads or an election timeout has passed.</summary>
+    /// <summary>The transfer has started. Proposals are rejected until the target becomes the leader or an election timeout passes.</summary>
     Started = 0,
 
-    /// <summary>The leader was asked.</summary>
+    /// <summary>The request was forwarded to the leader.</summary>
     Forwarded = 1,
 
     /// <summary>No leader is known.</summary>
@@ -15,9 +15,9 @@ public enum TransferStatus : byte
     /// <summary>The target leads already.</summary>
     LeadsAlready = 3,
 
-    /// <summary>The target is no voter that may lead.</summary>
+    /// <summary>The target is not a voter, or is a witness.</summary>
     InvalidTarget = 4,
 
-    /// <summary>The core stands still after a broken invariant.</summary>
+    /// <summary>The core has stopped after an invariant violation.</summary>
     Faulted = 5,
 }

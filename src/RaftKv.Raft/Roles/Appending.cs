@@ -2,12 +2,15 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Raft.Roles;
 
-/// <summary>How a follower takes entries (Raft 5.3).</summary>
+/// <summary>
+/// Handles append requests on a follower (Raft 5.3). Entries are accepted only if the preceding entry matches, and a conflicting suffix is truncated.
+/// Without that check, logs could differ before an entry that they share.
+/// </summary>
 internal static class Appending
 {
     public static ReceiveStatus Receive(Protocol protocol, AppendRequest request)
     {
-        // What is committed here is shared with every later leader: whatever the request holds of it can be skipped.
+        // Committed entries match those of every later leader (Raft 5.4.3), so they need no check. They may already be compacted.
         if (request.Previous.Index < protocol.Commit)
         {
             LogIndex end = new(request.Previous.Index.Value + request.Entries.Length);

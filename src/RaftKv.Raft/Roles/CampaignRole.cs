@@ -3,7 +3,7 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Raft.Roles;
 
-/// <summary>Collects votes or pre-votes.</summary>
+/// <summary>The base of the roles that collect votes or pre-votes.</summary>
 internal abstract class CampaignRole(Protocol protocol, Tally? votes) : RoleState(protocol)
 {
     /// <summary>
@@ -12,10 +12,10 @@ internal abstract class CampaignRole(Protocol protocol, Tally? votes) : RoleStat
     /// </summary>
     public Tally? Votes => votes;
 
-    /// <summary>How long it has campaigned.</summary>
+    /// <summary>The ticks since this campaign started.</summary>
     protected int Ticks { get; private set; }
 
-    /// <summary>How much longer than the election timeout it campaigns.</summary>
+    /// <summary>The ticks by which this campaign may exceed the election timeout.</summary>
     protected virtual int ExtraTicks => 0;
 
     public override void Tick()

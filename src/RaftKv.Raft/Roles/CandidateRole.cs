@@ -2,13 +2,13 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Raft.Roles;
 
-/// <summary>Asks for votes (Raft 5.2). Its own vote counts once it is durable.</summary>
+/// <summary>Requests votes (Raft 5.2). The candidate's own vote counts only once it is durable, or a restart could let it vote twice.</summary>
 internal sealed class CandidateRole(Protocol protocol, bool transfer) : CampaignRole(protocol, new Tally())
 {
-    // Who wins without a rival, or despite one, has won by then.
+    // The ticks after which a contested election is treated as a split vote. A winner would normally have emerged by then.
     private const int SplitTicks = 2;
 
-    // The best of the others who request votes in the same term; null while none does.
+    // The best other candidate in this term, or null if none is known.
     private Contender? _rival;
 
     private int _flushTicks;
@@ -25,8 +25,8 @@ internal sealed class CandidateRole(Protocol protocol, bool transfer) : Campaign
         {
             if (member == Protocol.Self || !Protocol.Configuration.IsVoter(member))
                 continue;
-            // The request states what the log holds, so it waits for the log too: a vote given to a longer log than the one
-            // that comes back from a crash would elect a leader that lacks committed entries.
+            // The request reports the last log position, so it must wait until the log is durable. Otherwise a crash could shorten the log after it
+            // won votes, and the leader could lack committed entries (Raft 5.4.1).
             Protocol.Promise(new VoteRequest
             {
                 Header = Protocol.HeaderTo(member),
@@ -37,12 +37,12 @@ internal sealed class CandidateRole(Protocol protocol, bool transfer) : Campaign
     }
 
     /// <summary>
-    /// Where nobody wins because of a rival, both would wait out another election timeout. So the better one campaigns again before that.
-    /// Test: trace split_vote.
+    /// After a split vote, both candidates would wait for another election timeout (Raft 5.2). To save that time, the better candidate campaigns
+    /// again early. Trace: split_vote.
     /// </summary>
     public override void Tick()
     {
-        // The requests are sent only after the flush.
+        // Pause the timeout during the flush, because the vote requests are sent only after it.
         if (!Protocol.IsVoteDurable && ++_flushTicks > 1)
             return;
         base.Tick();
@@ -51,7 +51,7 @@ internal sealed class CandidateRole(Protocol protocol, bool transfer) : Campaign
             Campaign();
     }
 
-    /// <summary>Somebody else asks for votes in the same term.</summary>
+    /// <summary>Records another candidate in the same term.</summary>
     public void Met(Contender rival) => _rival = _rival is { } best && best.Beats(rival) ? best : rival;
 
     public override void Persisted()

@@ -2,10 +2,13 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Raft.Roles;
 
-/// <summary>Judges every message before a role sees it: address, form, term (Raft 5.1).</summary>
+/// <summary>
+/// Validates each message's address, form and term before a role handles it. A higher term makes this member a follower, and a lower term is
+/// rejected. Otherwise a deposed leader could keep replicating (Raft 5.1).
+/// </summary>
 internal sealed class Dispatcher(Protocol protocol)
 {
-    /// <summary>Messages that were neither accepted nor merely late.</summary>
+    /// <summary>The number of invalid messages. Routine rejections, such as stale messages, are not counted.</summary>
     public long Refused { get; private set; }
 
     public ReceiveStatus Receive(Message message)
@@ -63,8 +66,8 @@ internal sealed class Dispatcher(Protocol protocol)
         return protocol.Role.Receive(message);
     }
 
-    // Heartbeats and their answers go on while nothing happens. A member that rests is woken by heartbeats too, but not by echoes of
-    // rounds from before, which may still be on the way.
+    // Whether a message counts as activity for quiescence. Heartbeats and their responses do not, because an idle group sends them too. A quiesced
+    // member does wake on a heartbeat, but not on a late response to an earlier round.
     private bool Disturbs(Message message) => message switch
     {
         Heartbeat => protocol.Rest.IsResting,
@@ -72,8 +75,9 @@ internal sealed class Dispatcher(Protocol protocol)
         _ => true,
     };
 
-    // A member that lost its disk may have promised anything: it neither votes nor is voted for nor acknowledges. Word from a leader
-    // is taken nevertheless, because the group has elected it and may have admitted it again in entries yet to arrive here.
+    // Whether a kind of message is ignored if its sender lost its disk. Raft assumes that votes and acknowledgements survive a restart (thesis 3.8),
+    // so such a member must not vote, campaign or acknowledge. A leader's messages are still accepted: the group elected it, and may have readmitted
+    // it in entries that this member lacks.
     private static bool CountsForSender(MessageKind kind) => kind
         is MessageKind.PreVoteRequest or MessageKind.VoteRequest or MessageKind.PreVoteResponse or MessageKind.VoteResponse
         or MessageKind.AppendResponse or MessageKind.AppendRejection or MessageKind.HeartbeatResponse or MessageKind.SnapshotReport;
@@ -89,8 +93,8 @@ internal sealed class Dispatcher(Protocol protocol)
     }
 
     /// <summary>
-    /// A former leader that was cut off learns of the new term from the answer; without it, it would go on for ever where nobody
-    /// campaigns against it.
+    /// Responds to a message from an earlier term, so that a deposed leader learns the new term (Raft 5.1). Without the response, it could act as the
+    /// leader indefinitely if no member sent it a vote request.
     /// </summary>
     private ReceiveStatus AnswerStale(Message message)
     {

@@ -10,14 +10,14 @@ namespace RaftKv.Raft.Roles;
 /// </remarks>
 internal sealed class EarlyElection(Protocol protocol)
 {
-    // The leader that is gone; nobody once a leader is heard or a new term begins.
+    // The leader that is gone. It is reset when a leader's message arrives or a new term begins.
     private NodeId _gone;
     private long _campaignAt;
     private Contender? _best;
 
     /// <summary>
-    /// Whether it is in progress. It lasts until voters without evidence, such as those of an earlier release, have timed out too. After that the
-    /// usual rules apply, because the best candidate may be unable to win.
+    /// Whether an early election is in progress. It lasts until voters without evidence, such as those of an earlier release, have timed out too.
+    /// After that the usual rules apply, because the best candidate may be unable to win.
     /// </summary>
     public bool IsRunning => _gone != NodeId.None && protocol.Now <= _campaignAt + protocol.Options.ElectionTicks + 1;
 
@@ -30,7 +30,7 @@ internal sealed class EarlyElection(Protocol protocol)
     /// <inheritdoc cref="RaftCore.ReportGone"/>
     public void Report(NodeId peer)
     {
-        // A voter that does not campaign, such as a witness, may have got its own evidence since the last request.
+        // Request again, because a voter that does not campaign, such as a witness, may have got its own evidence since the last request.
         if (IsRunning && peer == _gone)
             (protocol.Role as PreCandidateRole)?.RequestFromAll();
         if (!IsAllowed || protocol.Role.Kind != Role.Follower || protocol.Leader == NodeId.None || peer != protocol.Leader)

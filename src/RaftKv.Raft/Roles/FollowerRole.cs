@@ -4,7 +4,7 @@ using RaftKv.Raft.Replication;
 
 namespace RaftKv.Raft.Roles;
 
-/// <summary>Follows a leader, forwards proposals and reads to it, and campaigns when it falls silent.</summary>
+/// <summary>Follows a leader, and forwards proposals and reads to it. Starts an election if the leader's messages stop (Raft 5.2).</summary>
 internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
 {
     private readonly ForwardedProposals _proposals = new(protocol.Options.ForwardedProposalsMax, 2 * protocol.Options.ElectionTicks);
@@ -16,10 +16,10 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
     public override bool LeaderInContact =>
         Protocol.Options.CheckQuorum && Protocol.Leader != NodeId.None && _ticksSinceContact < Protocol.Options.ElectionTicks;
 
-    /// <summary>Word from a leader, or a vote given: the election timeout starts over.</summary>
+    /// <summary>Restarts the election timeout, after a message from the leader or a granted vote (Raft 5.2).</summary>
     public void Heard() => _ticksSinceContact = 0;
 
-    // How long the others have been silent cannot be told: they get an election timeout to be heard of.
+    // Restarts the election timeout, because silence during quiescence does not mean that the leader failed.
     public override void Woke() => Heard();
 
     public override void Leave()
@@ -42,7 +42,7 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
         if (_ticksSinceContact < Protocol.ElectionTimeout && !Protocol.EarlyElection.IsDue)
             return;
 
-        // A learner cannot replace a leader that is silent, but must not go on naming it.
+        // A learner cannot campaign, but must stop reporting an unreachable leader as the current leader.
         if (Protocol.MayLead)
             Campaign();
         else if (Protocol.Leader != NodeId.None && !Protocol.Configuration.IsVoter(Protocol.Self))
@@ -156,8 +156,8 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
 
     private ReceiveStatus Receive(Heartbeat heartbeat)
     {
-        // The leader never names more than this member has acknowledged: it lost what it held. If it states its disk identity, its
-        // answer tells the leader so; if it does not, no answer is the safe one.
+        // A heartbeat's commit index never exceeds what this member acknowledged, so an index past the log means that entries were lost. If this
+        // member has a disk identity, the response lets the leader detect the loss. Without one, it is safe only to stay silent.
         bool lostEntries = heartbeat.Commit > Protocol.Log.LastIndex;
         if (lostEntries && Protocol.Options.Incarnation == 0)
             return ReceiveStatus.IndexPastEnd;
@@ -170,7 +170,7 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
         return lostEntries ? ReceiveStatus.IndexPastEnd : ReceiveStatus.Accepted;
     }
 
-    // Any answer wakes the leader: the group is not at rest while one member is not.
+    // Quiesces if this member is idle and has applied the whole log. Otherwise it responds, which wakes the leader.
     private void RestOrSayWhyNot(Heartbeat heartbeat)
     {
         bool isIdle = _reads.Count == 0 && _proposals.IsEmpty;

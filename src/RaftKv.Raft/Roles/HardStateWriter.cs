@@ -1,6 +1,6 @@
 namespace RaftKv.Raft.Roles;
 
-/// <summary>How far term and vote are on their way to the disk.</summary>
+/// <summary>Tracks which term and vote have been handed to the disk, and which are durable.</summary>
 internal sealed class HardStateWriter(HardState restored)
 {
     private readonly List<Write> _writes = [];
@@ -12,13 +12,16 @@ internal sealed class HardStateWriter(HardState restored)
 
     public bool IsDurable(Term term, NodeId votedFor) => _durable.Term == term && _durable.VotedFor == votedFor;
 
-    /// <summary>A commit index alone is no reason to write: it is a hint and goes with the next batch, unless <see cref="NoteCommit"/>.</summary>
+    /// <summary>
+    /// Whether the hard state needs a write. The commit index is only a hint, so it waits for the next batch unless <see cref="NoteCommit"/> was
+    /// called.
+    /// </summary>
     public bool MustWrite(Term term, NodeId votedFor) => _handedOut.Term != term || _handedOut.VotedFor != votedFor || _mustNoteCommit;
 
-    /// <summary>The commit index, which has just moved, is to be written though nothing else is.</summary>
+    /// <summary>Forces a write of the new commit index, even if nothing else has changed.</summary>
     public void NoteCommit() => _mustNoteCommit = true;
 
-    /// <summary>The state to put into a batch that is written anyhow; null when nothing in it changed.</summary>
+    /// <summary>Returns the hard state to include in a batch, or null if it has not changed.</summary>
     public HardState? Take(long number, HardState current)
     {
         if (current == _handedOut)
@@ -29,7 +32,7 @@ internal sealed class HardStateWriter(HardState restored)
         return current;
     }
 
-    /// <summary>Batches up to a number are on the disk. Whether term or vote became durable.</summary>
+    /// <summary>Records that batches up to a number are durable. Returns true if a required hard state write completed.</summary>
     public bool Persisted(long number)
     {
         if (_writes.Count == 0)

@@ -1,12 +1,12 @@
 namespace RaftKv.Raft.Roles;
 
 /// <summary>
-/// The time for which a quorum has promised not to elect anybody else (thesis 6.4.1): it refuses votes for an election timeout
-/// after word from the leader, counted from when a round that it echoed was sent.
+/// The period in which no other leader can be elected, so reads need no heartbeat round (thesis 6.4.1). Voters refuse to vote for an election timeout
+/// after a heartbeat. The lease is measured from when the heartbeat was sent, so it cannot outlast their promise.
 /// </summary>
 internal sealed class LeaderLease(Protocol protocol)
 {
-    // One tick may have passed almost whole before the round was sent, and one may be almost over now.
+    // Allows for rounding: up to one tick when the round was sent, and up to one tick now.
     private const int TickRoundings = 2;
     private const long Never = long.MinValue / 2;
 
@@ -22,7 +22,7 @@ internal sealed class LeaderLease(Protocol protocol)
             _sent.Dequeue();
     }
 
-    /// <summary>It is held no more, and rounds sent so far renew it no more.</summary>
+    /// <summary>Ends the lease. Responses to rounds that were already sent do not renew it.</summary>
     public void End()
     {
         _sent.Clear();

@@ -5,7 +5,7 @@ using RaftKv.Raft.Replication;
 
 namespace RaftKv.Raft.Roles;
 
-/// <summary>Leads: appends, replicates, commits, confirms reads.</summary>
+/// <summary>The leader, which appends, replicates and commits entries, and confirms reads.</summary>
 internal sealed class LeaderRole : RoleState
 {
     // Equal disks can differ by a factor of two, because a write may have to wait for the flush before it.
@@ -39,8 +39,9 @@ internal sealed class LeaderRole : RoleState
 
     public override void Enter()
     {
-        // It cannot tell which entries of earlier terms are committed until one of its own is (Raft 8). The founding configuration is in no
-        // log: where formats matter the first entry carries it, so that nobody reads a command without knowing the format.
+        // A new leader learns which earlier entries are committed only by committing an entry of its own term (Raft 5.4.2, 8). If the initial
+        // configuration is not in the log and this build supports several formats, that entry carries the configuration. Every member then knows the
+        // format before it reads a command.
         if (Protocol.Configurations.Index == LogIndex.Zero && Protocol.Options.Formats.Max != LogFormat.First)
             Append(EntryKind.Configuration, ConfigurationCodec.Encode(Protocol.Configuration));
         else
@@ -49,7 +50,7 @@ internal sealed class LeaderRole : RoleState
 
     public override void Leave() => _reads.DropAll();
 
-    // The others may have rested as long, or never have heard that they could: a round wakes them and tells who is there.
+    // Sends a heartbeat round after quiescence. It wakes the peers that quiesced, and shows which peers are still reachable.
     public override void Woke()
     {
         _ticksSinceHeartbeat = 0;
@@ -168,7 +169,7 @@ internal sealed class LeaderRole : RoleState
                     ? ReceiveStatus.Accepted
                     : ReceiveStatus.NotForThisRole;
             case MessageKind.AppendRequest or MessageKind.Heartbeat or MessageKind.SnapshotOffer:
-                return ReceiveStatus.Malformed;                                 // nobody else leads in this term
+                return ReceiveStatus.Malformed;                                 // a term has only one leader (Raft 5.2)
             default:
                 break;
         }
@@ -200,7 +201,7 @@ internal sealed class LeaderRole : RoleState
         && _membership.IsIdle
         && _replicator.IsEverybodyDone;
 
-    // No lease outlives it: nobody renews the promise that it rests on.
+    // Quiesces the group. The lease ends, because no heartbeats will renew it.
     private void ComeToRest()
     {
         _reads.EndLease();
@@ -208,7 +209,7 @@ internal sealed class LeaderRole : RoleState
         Protocol.Rest.Begin();
     }
 
-    // A successor that holds the whole log is told to campaign, so that the group need not wait for a timeout.
+    // Steps down. A successor that has the whole log is told to campaign, which saves an election timeout (thesis 3.10).
     private void HandOver(NodeId? successor)
     {
         if (successor is { } target)
@@ -249,7 +250,7 @@ internal sealed class LeaderRole : RoleState
         peer.Active = true;
         if (peer.State != PeerState.Snapshot)
             return ReceiveStatus.Stale;
-        // A failed transfer is offered again with the next heartbeat, like one that is not spoken of.
+        // If the transfer failed, the next heartbeat repeats the offer, as it does when no report arrives.
         peer.SnapshotSilence = 0;
         return ReceiveStatus.Accepted;
     }
@@ -260,7 +261,7 @@ internal sealed class LeaderRole : RoleState
         List<ProposalResult> results = new(proposals.Length);
         for (int i = 0; i < proposals.Length; i++)
         {
-            // Refused ones are noted as taken too: the refusal is final for that number, so its proposer may ask again under another.
+            // Record rejected proposals too. A duplicate must not be appended later, because the proposer may retry under a new ID.
             ReadOnlySpan<Proposal> one = proposals.Slice(i, 1);
             ProposeStatus status = Admit(one);
             if (!_taken.TryTake(request.From, request.Session, one[0].RequestId))

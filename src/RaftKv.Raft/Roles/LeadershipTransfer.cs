@@ -4,8 +4,8 @@ using RaftKv.Raft.Replication;
 namespace RaftKv.Raft.Roles;
 
 /// <summary>
-/// A leader handing over (thesis 3.10): it takes no proposals, waits until the target holds its whole log, tells it to campaign at
-/// once, and goes on as before if an election timeout later it still leads.
+/// A leadership transfer (thesis 3.10). The leader stops accepting proposals, so that the target can catch up, and then tells the target to campaign.
+/// If the transfer takes longer than an election timeout, the leader aborts it. Otherwise a failed target would block writes.
 /// </summary>
 internal sealed class LeadershipTransfer(Protocol protocol, Replicator replicator)
 {
@@ -16,8 +16,8 @@ internal sealed class LeadershipTransfer(Protocol protocol, Replicator replicato
     public bool IsUnderWay => _target != NodeId.None;
 
     /// <summary>
-    /// Whether this reign ever told a member to campaign. That member, and those who vote for it, do not wait for an election
-    /// timeout, so a lease is worth nothing from then on.
+    /// Whether this leader has ever told a member to campaign. That election does not wait for an election timeout, so the lease is unsafe for the
+    /// rest of the term (thesis 6.4.1).
     /// </summary>
     public bool MayBeUnseated { get; private set; }
 

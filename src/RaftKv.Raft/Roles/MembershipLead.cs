@@ -3,7 +3,10 @@ using RaftKv.Raft.Replication;
 
 namespace RaftKv.Raft.Roles;
 
-/// <summary>What a leader does about membership: one change at a time, automatic leave, promotion of those who join.</summary>
+/// <summary>
+/// The leader's side of membership changes. It leaves joint configurations and promotes learners automatically. It allows one change at a time,
+/// because overlapping changes could produce quorums that do not intersect (thesis 4.1).
+/// </summary>
 internal sealed class MembershipLead(Protocol protocol, Replicator replicator)
 {
     private readonly SortedList<NodeId, CatchUpRound> _rounds = [];
@@ -12,16 +15,17 @@ internal sealed class MembershipLead(Protocol protocol, Replicator replicator)
     private bool _mayRaise = protocol.Options.RaisesFormat;
     private bool _mayIdentify = protocol.Options.GroupIdentity != 0;
 
-    /// <summary>The configuration in effect is committed, and with it everything that depends on it may go on.</summary>
+    /// <summary>Whether the current configuration and an entry of this term are committed, so that the next change may start.</summary>
     private bool IsSettled => protocol.Configurations.Index <= protocol.Commit && protocol.HasCommittedInTerm;
 
     /// <summary>
-    /// Whether the leader is no voter and its part is done: what made it none is committed, and others hold its log (thesis 4.2.2).
+    /// Whether the leader must step down, because a committed configuration no longer has it as a voter (thesis 4.2.2). If it stepped down before the
+    /// commit, the others might still need it to win an election.
     /// </summary>
     public bool IsRemoved => !protocol.Configuration.IsVoter(protocol.Self)
         && protocol.Configurations.Index <= protocol.Commit && protocol.HasCommittedInTerm;
 
-    /// <summary>Whether nothing about membership goes on.</summary>
+    /// <summary>Whether no membership work is pending.</summary>
     public bool IsIdle =>
         IsSettled && !protocol.Configuration.IsJoint && protocol.Configuration.Joining.IsEmpty && _amnesiacs.Count == 0;
 
@@ -51,7 +55,7 @@ internal sealed class MembershipLead(Protocol protocol, Replicator replicator)
         return error == ChangeError.None ? Append(next) : Refuse(ChangeStatus.Refused, error);
     }
 
-    /// <summary>Raises the format to the newest that every member speaks.</summary>
+    /// <summary>Raises the format to the newest that every member supports.</summary>
     public ChangeResult RaiseFormat(bool withoutLateFounders = false)
     {
         if (!protocol.HasCommittedInTerm)
@@ -65,7 +69,7 @@ internal sealed class MembershipLead(Protocol protocol, Replicator replicator)
         return Append(Identified(next) ?? next);
     }
 
-    /// <summary>What members speak is news; a group that rests is woken for it only if something follows.</summary>
+    /// <summary>Handles new reports of supported formats. It wakes a quiesced group only if the format can be raised.</summary>
     public void FormatsHeard()
     {
         if (!protocol.Options.RaisesFormat || protocol.Spoken.Newer(withoutLateFounders: true) is null)
@@ -82,8 +86,8 @@ internal sealed class MembershipLead(Protocol protocol, Replicator replicator)
     }
 
     /// <summary>
-    /// A member states another disk identity than the one on record. While the one on record is heard from, a former one is a late message of
-    /// a run that is over: to admit that would part the group from a member that is well.
+    /// Handles a member whose disk identity differs from the recorded identity. A former identity is ignored while the member responds with the
+    /// recorded identity. It comes from a delayed message, and readmitting it would lock out a healthy member.
     /// </summary>
     public void FoundAmnesia(NodeId node, long incarnation)
     {
@@ -94,7 +98,7 @@ internal sealed class MembershipLead(Protocol protocol, Replicator replicator)
         _amnesiacs[node] = incarnation;
     }
 
-    /// <summary>A disk identity may be news to the configuration.</summary>
+    /// <summary>Notes that there may be a disk identity to record in the configuration.</summary>
     public void IdentityStated() => _mayRecord = protocol.Options.Incarnation != 0;
 
     public void Tick()
@@ -103,7 +107,7 @@ internal sealed class MembershipLead(Protocol protocol, Replicator replicator)
             round.Ticks++;
     }
 
-    /// <summary>Does what follows by itself from the state of things.</summary>
+    /// <summary>Starts the next automatic configuration change, if one is due.</summary>
     public void Pump()
     {
         Configuration configuration = protocol.Configuration;
@@ -129,8 +133,8 @@ internal sealed class MembershipLead(Protocol protocol, Replicator replicator)
         }
     }
 
-    // A voter that lost its disk is no voter until it holds the log again: it becomes a learner that joins, under its new identity. A
-    // witness joins as a witness.
+    // Readmits a member that lost its disk, under its new disk identity. A voter becomes a joining learner, because it may have lost entries that it
+    // acknowledged (thesis 3.8). A witness rejoins as a witness.
     private bool TryReadmit()
     {
         while (_amnesiacs.Count > 0)
@@ -155,7 +159,7 @@ internal sealed class MembershipLead(Protocol protocol, Replicator replicator)
         return false;
     }
 
-    // Disk identities that members state are noted once, so that a later one is told apart.
+    // Records each member's first disk identity in the configuration, so that a replaced disk can be detected.
     private bool TryRecord()
     {
         if (!_mayRecord)
@@ -194,8 +198,8 @@ internal sealed class MembershipLead(Protocol protocol, Replicator replicator)
         return next is not null && Append(next).Status == ChangeStatus.Appended;
     }
 
-    // Null where there is nothing to add. Only once the disk of every member that has taken part is on record: from then on a log without the
-    // identity is known to be a member's by that.
+    // Returns the configuration with the group identity added, or null if that is not due. The disk identity of every member that has participated
+    // must be recorded first. A member whose log lacks the group identity can then be recognized by its disk identity.
     private Configuration? Identified(Configuration configuration)
     {
         bool isDue = protocol.Options.GroupIdentity != 0 && configuration.Identity == 0
@@ -208,7 +212,7 @@ internal sealed class MembershipLead(Protocol protocol, Replicator replicator)
         return sets.ToConfiguration(autoLeave: false);
     }
 
-    // Who is known not to read what the members write would not hold what it acknowledges.
+    // Whether a change adds a member that is known not to support the active format. It would acknowledge entries that it cannot read.
     private bool BringsStranger(ReadOnlySpan<MemberChange> changes)
     {
         foreach (MemberChange change in changes)
@@ -221,8 +225,9 @@ internal sealed class MembershipLead(Protocol protocol, Replicator replicator)
         return false;
     }
 
-    // Thesis 4.2.1: replicate in rounds, each up to where the log ended when it began; a round that takes less than an election
-    // timeout shows that the rest would not stall the group for longer than an election does. With slow disks, both take longer.
+    // Whether a learner has caught up enough to vote (thesis 4.2.1). Promoting a lagging learner could stall commits. Each round replicates the log
+    // as it was when the round began. If a round takes at most an election timeout, the remaining stall is no longer than an election. Slow disks
+    // extend the allowed time.
     private bool HasCaughtUp(NodeId joining)
     {
         if (replicator.Find(joining) is not { } peer || !protocol.Spoken.SpeaksActive(joining))

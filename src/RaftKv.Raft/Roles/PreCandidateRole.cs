@@ -3,7 +3,10 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Raft.Roles;
 
-/// <summary>Asks whether an election could be won, without raising its term (thesis 9.6).</summary>
+/// <summary>
+/// Checks that an election could be won before it increments the term (thesis 9.6). Without this step, a member that returns from a partition would
+/// depose a healthy leader with its higher term.
+/// </summary>
 internal sealed class PreCandidateRole(Protocol protocol, Tally? votes) : CampaignRole(protocol, votes)
 {
     private readonly Tally _preVotes = new();

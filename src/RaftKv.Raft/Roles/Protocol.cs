@@ -5,21 +5,21 @@ using RaftKv.Raft.Replication;
 
 namespace RaftKv.Raft.Roles;
 
-/// <summary>What every role shares: term, vote, log, configuration, commit index, and the one door between roles.</summary>
+/// <summary>The state that all roles share: term, vote, log, configuration and commit index. It also performs role transitions.</summary>
 internal sealed class Protocol
 {
     private readonly SplittableRandom _random;
     private readonly HardStateWriter _hardState;
     private readonly Term _restoredTerm;
 
-    // How much of the log has been found in this run to be shared with the leader of this term.
+    // The last index that has been found, since startup, to match the log of this term's leader.
     private LogIndex _shared;
     private long _readSequence;
     private long _leaderHeardAt;
     private long _refusedShorterLogAt = long.MinValue / 2;
     private WriteLatency _disk;
 
-    // Whether entries could have been taken at some moment since the last tick.
+    // Whether there was room for new entries at any time since the last tick.
     private bool _hadRoom = true;
     private int _spreadTicks;
 
@@ -50,7 +50,7 @@ internal sealed class Protocol
 
     public RaftOptions Options { get; }
 
-    /// <summary>How many bytes of entries are kept in memory.</summary>
+    /// <summary>The current limits on entry bytes in memory.</summary>
     public EntryLimits Limits { get; private set; }
 
     public RaftLog Log { get; }
@@ -81,21 +81,24 @@ internal sealed class Protocol
 
     public LogIndex Commit { get; private set; }
 
-    /// <summary>What this member took from others in this term, while it led; null when it has not led in it since it was started.</summary>
+    /// <summary>
+    /// The forwarded proposals that this member received as the leader of this term. Null if it has not led this term since startup.
+    /// </summary>
     public TakenRequests? TakenFromOthers { private get; set; }
 
     /// <summary>Ticks since the start.</summary>
     public long Now { get; private set; }
 
     /// <summary>
-    /// Whether this member keeps the promise behind lease reads: no vote within an election timeout of a leader's word, whatever
-    /// happened to term and role since, and none so soon after a start that such a promise may have been forgotten.
+    /// Whether this member must refuse to vote because a leader may hold a lease (thesis 6.4.1). That lasts for an election timeout after a leader's
+    /// message, even across term and role changes. It also applies after startup, because the promise is not persisted. An earlier vote could elect a
+    /// new leader while the old leader still serves reads.
     /// </summary>
     public bool WithholdsVotes => Options.LeaseReads && Now - _leaderHeardAt < Options.ElectionTicks;
 
     /// <summary>
-    /// Whether writes wait and the disk has finished none for an election timeout, or there was no room for any to wait: a disk that other
-    /// groups have filled with work and that hangs has none for this one, and others must lead it too.
+    /// Whether the disk has completed no pending write for an election timeout. Time without room for new entries counts too: if other groups have
+    /// filled a stalled disk's queue, this group has no pending write but still needs another leader.
     /// </summary>
     public bool IsDiskStuck => _disk.WaitingTicks >= Options.ElectionTicks;
 
@@ -109,8 +112,8 @@ internal sealed class Protocol
     public int FlushAllowance(int flushTicks) => (int)Math.Min(3L * flushTicks, 20L * Options.ElectionTicks);
 
     /// <summary>
-    /// This role's own draw: from [n, 1.5 n) while a leader is known, from [n, 2 n) when none is, n being ElectionTicks. Whoever loses a
-    /// leader notices soon; whoever campaigned against others, or saw it, takes the wide spread, so that split votes resolve.
+    /// The randomized election timeout (Raft 5.2). With n = ElectionTicks, it is in [n, 1.5 n) while a leader is known, for fast failover. Otherwise
+    /// it is in [n, 2 n), so that split votes resolve.
     /// </summary>
     public int ElectionTimeout =>
         Options.ElectionTicks + (Leader == NodeId.None ? _spreadTicks : _spreadTicks / 2) + Options.ElectionDelayTicks;
@@ -119,42 +122,40 @@ internal sealed class Protocol
 
     public Configuration Configuration => Configurations.Current;
 
-    /// <summary>
-    /// Whether an entry of this term is committed: only then does a leader know what its predecessors committed (Raft 8).
-    /// </summary>
+    /// <summary>Whether an entry of this term is committed. Until then, a leader's commit index may lag behind its predecessor's (Raft 8).</summary>
     public bool HasCommittedInTerm => Log.TermAt(Commit) == Term;
 
-    /// <summary>Whether all there is in the log is durable, committed and applied here.</summary>
+    /// <summary>Whether the whole log is durable, committed and applied on this member.</summary>
     public bool IsAllDone =>
         Applier.Applied == Log.LastIndex && Log.Durable == Log.LastIndex && !IsWriting && !SnapshotReceiver.IsUnderWay;
 
     /// <summary>
-    /// Whether this member may campaign. One that a change not known to be committed makes no voter any more may be the only one to
-    /// hold that change, and then nobody else can win (thesis 4.2.2). So may one that others need as a voter, by a change that it does not
-    /// know of, and whose log is ahead of theirs. Traces: demoted_leader_returns, learner_is_needed.
+    /// Whether this member may campaign. Besides voters, two kinds of member may, because otherwise no member might be able to win. One was demoted
+    /// or removed by an uncommitted change, and may have the only copy of that change (thesis 4.2.2). The other has not learned of its promotion, but
+    /// has a more up-to-date log than the candidates that need its vote. Traces: demoted_leader_returns, learner_is_needed.
     /// </summary>
     public bool MayLead => (Configuration.IsVoter(Self) || Configurations.At(Commit).IsVoter(Self) || IsNeeded)
         && !Configuration.IsWitness(Self) && !IsDiskStuck && !IsStranger && Log.LastIndex >= LogRequired;
 
-    /// <summary>How far a log must reach for this member to campaign with it, or to vote for it.</summary>
+    /// <summary>The index that a log must reach before this member campaigns with it or votes for it.</summary>
     public LogIndex LogRequired { get; private set; }
 
-    // Whoever asks in vain asks again within two election timeouts.
+    // Whether this member recently refused a candidate whose log is behind. Such a candidate retries within two election timeouts.
     private bool IsNeeded => Now - _refusedShorterLogAt <= 2 * Options.ElectionTicks;
 
     /// <summary>
-    /// Whether this member's disk is not the one that the group has on record, as far as the member knows, or nobody has told it yet who
-    /// belongs to the group. It may be a voter that lost its disk, and with it a vote or an acknowledgement: a candidate whose log does not
-    /// reach to where its identity was noted would count its vote, and what it was given of the log so far may name it the only voter. Who
-    /// becomes a voter in the ordinary way holds the log before, and is never such a stranger. Tests: trace stranger, scenario alone_by_an_old_state.
+    /// Whether this member has no configuration yet, or its configuration records a different disk identity for it. It must then neither vote nor
+    /// campaign, because it may be a voter that lost its disk, including votes and acknowledgements (thesis 3.8). A candidate whose log predates the
+    /// recorded identity would count its vote, and a partly replicated log may list it as the only voter. A normally promoted voter already has the
+    /// log, so it is not affected. Tests: trace stranger, scenario alone_by_an_old_state.
     /// </summary>
     public bool IsStranger => Options.Incarnation != 0
         && (Configuration.Voters.IsEmpty || !Configuration.Admits(Self, Options.Incarnation));
 
-    /// <summary>Whether term and vote, as they stand, are on the disk.</summary>
+    /// <summary>Whether the current term and vote are durable.</summary>
     public bool IsVoteDurable => _hardState.IsDurable(Term, VotedFor);
 
-    /// <summary>Whether so much is on its way to the disk that no entry is taken.</summary>
+    /// <summary>Whether new entries are rejected because too many bytes wait for the disk.</summary>
     public bool IsFull => Log.UnwrittenBytes >= Limits.UnwrittenBytes;
 
     public bool HasUnwritten => Log.HasUnwritten || _hardState.MustWrite(Term, VotedFor);
@@ -167,10 +168,10 @@ internal sealed class Protocol
         EarlyElection.End();
     }
 
-    /// <summary>A member asked for this one's vote, as of a voter, in vain: its log is behind.</summary>
+    /// <summary>Records that a candidate counted on this member as a voter, but was refused because its log is behind.</summary>
     public void RefusedShorterLog() => _refusedShorterLogAt = Now;
 
-    /// <summary>Sets <see cref="LogRequired"/>; a campaign with a shorter log ends.</summary>
+    /// <summary>Sets <see cref="LogRequired"/>, and ends this member's campaign if its log is shorter.</summary>
     public void RequireLog(LogIndex through)
     {
         LogRequired = through;
@@ -178,10 +179,13 @@ internal sealed class Protocol
             Become(Raft.Role.Follower, Term, NodeId.None);
     }
 
-    /// <summary>Increasing within this run.</summary>
+    /// <summary>Returns a number that increases until the member restarts.</summary>
     public long NextReadSequence() => ++_readSequence;
 
-    /// <summary>The one door between roles. A new term is persisted before any message of that term leaves.</summary>
+    /// <summary>
+    /// Performs every role transition. A new term is persisted before any message of that term is sent. Otherwise a restart could take the member
+    /// back to an earlier term (Raft figure 2).
+    /// </summary>
     public void Become(Role next, Term term, NodeId leader, bool transfer = false)
     {
         Role previous = Role.Kind;
@@ -229,7 +233,7 @@ internal sealed class Protocol
             return;
         bool decoded = ConfigurationCodec.TryDecode(entry.Payload.Span, out Configuration configuration);
         Invariant.Check(decoded);
-        // Whoever let such a leader in has found out too late: to go on would mix two histories.
+        // This is the last defense against a leader from another cluster. Continuing would mix two histories.
         Invariant.Check(
             Configuration.Identity == 0 || configuration.Identity == 0 || configuration.Identity == Configuration.Identity,
             "the leader's log and this member's are of two different clusters; one of the members has another cluster's data directory");
@@ -250,14 +254,14 @@ internal sealed class Protocol
         Invariant.Check(index <= Log.LastIndex);
         if (index <= Commit)
             return;
-        // To whom a directory belongs must be known to the next start too, before anybody else can tell it.
+        // Persist the commit index once the group identity is committed, so that the next start knows its cluster without contacting a peer.
         if (Commit < Configurations.IdentifiedAt && index >= Configurations.IdentifiedAt)
             _hardState.NoteCommit();
         Commit = index;
         Log.CommittedTo(Commit);
     }
 
-    /// <summary>Keeps so many bytes of entries from now on. Whether some can be applied that were held back before.</summary>
+    /// <summary>Sets the memory limits. Returns true if the new limits release entries that were waiting to be applied.</summary>
     public bool Limit(in EntryLimits limits)
     {
         bool wasHeldBack = Applier.IsHeldBack(Log, Commit);
@@ -269,26 +273,27 @@ internal sealed class Protocol
         return wasHeldBack && !Applier.IsHeldBack(Log, Commit);
     }
 
-    /// <summary>The log up to an entry equals that of the leader of this term.</summary>
+    /// <summary>Records that the log matches the current leader's log up to an index.</summary>
     public void Shares(LogIndex index) => _shared = LogIndex.Max(_shared, index);
 
     /// <summary>
-    /// What this member can have acknowledged to the leader of this term, with this disk. The leader may still believe in what another disk
-    /// had acknowledged; but before a run that found an earlier term on its disk there was nothing of this term. Trace: heartbeat_to_a_new_disk.
+    /// The highest index that this disk can have acknowledged to the current leader. A heartbeat must not commit beyond it, because the leader may
+    /// still rely on acknowledgements from a lost disk. If the term began after startup, only matches seen since then count. Trace:
+    /// heartbeat_to_a_new_disk.
     /// </summary>
     public LogIndex Shared => Term == _restoredTerm ? Log.LastIndex : _shared;
 
     /// <summary>
-    /// Whether a proposal forwarded in this term may be in the log, though this member does not lead: it may have led, and a frame that it had
-    /// taken may come again.
+    /// Whether this member may have appended a forwarded proposal while it was the leader of this term. A duplicate of the request can arrive after
+    /// it has stepped down.
     /// </summary>
     public bool MayHaveTaken(NodeId origin, long session, long requestId) =>
         TakenFromOthers is { } taken && taken.MayHaveTaken(origin, session, requestId);
 
-    /// <summary>What stands before a message of this member in its own term, or in another one.</summary>
+    /// <summary>Creates the header for a message from this member. The term defaults to the current term.</summary>
     public MessageHeader HeaderTo(NodeId to, Term? term = null) => new(Options.Group, Self, to, term ?? Term, Options.Incarnation);
 
-    /// <summary>Sends what promises nothing beyond the term: at once, unless term or vote are still on their way to the disk.</summary>
+    /// <summary>Sends a message that does not depend on the log being durable. It waits only if the term or the vote is not durable yet.</summary>
     public void Send(Message message)
     {
         if (IsVoteDurable)
@@ -297,12 +302,14 @@ internal sealed class Protocol
             Outbox.SendAfterPersist(message);
     }
 
-    /// <summary>Sends what must not leave before everything up to now is durable.</summary>
+    /// <summary>
+    /// Sends a message after all state changes so far are durable. Otherwise a crash could undo a vote or an acknowledgement (Raft figure 2).
+    /// </summary>
     public void Promise(Message message) => Outbox.SendAfterPersist(message);
 
     public bool HasPage => Applier.HasPage(Log, Commit);
 
-    /// <summary>Adds what is to be written and applied to a Ready that carries everything else already.</summary>
+    /// <summary>Adds the data to persist and the entries to apply to a Ready.</summary>
     public void Complete(Ready ready)
     {
         if (HasUnwritten)
@@ -316,7 +323,7 @@ internal sealed class Protocol
 
     public void Tick()
     {
-        // Time goes on for those who rest too: leases and the promises behind them end by it.
+        // Time advances during quiescence too, so that leases and vote promises expire.
         Now++;
         if (Rest.IsResting)
             return;
@@ -352,22 +359,22 @@ internal sealed class Protocol
     }
 
     /// <summary>
-    /// Whether state up to a position would be news here. Its source may have gone on in a later term: this member must have heard
-    /// of that term first. Trace: snapshot_from_a_later_term.
+    /// Whether a snapshot is newer than the commit index and can be installed. Its source may have advanced to a later term. This member must learn
+    /// of that term first, or its log would be ahead of its own term. Trace: snapshot_from_a_later_term.
     /// </summary>
     public bool ShouldInstall(LogPosition position) =>
         position.Term <= Term && position.Index > Commit && Role.Kind != Raft.Role.Leader;
 
     /// <summary>
-    /// The state machine now holds everything up to a position. If the log holds that very position, what follows it stays;
-    /// otherwise the log is replaced as a whole (Raft 7).
+    /// Updates the log after a snapshot was installed. If the log contains the snapshot's last position, the later entries are kept. Otherwise the
+    /// whole log is discarded, because it may conflict with the snapshot (Raft 7).
     /// </summary>
     public void InstallSnapshot(LogPosition position, Configuration configuration)
     {
         Invariant.Check(ShouldInstall(position));
         if (Log.Contains(position))
         {
-            // Also where the disk did not hold it: what follows may have been acknowledged in messages that wait to leave with its write.
+            // Keep the later entries even if the position was not durable yet. Acknowledgements for them may be queued behind their write.
             Configurations.CompactTo(position.Index);
             if (Log.Durable >= position.Index)
                 Log.CompactTo(position);
@@ -387,8 +394,8 @@ internal sealed class Protocol
     }
 
     /// <summary>
-    /// Batches up to a number are on the disk. Whether more may follow from it than that entries can be applied: a witness is sent only
-    /// what a disk holds.
+    /// Records that batches up to a number are durable. Returns true if there may be new work other than applying entries. That is always possible
+    /// with witnesses, which are sent only durable entries.
     /// </summary>
     public bool Persisted(long number)
     {
@@ -408,10 +415,10 @@ internal sealed class Protocol
         (_, Raft.Role.Follower) => true,
         (not Raft.Role.Leader, Raft.Role.PreCandidate or Raft.Role.Candidate) => true,    // a timed-out candidate asks for pre-votes again
         (Raft.Role.Candidate or Raft.Role.PreCandidate, Raft.Role.Leader) => true,      // and may still win by late votes
-        _ => false,                                                         // a leader never campaigns; nobody leads unelected
+        _ => false,                                                         // a leader never campaigns, and a follower must campaign to lead
     };
 
-    // What was read may have been replaced in the log since.
+    // Whether entries read from the disk are still in the log. They may have been overwritten since the read.
     private bool IsOurs(LogRange range, ReadOnlySpan<Entry> entries)
     {
         for (int i = 0; i < entries.Length; i++)
@@ -422,8 +429,8 @@ internal sealed class Protocol
         return true;
     }
 
-    // What was handed out stays for followers that are a little behind. What waits to be committed or applied would have to be read back
-    // soon: it goes only when it is so much that its turn is far off.
+    // Evicts entries from memory. Entries handed out for applying are kept, up to the window size, for slightly lagging followers. Entries that wait
+    // to be committed or applied have a higher limit, because they would soon have to be read back.
     private void ShrinkWindow()
     {
         Log.ShrinkWindow(Limits.WindowBytes, Applier.HandedOut);

@@ -3,13 +3,16 @@ using RaftKv.Raft.Reads;
 
 namespace RaftKv.Raft.Roles;
 
-/// <summary>A leader's rounds of confirmation: a quorum echoing a round proves that no later leader existed when it started.</summary>
+/// <summary>
+/// Confirms leadership for reads (thesis 6.4). If a quorum echoes a heartbeat round, no newer leader existed when the round started. Without this
+/// check, a deposed leader could serve stale reads.
+/// </summary>
 internal sealed class ReadConfirmation(Protocol protocol, Replicator replicator, LeadershipTransfer transfer)
 {
     private readonly LeaderLease _lease = new(protocol);
     private readonly LeaderReads _reads = new();
 
-    /// <summary>The round under way; heartbeats repeat it until it is confirmed.</summary>
+    /// <summary>The latest heartbeat round.</summary>
     public long Round { get; private set; } = 1;
 
     public ReadStatus Add(LeaderRead read)
@@ -24,8 +27,8 @@ internal sealed class ReadConfirmation(Protocol protocol, Replicator replicator,
     }
 
     /// <summary>
-    /// Starts the next round. Not before an entry of this term is committed: until then the commit index may lag behind what
-    /// earlier leaders acknowledged (Raft 8).
+    /// Starts a round for the waiting reads, once an entry of this term is committed. Before that, the commit index may miss writes that earlier
+    /// leaders acknowledged (Raft 8).
     /// </summary>
     public void Pump()
     {
@@ -35,7 +38,7 @@ internal sealed class ReadConfirmation(Protocol protocol, Replicator replicator,
         NextRound();
     }
 
-    /// <summary>Heartbeats go out as a new round.</summary>
+    /// <summary>Sends heartbeats with a new round number.</summary>
     public void NextRound()
     {
         Round++;
@@ -45,7 +48,7 @@ internal sealed class ReadConfirmation(Protocol protocol, Replicator replicator,
         Confirm();
     }
 
-    /// <summary>Serves what a quorum has confirmed.</summary>
+    /// <summary>Completes the reads whose round a quorum has confirmed.</summary>
     public void Confirm()
     {
         if (_reads.Count == 0 && !protocol.Options.LeaseReads)
@@ -67,7 +70,6 @@ internal sealed class ReadConfirmation(Protocol protocol, Replicator replicator,
         }
     }
 
-    /// <summary>Whether no read waits.</summary>
     public bool IsIdle => _reads.Count == 0;
 
     public void EndLease() => _lease.End();

@@ -5,7 +5,7 @@ using RaftKv.Raft.Replication;
 
 namespace RaftKv.Raft.Roles;
 
-/// <summary>A leader's peers: what is sent to each, and what their acknowledgements commit.</summary>
+/// <summary>Replicates the leader's log to its peers, and computes the commit index from their acknowledgements (Raft 5.3).</summary>
 internal sealed class Replicator
 {
     private const int FetchEntriesMax = 4096;
@@ -32,7 +32,7 @@ internal sealed class Replicator
         return null;
     }
 
-    /// <summary>Keeps what is known of members that stay, forgets those that left, begins with those that came.</summary>
+    /// <summary>Updates the peers to match the configuration. Remaining members keep their progress.</summary>
     public void FollowConfiguration()
     {
         List<PeerProgress> peers = [];
@@ -49,20 +49,23 @@ internal sealed class Replicator
         _acks = new Ack[_peers.Length + 1];
     }
 
-    /// <summary>Nothing is known of a member any more: it starts with an empty log.</summary>
+    /// <summary>Discards the progress of a member that lost its disk.</summary>
     public void Forget(NodeId id)
     {
         _peers = Array.FindAll(_peers, peer => peer.Id != id);
         _acks = new Ack[_peers.Length + 1];
     }
 
-    /// <summary>The commit index that acknowledgements prove: only an entry of this term is committed by counting (Raft 5.4.2).</summary>
+    /// <summary>
+    /// Returns the commit index that the acknowledgements prove. Only entries of the current term are committed by counting replicas, because an
+    /// older entry can be overwritten even after a quorum stores it (Raft 5.4.2, figure 8).
+    /// </summary>
     public LogIndex Committed()
     {
         Span<Ack> acks = _acks;
         for (int i = 0; i < _peers.Length; i++)
             acks[i] = new Ack(_peers[i].Id, _peers[i].Match);
-        // The leader's own disk is one of many: its write counts once it is done, like any other.
+        // The leader writes in parallel with its followers, so its own copy counts only once it is durable (thesis 10.2.1).
         acks[^1] = new Ack(_protocol.Self, _protocol.Log.Durable);
         LogIndex held = JointQuorum.CommittedIndex(_protocol.Configuration, acks);
         bool ofThisTerm = _protocol.Log.TermAt(held) == _protocol.Term;
@@ -79,7 +82,10 @@ internal sealed class Replicator
         return JointQuorum.CommittedIndex(_protocol.Configuration, echoes).Value;
     }
 
-    /// <summary>Whether a quorum was heard from since the last call (thesis 6.2).</summary>
+    /// <summary>
+    /// Returns whether a quorum has responded since the last call. If not, the leader should step down, or clients would keep waiting on a
+    /// partitioned leader (thesis 6.2).
+    /// </summary>
     public bool TakeQuorumActive()
     {
         Ballot[] heard = new Ballot[_peers.Length + 1];
@@ -108,12 +114,12 @@ internal sealed class Replicator
             SendHeartbeat(peer, round);
     }
 
-    /// <summary>Whether every peer was heard from since the last quorum check and holds the whole log.</summary>
+    /// <summary>Whether every peer has responded since the last quorum check and has the whole log.</summary>
     public bool IsEverybodyDone =>
         Array.TrueForAll(_peers, peer =>
             peer is { State: PeerState.Replicate, Active: true } && peer.Match == _protocol.Log.LastIndex && peer.Inflight.Count == 0);
 
-    /// <summary>Tells every peer, together with the commit index, that the group comes to rest.</summary>
+    /// <summary>Tells every peer to quiesce, and includes the commit index.</summary>
     public void TellToRest()
     {
         foreach (PeerProgress peer in _peers)
@@ -121,8 +127,8 @@ internal sealed class Replicator
     }
 
     /// <summary>
-    /// Where answers are due and nothing has moved for a heartbeat, something may have been lost: the question whether the last
-    /// position sent has arrived is answered with an acknowledgement or a rejection, and either sets things right.
+    /// Probes each peer that has messages in flight but made no progress for a heartbeat interval, because a message may have been lost. The peer
+    /// acknowledges or rejects the empty append, and either response resumes replication.
     /// </summary>
     public void AskWhereNothingMoves()
     {
@@ -141,16 +147,16 @@ internal sealed class Replicator
         }
     }
 
-    /// <summary>A peer's acknowledgement. Whether it is news.</summary>
+    /// <summary>Records a peer's acknowledgement. Returns true if its match index advanced.</summary>
     public bool Acknowledged(PeerProgress peer, LogIndex match)
     {
-        // An acknowledgement from before the snapshot says nothing about it.
+        // An acknowledgement below the log's base is stale, and does not mean that the snapshot was installed.
         if (peer.State == PeerState.Snapshot && match < _protocol.Log.Base.Index)
             return false;
         return peer.Acknowledged(match);
     }
 
-    /// <summary>Sends every peer what it may have now.</summary>
+    /// <summary>Sends each peer the entries and the commit index that flow control allows.</summary>
     public void Pump()
     {
         LogIndex last = _protocol.Log.LastIndex;
@@ -165,12 +171,12 @@ internal sealed class Replicator
         }
     }
 
-    /// <summary>Entries came back from the disk: they go to all who wait for just them.</summary>
+    /// <summary>Sends entries read from the disk to every peer that waits for that range.</summary>
     public void LogRead(LogRange range, ReadOnlyMemory<Entry> entries)
     {
         foreach (PeerProgress peer in _peers)
         {
-            // An empty answer means that it cannot be read now: the next heartbeat asks again.
+            // An empty result means that the log cannot be read now. The next heartbeat retries.
             if (peer.Fetching != range.First || entries.IsEmpty)
                 continue;
             peer.Fetching = LogIndex.Zero;
@@ -185,7 +191,7 @@ internal sealed class Replicator
         }
     }
 
-    /// <summary>What is known of each peer agrees with the log.</summary>
+    /// <summary>Checks each peer's progress against the log.</summary>
     public void Audit()
     {
         foreach (PeerProgress peer in _peers)
@@ -217,8 +223,8 @@ internal sealed class Replicator
         return true;
     }
 
-    // A witness that held more than every data voter would refuse its vote to them all for ever. So it gets no more than one of them
-    // has on its disk: the leader itself, unless a change unseated it, or one that has acknowledged.
+    // Returns the last index that may be sent to a peer. A witness gets only entries that are durable on a data voter, which includes the leader
+    // while it is a voter. A witness that is ahead of all data voters would refuse to vote for any of them (Raft 5.4.1).
     private LogIndex LastFor(PeerProgress peer)
     {
         if (!peer.IsWitness)
@@ -233,7 +239,7 @@ internal sealed class Replicator
         return held;
     }
 
-    // The offer is repeated until the peer speaks of it; after a long silence the search starts over, so that no peer is stranded.
+    // Repeats the snapshot offer with each heartbeat. If the peer sends no report for too long, probing restarts, so that the peer is never stuck.
     private void AskAfterSnapshot(PeerProgress peer)
     {
         if (++peer.SnapshotSilence * _protocol.Options.HeartbeatTicks >= _protocol.Options.SnapshotTicks)
@@ -284,7 +290,8 @@ internal sealed class Replicator
         peer.CommitSent = LogIndex.Max(peer.CommitSent, LogIndex.Min(last, _protocol.Commit));
     }
 
-    // A change that is not committed may be undone: then who would be a witness by it may yet have to keep data. Trace: witness_not_admitted.
+    // Whether a peer is sent entries without payloads. It must be a witness in the committed configuration too, because an uncommitted change can be
+    // rolled back, and the peer may then need the data. Trace: witness_not_admitted.
     private bool KeepsNoPayloads(PeerProgress peer) =>
         peer.IsWitness && _protocol.Configurations.At(_protocol.Commit).IsWitness(peer.Id);
 
@@ -308,7 +315,7 @@ internal sealed class Replicator
         return entries;
     }
 
-    /// <summary>What a witness keeps: positions and kinds, and configurations whole, because it votes by them.</summary>
+    /// <summary>Strips command payloads for a witness. Configuration entries stay whole, because the witness needs them to vote.</summary>
     private static EntrySlice WithoutPayloads(ReadOnlyMemory<Entry> entries)
     {
         Entry[] bare = entries.ToArray();

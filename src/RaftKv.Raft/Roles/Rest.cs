@@ -1,21 +1,21 @@
 namespace RaftKv.Raft.Roles;
 
-/// <summary>Whether this member rests, as do the members of a group that has had nothing to do for long; and for how long it had not.</summary>
+/// <summary>Tracks how long this member has been idle, and whether it is quiesced.</summary>
 internal sealed class Rest(Protocol protocol)
 {
     private int _idleTicks;
 
-    /// <summary>Whether neither elections nor heartbeats go on here until something happens.</summary>
+    /// <summary>Whether this member is quiesced, so that it sends no heartbeats and starts no elections.</summary>
     public bool IsResting { get; private set; }
 
-    /// <summary>Whether nothing has happened for as long as the options ask for.</summary>
+    /// <summary>Whether the member has been idle for <see cref="RaftOptions.QuiesceTicks"/>.</summary>
     public bool IsDue => protocol.Options.QuiesceTicks > 0 && _idleTicks >= protocol.Options.QuiesceTicks;
 
     public void Tick() => _idleTicks++;
 
     public void Begin() => Change(isResting: true);
 
-    /// <summary>Something happened: the idle time starts over, and whoever rests is awake.</summary>
+    /// <summary>Records activity: resets the idle time, and wakes the member if it is quiesced.</summary>
     public void Disturb()
     {
         _idleTicks = 0;

@@ -3,27 +3,29 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Raft.Roles;
 
-/// <summary>The state that exists only while a member plays one role, and what that role makes of its inputs.</summary>
+/// <summary>The base of the roles. It holds the state that exists only during one role, and handles that role's inputs.</summary>
 internal abstract class RoleState(Protocol protocol)
 {
     public abstract Role Kind { get; }
 
-    /// <summary>Whether requests to vote are ignored because a leader is in contact (thesis 4.2.3).</summary>
+    /// <summary>
+    /// Whether vote requests are ignored because a leader is in contact. This keeps removed members from disrupting the group (thesis 4.2.3).
+    /// </summary>
     public virtual bool LeaderInContact => false;
 
     protected Protocol Protocol { get; } = protocol;
 
-    /// <summary>Runs once the role is in place.</summary>
+    /// <summary>Called after this role has become the current role.</summary>
     public virtual void Enter()
     {
     }
 
-    /// <summary>Runs before the next role takes over, in the term of this one.</summary>
+    /// <summary>Called before the next role takes over, and before the term changes.</summary>
     public virtual void Leave()
     {
     }
 
-    /// <summary>The group rested, and something happened.</summary>
+    /// <summary>Called when the member wakes from quiescence.</summary>
     public virtual void Woke()
     {
     }
@@ -36,27 +38,27 @@ internal abstract class RoleState(Protocol protocol)
     {
     }
 
-    /// <summary>What members say that they speak has changed.</summary>
+    /// <summary>Called when the peers' supported formats have changed.</summary>
     public virtual void FormatsHeard()
     {
     }
 
     public abstract void Tick();
 
-    /// <summary>Handles a message of the current term that fits no other place.</summary>
+    /// <summary>Handles a message of the current term. The dispatcher handles vote requests and pre-votes itself.</summary>
     public abstract ReceiveStatus Receive(Message message);
 
-    /// <summary>A member was recognized as one that lost its disk.</summary>
+    /// <summary>Called when a member is found to have lost its disk.</summary>
     public virtual void FoundAmnesia(NodeId node, long incarnation)
     {
     }
 
-    /// <summary>Something became durable.</summary>
+    /// <summary>Called when entries or the hard state have become durable.</summary>
     public virtual void Persisted()
     {
     }
 
-    /// <summary>Sends what has gathered since the last time; runs before each Ready.</summary>
+    /// <summary>Sends the output that has accumulated since the last call. Runs before each Ready.</summary>
     public virtual void Pump()
     {
     }
@@ -95,10 +97,10 @@ internal abstract class RoleState(Protocol protocol)
         return true;
     }
 
-    /// <summary>Campaigns because somebody asks for it, not because a leader was silent for long enough.</summary>
+    /// <summary>Starts a campaign on request, without waiting for the election timeout.</summary>
     public virtual CampaignStatus CampaignNow()
     {
-        // Its own vote would break the promise that the leader's lease may rest on. Trace: campaign.
+        // Voting for itself would break the promise that the leader's lease relies on (thesis 6.4.1). Trace: campaign.
         if (LeaderInContact || Protocol.WithholdsVotes)
             return CampaignStatus.LeaderInContact;
         if (!Protocol.MayLead)
@@ -118,7 +120,10 @@ internal abstract class RoleState(Protocol protocol)
             Protocol.Become(Role.Candidate, Protocol.Term.Next, NodeId.None);
     }
 
-    /// <summary>Answers forwarded proposals that this member cannot take. Those that it may have taken before have been answered.</summary>
+    /// <summary>
+    /// Rejects forwarded proposals with NotLeader. It skips proposals that this member may have appended as the leader, because those already got a
+    /// response and must not be reported as failed.
+    /// </summary>
     public ReceiveStatus RefuseProposals(ProposeRequest request)
     {
         List<ProposalResult> results = new(request.Proposals.Length);

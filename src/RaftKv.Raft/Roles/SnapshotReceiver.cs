@@ -3,7 +3,7 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Raft.Roles;
 
-/// <summary>A member taking the leader's state: one order at a time, whatever is repeated on the way.</summary>
+/// <summary>The follower's side of a snapshot transfer (Raft 7). Repeated offers result in only one order to fetch the snapshot.</summary>
 internal sealed class SnapshotReceiver(Protocol protocol)
 {
     private NodeId _from;
@@ -16,7 +16,7 @@ internal sealed class SnapshotReceiver(Protocol protocol)
     {
         if (offer.AtLeast.Index <= protocol.Commit)
         {
-            // It holds all that already, so an append can follow: the acknowledgement says from where on.
+            // This member already has those entries. The acknowledgement tells the leader where to resume appending.
             Acknowledge(offer.From, protocol.Commit);
             return;
         }
@@ -24,7 +24,7 @@ internal sealed class SnapshotReceiver(Protocol protocol)
         if (!same)
         {
             (_from, _atLeast, _receivedBytes) = (offer.From, offer.AtLeast, 0);
-            // A change that is not committed may be undone, and then the state would be missed.
+            // Use the committed configuration. An uncommitted change can be rolled back, and this member would then lack the data.
             bool withoutState = protocol.Configurations.At(protocol.Commit).IsWitness(protocol.Self);
             protocol.Outbox.Add(new SnapshotOrder(offer.From, offer.AtLeast, withoutState) { Configuration = offer.Configuration });
         }
@@ -47,7 +47,7 @@ internal sealed class SnapshotReceiver(Protocol protocol)
         Forget();
     }
 
-    /// <summary>The state is in place and durable up to a position: entries after it may follow.</summary>
+    /// <summary>Acknowledges a durable, installed snapshot, so that the leader resumes appending after it.</summary>
     public void Installed(LogPosition position)
     {
         if (protocol.Leader != NodeId.None && protocol.Leader != protocol.Self)

@@ -2,15 +2,15 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Raft.Roles;
 
-/// <summary>What the other members have said that they speak, in this run and on connections that stand.</summary>
+/// <summary>The log formats that peers have reported as supported, on connections that are still open.</summary>
 internal sealed class SpokenFormats(Protocol protocol)
 {
     private IReadOnlyDictionary<NodeId, LogFormatRange> _heard = new SortedList<NodeId, LogFormatRange>();
 
-    /// <summary>Takes the place of whatever was heard before.</summary>
+    /// <summary>Replaces all earlier reports.</summary>
     public void Heard(IReadOnlyDictionary<NodeId, LogFormatRange> formats) => _heard = formats;
 
-    /// <summary>What a member speaks by its own word; null when it has none here.</summary>
+    /// <summary>Returns the formats that a member supports, or null if it has not reported them.</summary>
     public LogFormatRange? Of(NodeId node)
     {
         if (node == protocol.Self)
@@ -18,15 +18,20 @@ internal sealed class SpokenFormats(Protocol protocol)
         return _heard.TryGetValue(node, out LogFormatRange formats) ? formats : null;
     }
 
-    /// <summary>Whether a member speaks the format in effect; of whom nothing was heard the first format is expected and no other.</summary>
+    /// <summary>Whether a member supports the active format. A member without a report is assumed to support only the first format.</summary>
     public bool SpeaksActive(NodeId node) => (Of(node) ?? LogFormatRange.First).Covers(protocol.Configuration.Format);
 
-    /// <summary>Whether a voter has never answered a leader. Later voters have caught up first, so their disks are on record.</summary>
+    /// <summary>
+    /// Whether a voter is an initial member that has never responded to a leader. Voters added later had to catch up first, so their disk identities
+    /// are recorded.
+    /// </summary>
     public bool IsLateFounder(NodeId node) => protocol.Configuration is var members && members.IncarnationOf(protocol.Self) != 0
         && members.IsVoter(node) && !members.IsWitness(node) && members.IncarnationOf(node) == 0;
 
-    /// <summary>The newest format that every member speaks, by the word of each; null when none is newer than the one in effect.</summary>
-    /// <param name="withoutLateFounders">Whether founders that never took part are left out, if a majority is there without them.</param>
+    /// <summary>Returns the newest format that every member has reported as supported, or null if it is not newer than the active format.</summary>
+    /// <param name="withoutLateFounders">
+    /// Whether to ignore initial members that have never participated, provided that the other members form a quorum.
+    /// </param>
     public LogFormat? Newer(bool withoutLateFounders = false)
     {
         Configuration configuration = protocol.Configuration;

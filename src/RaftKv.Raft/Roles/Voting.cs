@@ -2,7 +2,10 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Raft.Roles;
 
-/// <summary>Requests for votes, which every role answers alike (Raft 5.2, 5.4.1; thesis 4.2.3, 9.6).</summary>
+/// <summary>
+/// Handles vote and pre-vote requests, in the same way for every role (Raft 5.2, 5.4.1; thesis 4.2.3, 9.6). A member grants at most one vote in each
+/// term. Otherwise a term could have two leaders.
+/// </summary>
 internal static class Voting
 {
     public static ReceiveStatus Receive(Protocol protocol, PreVoteRequest request)
@@ -10,7 +13,7 @@ internal static class Voting
         bool isNewTerm = request.Term > protocol.Term;
         if (isNewTerm && IsBound(protocol, request))
             return ReceiveStatus.LeaderInContact;
-        // The response would leave together with the vote, and help to depose the leader that the vote elects.
+        // Ignore the request while a vote is being flushed. The response would be sent with that vote, and help to depose the leader that it elects.
         if (isNewTerm && protocol.VotedFor != NodeId.None && !protocol.IsVoteDurable)
             return ReceiveStatus.NotForThisRole;
         bool isPreferred = protocol.EarlyElection.YieldsTo(request);
@@ -47,9 +50,9 @@ internal static class Voting
     }
 
     /// <summary>
-    /// Whether a leader has this member's word that it votes for nobody else. Contact with a leader binds against later terms only; the
-    /// promise behind leases binds in the member's own term too, for it may have restarted in a term that it had joined without a vote.
-    /// A vote that was given may be given again. Test: trace lease_restart.
+    /// Whether this member must ignore a vote request to protect a leader. Contact with a leader blocks only later terms (thesis 4.2.3). A lease also
+    /// blocks the current term (thesis 6.4.1), because this member may have restarted in a term in which it has not voted. A vote that was already
+    /// granted may be repeated. Trace: lease_restart.
     /// </summary>
     private static bool IsBound(Protocol protocol, Message request)
     {
@@ -58,7 +61,8 @@ internal static class Voting
         return !isSaidAgain && (protocol.WithholdsVotes || (isNewTerm && protocol.Role.LeaderInContact));
     }
 
-    // Whether a candidate's log holds all that this one's does. To be asked by one whose log does not may be a call to campaign.
+    // Whether a candidate's log is at least as up to date as this member's (Raft 5.4.1). Otherwise a new leader could lack committed entries. A
+    // refusal is recorded, because it can mean that this member must campaign itself (see <see cref="Protocol.MayLead"/>).
     private static bool IsUpToDate(Protocol protocol, LogPosition last)
     {
         if (last.Index < protocol.LogRequired)

@@ -2,7 +2,7 @@ using RaftKv.Raft.Log;
 
 namespace RaftKv.Raft.Roles;
 
-/// <summary>Everything one member keeps in memory, checked as a whole (<see cref="RaftOptions.Audit"/>).</summary>
+/// <summary>Checks all of a member's in-memory state (<see cref="RaftOptions.Audit"/>).</summary>
 internal sealed class WholeAudit(Protocol protocol)
 {
     private readonly LogAudit _log = new();

@@ -3,10 +3,10 @@ namespace RaftKv.Raft;
 /// <summary>How a leader replicates to one peer.</summary>
 public enum PeerState : byte
 {
-    /// <summary>Searching for the last entry in common, one message at a time.</summary>
+    /// <summary>The leader searches for the last matching entry, one message at a time.</summary>
     Probe = 0,
 
-    /// <summary>Streaming, with a window of unanswered messages.</summary>
+    /// <summary>The leader streams entries, up to a limit of unacknowledged messages.</summary>
     Replicate = 1,
 
     /// <summary>Waiting for a snapshot to be installed.</summary>

@@ -38,7 +38,7 @@ public sealed class RaftStatus
     /// <summary>The configuration in effect.</summary>
     public required Configuration Configuration { get; init; }
 
-    /// <summary>The entry that carries it: it is committed once <see cref="Commit"/> reaches this.</summary>
+    /// <summary>The index of the configuration's entry. The configuration is committed once <see cref="Commit"/> reaches it.</summary>
     public required LogIndex ConfigurationIndex { get; init; }
 
     /// <summary>The formats that this member's build supports.</summary>

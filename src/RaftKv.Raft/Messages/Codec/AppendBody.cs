@@ -27,10 +27,10 @@ internal static class AppendBody
         }
     }
 
-    /// <summary>Skips entries and counts their payloads, up to a number of bytes.</summary>
-    /// <param name="reader">Stands before the length of the first one's payload.</param>
+    /// <summary>Sums the payload sizes of the next entries, up to a limit.</summary>
+    /// <param name="reader">A reader positioned at the first entry's payload length.</param>
     /// <param name="count">How many entries are left.</param>
-    /// <param name="bytesMax">What they may have together; the first that exceeds it is not counted.</param>
+    /// <param name="bytesMax">The limit on the sum. The entry that would exceed it is not counted.</param>
     public static int MeasurePayloads(WireReader reader, int count, int bytesMax)
     {
         int bytes = 0;

@@ -2,7 +2,7 @@ using System.Diagnostics;
 
 namespace RaftKv.Raft.Messages;
 
-/// <summary>The body of each kind of message, as bytes.</summary>
+/// <summary>Encodes and decodes the body of each kind of message.</summary>
 internal static class MessageBody
 {
     private const int PositionBytes = 2 * sizeof(long);

@@ -3,11 +3,11 @@ using System.Diagnostics;
 
 namespace RaftKv.Raft.Messages;
 
-/// <summary>Messages as bytes. One message fills its frame exactly; length and checksum are the frame's, not the message's.</summary>
+/// <summary>Encodes and decodes messages. A message fills its transport frame exactly, and the frame provides the length and the checksum.</summary>
 /// <remarks>
-/// Little endian throughout. Header of 42 bytes: version, kind, then group, sender, addressee, term, incarnation as 64-bit numbers.
-/// The body follows, fixed for each kind; counts and lengths have 32 bits. Reading copies each payload once, into memory that the
-/// message owns, and never throws.
+/// All numbers are little endian. The header has 42 bytes: the version and the kind, then the group, sender, recipient, term and incarnation as
+/// 64-bit numbers. The body has a fixed layout for each kind, with 32-bit counts and lengths. Decoding never throws, and copies each payload once
+/// into memory that the message owns.
 /// </remarks>
 public static class MessageCodec
 {

@@ -1,8 +1,8 @@
 namespace RaftKv.Raft.Messages;
 
 /// <summary>
-/// Memory for the payloads of one message: small ones lie side by side in an array, which costs less than one for each. The last of them that is
-/// kept keeps the array, so that is short.
+/// Allocates the payloads of one message. Small payloads share an array, which is cheaper than an array for each. The shared array is kept small,
+/// because any one payload keeps all of it alive.
 /// </summary>
 internal struct PayloadMemory
 {
@@ -12,8 +12,8 @@ internal struct PayloadMemory
     private byte[]? _shared;
     private int _used;
 
-    /// <summary>Copies the next payload, which has its length before it: the copy is owned by whoever holds the message.</summary>
-    /// <param name="reader">Stands before the payload's length.</param>
+    /// <summary>Copies the next length-prefixed payload into memory that the message owns.</summary>
+    /// <param name="reader">A reader positioned at the payload's length.</param>
     /// <param name="entriesLeft">How many entries are to be read, this one included.</param>
     public ReadOnlyMemory<byte> Copy(ref WireReader reader, int entriesLeft)
     {

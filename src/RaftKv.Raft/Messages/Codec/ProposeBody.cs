@@ -1,6 +1,6 @@
 namespace RaftKv.Raft.Messages;
 
-/// <summary>The bodies of forwarded proposals and of their answers.</summary>
+/// <summary>Encodes and decodes the bodies of forwarded proposals and their responses.</summary>
 internal static class ProposeBody
 {
     private const int FixedBytes = sizeof(long) + sizeof(int);

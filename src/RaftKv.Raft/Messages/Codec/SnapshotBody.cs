@@ -2,7 +2,7 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Raft.Messages;
 
-/// <summary>The bodies of what is said about snapshots.</summary>
+/// <summary>Encodes and decodes the bodies of snapshot offers and reports.</summary>
 internal static class SnapshotBody
 {
     public static int Measure(SnapshotOffer offer) =>
@@ -20,7 +20,7 @@ internal static class SnapshotBody
         writer.Number(report.ReceivedBytes);
     }
 
-    /// <summary>Reads an offer; null when its configuration is none.</summary>
+    /// <summary>Reads an offer. Returns null if its configuration is invalid.</summary>
     public static SnapshotOffer? ReadOffer(MessageHeader header, ref WireReader reader)
     {
         LogPosition atLeast = reader.Position();

@@ -2,7 +2,9 @@ using System.Buffers.Binary;
 
 namespace RaftKv.Raft.Messages;
 
-/// <summary>Reads fixed-width little-endian numbers and lengths; once anything is missing, it stays failed and reads zeros.</summary>
+/// <summary>
+/// Reads fixed-width little-endian numbers and lengths. After a read past the end, <see cref="Failed"/> stays true and all reads return zero.
+/// </summary>
 internal ref struct WireReader(ReadOnlySpan<byte> source)
 {
     private ReadOnlySpan<byte> _rest = source;
@@ -40,21 +42,21 @@ internal ref struct WireReader(ReadOnlySpan<byte> source)
 
     public LogPosition Position() => new(new Term(Number()), new LogIndex(Number()));
 
-    /// <summary>Bytes with their length before them, copied once: the copy is owned by whoever holds the message.</summary>
+    /// <summary>Reads length-prefixed bytes into a new array that the message owns.</summary>
     public ReadOnlyMemory<byte> Bytes()
     {
         int length = Count(1);
         return length == 0 ? default : Take(length).ToArray();
     }
 
-    /// <summary>The length of the bytes that come next, which are not taken yet.</summary>
+    /// <summary>Returns the next length prefix without consuming it.</summary>
     public readonly int NextLength()
     {
         WireReader ahead = this;
         return ahead.Count(1);
     }
 
-    /// <summary>Copies bytes, which have their length before them, into memory that is as long.</summary>
+    /// <summary>Copies length-prefixed bytes into a destination of exactly that length.</summary>
     public void Bytes(Span<byte> destination)
     {
         if (Count(1) == destination.Length)
@@ -63,7 +65,7 @@ internal ref struct WireReader(ReadOnlySpan<byte> source)
             Failed = true;
     }
 
-    /// <summary>Leaves bytes out, which have their length before them; returns how many.</summary>
+    /// <summary>Skips length-prefixed bytes, and returns their length.</summary>
     public int Skip() => Take(Count(1)).Length;
 
     private ReadOnlySpan<byte> Take(int length)

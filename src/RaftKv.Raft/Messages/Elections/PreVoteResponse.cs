@@ -3,6 +3,6 @@ namespace RaftKv.Raft.Messages;
 /// <summary>Answers a pre-vote request.</summary>
 public sealed class PreVoteResponse() : Message(MessageKind.PreVoteResponse)
 {
-    /// <summary>Whether the answerer would vote for the asker.</summary>
+    /// <summary>Whether the sender would vote for the pre-candidate.</summary>
     public required bool Granted { get; init; }
 }

@@ -1,8 +1,8 @@
 namespace RaftKv.Raft.Messages;
 
-/// <summary>Asks the leader to hand leadership over.</summary>
+/// <summary>Asks the leader to transfer leadership (thesis 3.10).</summary>
 public sealed class TransferRequest() : Message(MessageKind.TransferRequest)
 {
-    /// <summary>Who shall lead.</summary>
+    /// <summary>The member that should become the leader.</summary>
     public required NodeId Target { get; init; }
 }

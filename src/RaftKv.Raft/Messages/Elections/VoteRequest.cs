@@ -7,7 +7,7 @@ public sealed class VoteRequest() : Message(MessageKind.VoteRequest)
     public required LogPosition Last { get; init; }
 
     /// <summary>
-    /// Whether the current leader asked the sender to take over, so that members in contact with it answer (thesis 3.10).
+    /// Whether this election is a leadership transfer. If so, voters respond even though they are in contact with a leader (thesis 3.10, 4.2.3).
     /// </summary>
     public bool Transfer { get; init; }
 }

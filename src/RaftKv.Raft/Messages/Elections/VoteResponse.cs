@@ -1,6 +1,8 @@
 namespace RaftKv.Raft.Messages;
 
-/// <summary>Answers a vote request. A granted vote is durable before it leaves.</summary>
+/// <summary>
+/// The response to a vote request. A granted vote is durable before it is sent, or a restarted member could vote twice (Raft figure 2).
+/// </summary>
 public sealed class VoteResponse() : Message(MessageKind.VoteResponse)
 {
     /// <summary>Whether the vote was given.</summary>

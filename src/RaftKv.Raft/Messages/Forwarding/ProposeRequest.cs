@@ -1,9 +1,9 @@
 namespace RaftKv.Raft.Messages;
 
-/// <summary>Commands forwarded to the leader. Taken only by the leader of this very term.</summary>
+/// <summary>Commands forwarded to the leader. Only the leader of the message's term accepts them.</summary>
 public sealed class ProposeRequest() : Message(MessageKind.ProposeRequest)
 {
-    /// <summary>The proposer's run.</summary>
+    /// <summary>The proposer's session, which changes with each restart.</summary>
     public required long Session { get; init; }
 
     /// <summary>The commands, ascending by request number.</summary>

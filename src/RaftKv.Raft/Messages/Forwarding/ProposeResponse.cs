@@ -1,11 +1,11 @@
 namespace RaftKv.Raft.Messages;
 
-/// <summary>Answers a forwarded batch, one answer per command.</summary>
+/// <summary>The response to forwarded proposals, with one result for each command.</summary>
 public sealed class ProposeResponse() : Message(MessageKind.ProposeResponse)
 {
-    /// <summary>The proposer's run.</summary>
+    /// <summary>The session from the request.</summary>
     public required long Session { get; init; }
 
-    /// <summary>The answers, in the order of the commands.</summary>
+    /// <summary>The results, in the order of the commands.</summary>
     public required ReadOnlyMemory<ProposalResult> Results { get; init; }
 }

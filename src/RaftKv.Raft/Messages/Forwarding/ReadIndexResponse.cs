@@ -1,12 +1,12 @@
 namespace RaftKv.Raft.Messages;
 
-/// <summary>Answers a read index request: the leader was confirmed after the request arrived.</summary>
+/// <summary>The response to a read index request. A quorum confirmed the sender's leadership after the request arrived (thesis 6.4).</summary>
 public sealed class ReadIndexResponse() : Message(MessageKind.ReadIndexResponse)
 {
-    /// <summary>The asker's run.</summary>
+    /// <summary>The session from the request.</summary>
     public required long Session { get; init; }
 
-    /// <summary>The asker's batch of reads.</summary>
+    /// <summary>The batch number from the request.</summary>
     public required long Sequence { get; init; }
 
     /// <summary>The leader's commit index when the round started.</summary>

@@ -1,11 +1,11 @@
 namespace RaftKv.Raft.Messages;
 
-/// <summary>The position before the entries is not in the sender's log (Raft 5.3).</summary>
+/// <summary>Rejects an append, because the follower's log does not contain the entry that precedes the new entries (Raft 5.3).</summary>
 public sealed class AppendRejection() : Message(MessageKind.AppendRejection)
 {
-    /// <summary>The position that was asked for.</summary>
+    /// <summary>The previous index of the rejected request.</summary>
     public required LogIndex Previous { get; init; }
 
-    /// <summary>The last entry at or before it that could be shared, judged by terms: whole terms are skipped in one step.</summary>
+    /// <summary>The follower's last entry that could match the leader's log. It lets the leader skip whole terms in one step.</summary>
     public required LogPosition Hint { get; init; }
 }

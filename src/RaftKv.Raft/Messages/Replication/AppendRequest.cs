@@ -3,7 +3,9 @@ using RaftKv.Raft.Log;
 
 namespace RaftKv.Raft.Messages;
 
-/// <summary>Entries from the leader, or the question whether a position is shared when there are none (Raft 5.3).</summary>
+/// <summary>
+/// Replicates entries from the leader (AppendEntries, Raft 5.3). A request without entries probes whether the logs match at a position.
+/// </summary>
 public sealed class AppendRequest : Message
 {
     private LogPosition _previous;
@@ -11,7 +13,7 @@ public sealed class AppendRequest : Message
     private ReadOnlyMemory<Entry> _entries;
     private EntryChunk? _chunk;
 
-    /// <summary>A message whose properties say all of it.</summary>
+    /// <summary>Creates a message to be filled by an object initializer.</summary>
     public AppendRequest()
         : base(MessageKind.AppendRequest)
     {
@@ -23,7 +25,7 @@ public sealed class AppendRequest : Message
     {
     }
 
-    /// <summary>The entry before the first one.</summary>
+    /// <summary>The position of the entry that precedes <see cref="Entries"/>.</summary>
     public required LogPosition Previous { get => _previous; init => _previous = value; }
 
     /// <summary>The leader's commit index.</summary>

@@ -2,12 +2,12 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace RaftKv.Raft.Messages;
 
-/// <summary>Acknowledges entries. They are durable before it leaves.</summary>
+/// <summary>Acknowledges entries. It is sent only after they are durable, or a crash could lose a committed entry (Raft figure 2).</summary>
 public sealed class AppendResponse : Message
 {
     private LogIndex _match;
 
-    /// <summary>A message whose properties say all of it.</summary>
+    /// <summary>Creates a message to be filled by an object initializer.</summary>
     public AppendResponse()
         : base(MessageKind.AppendResponse)
     {

@@ -2,14 +2,14 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace RaftKv.Raft.Messages;
 
-/// <summary>Word from the leader without entries.</summary>
+/// <summary>A message without entries that maintains the leader's authority (Raft 5.2).</summary>
 public sealed class Heartbeat : Message
 {
     private LogIndex _commit;
     private long _round;
     private bool _quiesce;
 
-    /// <summary>A message whose properties say all of it.</summary>
+    /// <summary>Creates a message to be filled by an object initializer.</summary>
     public Heartbeat()
         : base(MessageKind.Heartbeat)
     {
@@ -21,13 +21,13 @@ public sealed class Heartbeat : Message
     {
     }
 
-    /// <summary>The commit index, as far as the addressee is known to hold it.</summary>
+    /// <summary>The leader's commit index, capped at the last index that the recipient has acknowledged.</summary>
     public required LogIndex Commit { get => _commit; init => _commit = value; }
 
-    /// <summary>The confirmation round to echo; 0 when no answer is wanted.</summary>
+    /// <summary>The confirmation round to echo, or 0 if no response is needed.</summary>
     public required long Round { get => _round; init => _round = value; }
 
-    /// <summary>Whether the group comes to rest: whoever holds and has applied all that is committed stops waiting for heartbeats.</summary>
+    /// <summary>Whether the group is quiescing. A recipient that has applied the whole log then stops expecting heartbeats.</summary>
     public bool Quiesce { get => _quiesce; init => _quiesce = value; }
 
     internal void Say(LogIndex commit, long round, bool quiesce) => (_commit, _round, _quiesce) = (commit, round, quiesce);

@@ -2,12 +2,12 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace RaftKv.Raft.Messages;
 
-/// <summary>Tells a leader that it was heard; also tells a former leader the term it missed.</summary>
+/// <summary>Acknowledges a heartbeat. It also notifies a deposed leader of the newer term.</summary>
 public sealed class HeartbeatResponse : Message
 {
     private long _round;
 
-    /// <summary>A message whose properties say all of it.</summary>
+    /// <summary>Creates a message to be filled by an object initializer.</summary>
     public HeartbeatResponse()
         : base(MessageKind.HeartbeatResponse)
     {
@@ -19,7 +19,7 @@ public sealed class HeartbeatResponse : Message
     {
     }
 
-    /// <summary>The round of the heartbeat; 0 when it answers none.</summary>
+    /// <summary>The heartbeat's round, or 0 if the message confirms no round.</summary>
     public required long Round { get => _round; init => _round = value; }
 
     internal void Say(long round) => _round = round;

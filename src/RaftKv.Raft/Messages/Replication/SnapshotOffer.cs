@@ -2,7 +2,7 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Raft.Messages;
 
-/// <summary>The leader's log begins after what the addressee holds: it must take the leader's state first (Raft 7).</summary>
+/// <summary>Tells a follower to fetch a snapshot, because the leader has compacted the entries that the follower needs (Raft 7).</summary>
 public sealed class SnapshotOffer() : Message(MessageKind.SnapshotOffer)
 {
     /// <summary>The position before the leader's first entry.</summary>

@@ -1,9 +1,9 @@
 namespace RaftKv.Raft.Messages;
 
-/// <summary>Tells the leader how the transfer of its state goes; its end is an <see cref="AppendResponse"/>.</summary>
+/// <summary>Reports the progress of a snapshot transfer to the leader. An <see cref="AppendResponse"/> reports its completion.</summary>
 public sealed class SnapshotReport() : Message(MessageKind.SnapshotReport)
 {
-    /// <summary>Whether it failed; the leader may offer again.</summary>
+    /// <summary>Whether the transfer failed. The leader may then offer the snapshot again.</summary>
     public required bool Failed { get; init; }
 
     /// <summary>Bytes that have arrived so far, those of earlier attempts included.</summary>
