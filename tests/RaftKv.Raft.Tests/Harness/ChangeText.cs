@@ -3,7 +3,9 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Raft.Tests.Harness;
 
-/// <summary>Configuration changes in the words of tests: v voter, l learner, r remove, w witness, j join, a move; an address follows @.</summary>
+/// <summary>
+/// The test notation for configuration changes: v voter, l learner, r remove, w witness, j join, a readdress. An address follows @.
+/// </summary>
 internal static class ChangeText
 {
     public static MemberChange Parse(string word)

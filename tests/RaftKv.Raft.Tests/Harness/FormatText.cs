@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace RaftKv.Raft.Tests.Harness;
 
-/// <summary>Formats in the words of tests: "1.2", and "1.1 1.2" for a range.</summary>
+/// <summary>The test notation for formats: "1.2" for a format, and "1.1 1.2" for a range.</summary>
 internal static class FormatText
 {
     public static LogFormat Parse(string text)

@@ -3,9 +3,7 @@ using RaftKv.Raft.Tests.Schedules;
 
 namespace RaftKv.Raft.Tests.Harness;
 
-/// <summary>
-/// Hands each Ready back to its core once nobody uses it: it was written and applied, and none of its messages is in flight.
-/// </summary>
+/// <summary>Returns each Ready to its core once it is written and applied, and none of its messages is in flight.</summary>
 internal sealed class HandBacks
 {
     private readonly List<(RaftCore Core, Ready Ready)> _held = [];
@@ -21,7 +19,7 @@ internal sealed class HandBacks
             Use(message);
     }
 
-    /// <param name="members">Whose writes and applies may be under way.</param>
+    /// <param name="members">The members, whose writes and applies may be pending.</param>
     /// <param name="inFlight">Messages that may still arrive.</param>
     public void Sweep(IEnumerable<TestMember> members, IEnumerable<Message> inFlight)
     {

@@ -4,7 +4,7 @@ using RaftKv.Raft.Tests.Traces;
 
 namespace RaftKv.Raft.Tests.Harness;
 
-/// <summary>All faults end: a leader must come and a new command must reach every member within a bounded time.</summary>
+/// <summary>Ends all faults, and then requires a leader to be elected and a new command to reach every member within a bounded time.</summary>
 internal sealed class Healing(RaftTraceWorld world)
 {
     private const int TicksMax = 300;

@@ -5,13 +5,13 @@ using RaftKv.Raft.Messages;
 namespace RaftKv.Raft.Tests.Harness;
 
 /// <summary>
-/// Every field of every kind of message at its extremes: negative, huge, of another group, from a far term, contradicting the rest.
+/// Corrupts each field of a message with extreme values: negative, huge, another group, a distant term, or inconsistent with other fields.
 /// </summary>
 internal static class MessageDamage
 {
     private static readonly long[] Numbers = [long.MinValue, -1, 0, 1, 1L << 50, long.MaxValue];
 
-    /// <summary>Every copy there is; some of them a member may well believe.</summary>
+    /// <summary>Returns all corrupted copies of a message. Some of them are still valid messages.</summary>
     public static IEnumerable<Damage> Of(Message message)
     {
         string[] own = [.. Fields(message.GetType()).Where(name => name != nameof(Message.Header))];
@@ -22,7 +22,7 @@ internal static class MessageDamage
         }
     }
 
-    /// <summary>The copies that no member in a right mind sends: whoever receives them refuses them, whatever its state.</summary>
+    /// <summary>Returns the copies that no correct member could send. Every receiver must reject them, in any state.</summary>
     public static IEnumerable<Damage> Impossible(Message message)
     {
         foreach (Damage damage in Of(message))

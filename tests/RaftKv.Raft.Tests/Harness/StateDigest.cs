@@ -4,10 +4,7 @@ using System.Text;
 
 namespace RaftKv.Raft.Tests.Harness;
 
-/// <summary>
-/// Everything a core remembers, as text: every field of every object it holds, except for what it only hands out (its outbox) and
-/// how many messages it refused.
-/// </summary>
+/// <summary>Dumps a core's whole state as text, by reflection. It omits the outbox and the count of rejected messages.</summary>
 internal static class StateDigest
 {
     private static readonly Dictionary<Type, FieldInfo[]> Fields = [];

@@ -2,7 +2,7 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Raft.Tests.Harness;
 
-/// <summary>What one member's disk holds: exactly the batches that were persisted, after whatever was compacted.</summary>
+/// <summary>A member's simulated disk. It contains exactly the persisted batches, minus the compacted entries.</summary>
 internal sealed class TestDisk(Configuration founding)
 {
     private readonly List<Entry> _log = [];
@@ -50,7 +50,7 @@ internal sealed class TestDisk(Configuration founding)
         (Base, _baseConfiguration) = (position, configuration);
     }
 
-    /// <summary>State of another member replaces this one's.</summary>
+    /// <summary>Installs a snapshot from another member.</summary>
     public void Install(LogPosition position, Configuration configuration)
     {
         if (Holds(position))

@@ -32,7 +32,7 @@ internal sealed class TestMember(NodeId id, TestDisk disk, Func<long, RaftOption
 
     public bool HasPending => _writes.Count + _applies.Count + _logReads.Count > 0;
 
-    /// <summary>What is still to be written or applied.</summary>
+    /// <summary>The Readys that wait to be written or applied.</summary>
     public IEnumerable<Ready> PendingReadys => _writes.Concat(_applies);
 
     public int PendingWrites => _writes.Count;
@@ -41,7 +41,7 @@ internal sealed class TestMember(NodeId id, TestDisk disk, Func<long, RaftOption
 
     public int PendingLogReads => _logReads.Count;
 
-    /// <summary>Takes every Ready; what may leave, leaves.</summary>
+    /// <summary>Takes every Ready, and sends the messages that may be sent.</summary>
     public void Drain()
     {
         while (IsUp && Core.HasReady)
@@ -96,7 +96,7 @@ internal sealed class TestMember(NodeId id, TestDisk disk, Func<long, RaftOption
         return true;
     }
 
-    /// <summary>Drops the log up to what is applied.</summary>
+    /// <summary>Compacts the log up to the applied index.</summary>
     public void Compact()
     {
         LogIndex applied = Core.Status.Applied;
@@ -107,7 +107,7 @@ internal sealed class TestMember(NodeId id, TestDisk disk, Func<long, RaftOption
         Core.Compacted(position);
     }
 
-    /// <summary>Fetches what was ordered, from whoever the order names.</summary>
+    /// <summary>Fetches the ordered snapshot from the member that the order specifies.</summary>
     public void FetchSnapshot(Func<NodeId, TestMember> find)
     {
         if (_order is not { } order)
@@ -145,8 +145,8 @@ internal sealed class TestMember(NodeId id, TestDisk disk, Func<long, RaftOption
         _logReads.Clear();
     }
 
-    /// <summary>The disk is replaced by an empty one.</summary>
-    /// <param name="founding">What the next start says of the group.</param>
+    /// <summary>Replaces the disk with an empty disk.</summary>
+    /// <param name="founding">The initial configuration for the next start.</param>
     public void Wipe(Configuration founding) => Disk = new TestDisk(founding);
 
     public void Restart()

@@ -2,7 +2,7 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Raft.Tests.Log;
 
-/// <summary>Entries kept back because too much waits to be applied.</summary>
+/// <summary>Entries that are delayed because too many bytes wait to be applied.</summary>
 public sealed class ApplierRoomTests
 {
     [Fact]
@@ -25,7 +25,7 @@ public sealed class ApplierRoomTests
         }
     }
 
-    /// <summary>Everything taken becomes durable, nothing is reported applied; counts the entries handed out.</summary>
+    /// <summary>Persists every Ready but reports nothing as applied. Returns the number of entries handed out.</summary>
     private static int Drain(RaftCore core)
     {
         int entries = 0;

@@ -3,7 +3,7 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Raft.Tests.Log;
 
-/// <summary>Source: <see cref="EntryLimits"/>: what a core does when it is told to keep less in memory.</summary>
+/// <summary>Tests how a core behaves when its <see cref="EntryLimits"/> are lowered.</summary>
 public sealed class EntryLimitsTests
 {
     private static readonly EntryLimits Roomy = new(1 << 20, 1 << 20, 1 << 20);
@@ -128,7 +128,7 @@ public sealed class EntryLimitsTests
         return core;
     }
 
-    /// <summary>Everything taken becomes durable; nothing is reported applied.</summary>
+    /// <summary>Persists every Ready but reports nothing as applied.</summary>
     private static List<Entry> Drain(RaftCore core)
     {
         List<Entry> applied = [];

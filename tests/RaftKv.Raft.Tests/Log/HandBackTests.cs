@@ -4,7 +4,7 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Raft.Tests.Log;
 
-/// <summary>What a caller may do with a Ready, and what it may not do any more once it handed it back.</summary>
+/// <summary>Tests what a caller may do with a Ready before and after returning it to the core.</summary>
 public sealed class HandBackTests
 {
     [Fact]

@@ -3,7 +3,7 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Raft.Tests.Log;
 
-/// <summary>State of another member takes the place of what was applied, while entries and answers wait for their turn (Raft 7).</summary>
+/// <summary>Tests the installation of a snapshot while entries and responses are still pending (Raft 7).</summary>
 public sealed class InstallationTests
 {
     private static readonly Configuration Group = Configuration.Of(1, 2, 3);
@@ -16,7 +16,7 @@ public sealed class InstallationTests
         Assert.Equal(ReceiveStatus.Accepted, core.Receive(Entries(1, 2, 3)));
         LogPosition position = new(new Term(1), new LogIndex(2));
         Assert.True(core.ShouldInstallSnapshot(position));
-        // The disk holds none of the entries, so it begins after the position.
+        // None of the entries is durable, so the log on disk restarts after the snapshot's position.
         core.SnapshotInstalled(position, Group);
         Ready ready = core.TakeReady();
         Assert.Equal(3, Acknowledged(ready.SendAfterPersist));
@@ -48,7 +48,7 @@ public sealed class InstallationTests
         });
         Assert.True(core.Status.Configuration.IsWitness(new NodeId(2)));
         core.TakeReady();
-        // The leader had no answer, and has compacted its log.
+        // The leader received no response, and has compacted its log.
         core.Receive(new SnapshotOffer { Header = Header, AtLeast = new LogPosition(new Term(1), new LogIndex(3)), Configuration = group });
         Assert.False(Assert.Single(core.TakeReady().Snapshots.ToArray()).WithoutState);
     }

@@ -3,7 +3,7 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Raft.Tests.Log;
 
-/// <summary>Source: <see cref="LogAudit"/>, <see cref="RaftOptions.Audit"/>: what is broken is found before anything leaves.</summary>
+/// <summary>Tests that <see cref="LogAudit"/> (<see cref="RaftOptions.Audit"/>) detects corruption before the core produces output.</summary>
 public sealed class LogAuditTests
 {
     [Fact]

@@ -3,7 +3,7 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Raft.Tests.Log;
 
-/// <summary>The log between memory and disk.</summary>
+/// <summary>Tests the in-memory log and its tracking of disk writes.</summary>
 public sealed class RaftLogTests
 {
     [Fact]

@@ -60,7 +60,7 @@ public sealed class ConfigurationTests
         Assert.False(ConfigurationCodec.TryDecode([.. bytes, 0], out _));
         bytes[0] = 9;
         Assert.False(ConfigurationCodec.TryDecode(bytes, out _));
-        // No character of an address, though it would be read as a question mark.
+        // A non-ASCII byte is invalid in an address, although it would decode as a question mark.
         addressed[^1] = 0xFF;
         Assert.False(ConfigurationCodec.TryDecode(addressed, out _));
     }

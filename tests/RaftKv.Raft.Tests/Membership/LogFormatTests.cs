@@ -2,7 +2,7 @@ using RaftKv.Raft.Tests.Harness;
 
 namespace RaftKv.Raft.Tests.Membership;
 
-/// <summary>Formats and ranges of them as values.</summary>
+/// <summary>Tests log formats and format ranges.</summary>
 public sealed class LogFormatTests
 {
     [Theory]

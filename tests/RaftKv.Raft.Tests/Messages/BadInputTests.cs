@@ -5,12 +5,12 @@ using RaftKv.Raft.Tests.Traces;
 namespace RaftKv.Raft.Tests.Messages;
 
 /// <summary>
-/// Every field of every kind of message at its extremes, to a member in every role: nothing throws, nothing breaks an invariant, and
-/// what nobody can have sent changes nothing.
+/// Sends messages with extreme field values to a member in every role. No message may throw or violate an invariant, and an impossible message must
+/// change nothing.
 /// </summary>
 public sealed class BadInputTests
 {
-    /// <summary>A member 1 in every state that handles messages in its own way.</summary>
+    /// <summary>Trace scripts that put member 1 into each state that handles messages differently.</summary>
     public static TheoryData<string, string> States => new()
     {
         { "new", "nodes 3" },
@@ -48,8 +48,7 @@ public sealed class BadInputTests
     }
 
     /// <summary>
-    /// A well-formed message may still not fit what the receiver knows. Its term and its sender's identity are believed then, because
-    /// every message's are; nothing else is.
+    /// A well-formed message may still contradict the receiver's state. The receiver then accepts only its term and its sender's disk identity.
     /// </summary>
     [Theory]
     [MemberData(nameof(States))]

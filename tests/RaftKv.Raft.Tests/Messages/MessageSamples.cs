@@ -4,7 +4,7 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Raft.Tests.Messages;
 
-/// <summary>One message of every kind, with every field away from its default.</summary>
+/// <summary>One message of every kind, with a non-default value in every field.</summary>
 internal static class MessageSamples
 {
     private static readonly NodeId From = new(2);

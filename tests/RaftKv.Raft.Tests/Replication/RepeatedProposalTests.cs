@@ -3,7 +3,9 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Raft.Tests.Replication;
 
-/// <summary>A forwarded proposal that arrives again after its leader stepped down in the term in which it had taken it.</summary>
+/// <summary>
+/// Tests a duplicate of a forwarded proposal that arrives after the leader appended the original and stepped down in the same term.
+/// </summary>
 public sealed class RepeatedProposalTests
 {
     private static readonly NodeId Proposer = new(2);

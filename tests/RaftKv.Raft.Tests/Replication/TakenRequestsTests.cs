@@ -2,7 +2,7 @@ using RaftKv.Raft.Replication;
 
 namespace RaftKv.Raft.Tests.Replication;
 
-/// <summary>Source: <see cref="TakenRequests"/>: a forwarded proposal is taken once, whatever arrives again.</summary>
+/// <summary>Tests that <see cref="TakenRequests"/> accepts each forwarded proposal only once.</summary>
 public sealed class TakenRequestsTests
 {
     [Theory]

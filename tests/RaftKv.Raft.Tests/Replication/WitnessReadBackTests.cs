@@ -11,8 +11,8 @@ public sealed class WitnessReadBackTests
     private static readonly NodeId Witness = new(3);
 
     /// <summary>
-    /// A leader that removes itself is no data voter any more: were it gone for good, a witness that held more than member 2 would refuse
-    /// its vote to member 2 for ever.
+    /// A leader that removes itself is no longer a data voter. If it then failed permanently, a witness that is ahead of member 2 would never vote
+    /// for member 2.
     /// </summary>
     [Fact]
     public void A_witness_is_sent_no_more_of_them_than_a_data_voter_holds()
@@ -33,7 +33,7 @@ public sealed class WitnessReadBackTests
             [.. sent.OfType<AppendRequest>().Where(append => append.To == Witness).SelectMany(append => append.Entries.ToArray())
                 .Select(entry => entry.Index)];
         Assert.Equal([new LogIndex(2)], toWitness);
-        // What the data voter holds next follows.
+        // Once the data voter acknowledges more entries, the witness receives them too.
         Acknowledge(core, Data, 4);
         sent = Work(core, disk);
         Assert.Contains(sent.OfType<AppendRequest>(), append => append.To == Witness && append.Entries.Length == 2);

@@ -1,6 +1,6 @@
 namespace RaftKv.Raft.Tests.Schedules;
 
-/// <summary>A claim that does not hold, in words that are the same whenever the same claim breaks.</summary>
+/// <summary>Reports a violated invariant. Each invariant has a fixed text, so that failures can be compared.</summary>
 internal sealed class ClaimViolatedException(string claim, string detail = "") : Exception(claim + detail)
 {
     public string Claim => claim;

@@ -10,8 +10,8 @@ using RaftKv.Raft.Tests.Harness;
 namespace RaftKv.Raft.Tests.Schedules;
 
 /// <summary>
-/// The invariants of Raft (figure 3) and what members promise each other, checked while a schedule runs. Everything is told to it
-/// as it happens; whatever contradicts what was told before fails the run.
+/// Checks Raft's safety properties (figure 3) and the members' promises while a schedule runs. It observes every event, and fails the run if an event
+/// contradicts the history so far.
 /// </summary>
 internal sealed class Claims(IReadOnlyList<TestMember> members, Func<NodeId, long> incarnation, bool leases)
 {
@@ -31,15 +31,15 @@ internal sealed class Claims(IReadOnlyList<TestMember> members, Func<NodeId, lon
 
     public LogIndex CommittedMax { get; private set; }
 
-    /// <summary>Configurations that were committed.</summary>
+    /// <summary>The number of committed configurations.</summary>
     public int ConfigurationCount => _committed.Count(entry => entry.Kind == EntryKind.Configuration);
 
-    /// <summary>Formats that were raised to.</summary>
+    /// <summary>The number of formats that the group was raised to.</summary>
     public int FormatCount => _formats.Count;
 
     public int ElectionCount => _leaders.Count;
 
-    /// <summary>Log matching: one position, one entry, one predecessor.</summary>
+    /// <summary>Checks Log Matching: a position always has the same entry and the same predecessor.</summary>
     public void Wrote(TestMember member, PersistBatch batch)
     {
         foreach (Entry entry in batch.Entries.Span)
@@ -52,7 +52,7 @@ internal sealed class Claims(IReadOnlyList<TestMember> members, Func<NodeId, lon
         }
     }
 
-    /// <summary>No vote and no acknowledgement leaves before what it promises is durable.</summary>
+    /// <summary>Checks that no vote or acknowledgement is sent before it is durable.</summary>
     public void Sent(TestMember member, Message message)
     {
         HardState disk = member.Disk.HardState;
@@ -77,7 +77,7 @@ internal sealed class Claims(IReadOnlyList<TestMember> members, Func<NodeId, lon
             Require(disk.Term >= message.Term, "a message leaves after its term is durable");
     }
 
-    /// <summary>State machine safety: one index, one entry, on every member.</summary>
+    /// <summary>Checks State Machine Safety: all members apply the same entry at an index.</summary>
     public void Applied(TestMember member, Entry entry)
     {
         Require(member.Disk.Holds(entry.Position), "only durable entries are applied");
@@ -93,14 +93,14 @@ internal sealed class Claims(IReadOnlyList<TestMember> members, Func<NodeId, lon
             Require(--CollectionsMarshal.GetValueRefOrAddDefault(_proposed, TextOf(entry.Payload), out _) >= 0, "a command is applied once");
     }
 
-    /// <summary>Each command is applied at most as often as it was proposed, however often a frame is repeated.</summary>
+    /// <summary>Records proposals. A command must not be applied more often than it was proposed, even if messages are duplicated.</summary>
     public void Proposed(ReadOnlySpan<Proposal> proposals)
     {
         foreach (ref readonly Proposal proposal in proposals)
             CollectionsMarshal.GetValueRefOrAddDefault(_proposed, TextOf(proposal.Payload), out _)++;
     }
 
-    /// <summary>Whatever is told from now on happens later than what was told so far.</summary>
+    /// <summary>Advances the logical clock, so that later events are ordered after all events so far.</summary>
     public void NextStep() => _leadership.Step++;
 
     public void Started(TestMember member) => _leadership.Started(member.Id);
@@ -125,8 +125,8 @@ internal sealed class Claims(IReadOnlyList<TestMember> members, Func<NodeId, lon
         _leadership.ReadAsked(node, request);
     }
 
-    /// <summary>A read is not served from before it was asked.</summary>
-    /// <param name="cause">The message that brought the answer, or null.</param>
+    /// <summary>Checks that a read index includes everything that was committed when the read was requested.</summary>
+    /// <param name="cause">The message that completed the read, or null.</param>
     public void ReadAnswered(TestMember member, ReadResult result, Message? cause)
     {
         LogIndex committedThen = _reads[(member.Id, result.RequestId)];
@@ -137,7 +137,7 @@ internal sealed class Claims(IReadOnlyList<TestMember> members, Func<NodeId, lon
         Require(covers, "a read index covers what was committed when it was asked");
     }
 
-    /// <summary>Looks at one member after it was touched.</summary>
+    /// <summary>Checks a member's state after it has processed input.</summary>
     public void Observe(TestMember member)
     {
         RaftCore core = member.Core;
@@ -168,7 +168,7 @@ internal sealed class Claims(IReadOnlyList<TestMember> members, Func<NodeId, lon
         Require(!isKnown || core.Protocol.Log.TermAt(core.Commit) is not { } held || held == term, "members commit the same entries");
     }
 
-    /// <summary>The first to commit an entry is a leader, by an entry of its own term (Raft 5.4.2).</summary>
+    /// <summary>Checks that a leader commits an entry first, and does so through an entry of its own term (Raft 5.4.2).</summary>
     private void Committed(RaftCore core, Role before)
     {
         Require(core.Role == Role.Leader || before == Role.Leader, "a leader commits first");
@@ -185,7 +185,7 @@ internal sealed class Claims(IReadOnlyList<TestMember> members, Func<NodeId, lon
         RequireOnQuorum(core);
     }
 
-    /// <summary>A crash forgets what was not durable, the commit index among it.</summary>
+    /// <summary>Records a crash, which loses volatile state such as the commit index.</summary>
     public void Crashed(TestMember member)
     {
         _commits[member.Id] = LogIndex.Zero;
@@ -197,7 +197,7 @@ internal sealed class Claims(IReadOnlyList<TestMember> members, Func<NodeId, lon
 
     private static string TextOf(ReadOnlyMemory<byte> payload) => Encoding.UTF8.GetString(payload.Span);
 
-    // A leader of an earlier term, elected late, need not hold what a later one committed.
+    // Checks Leader Completeness. A leader of an earlier term that is elected late need not have entries committed in later terms.
     private void RequireComplete(RaftCore leader)
     {
         foreach (Entry entry in _committed)
@@ -208,7 +208,7 @@ internal sealed class Claims(IReadOnlyList<TestMember> members, Func<NodeId, lon
         }
     }
 
-    // In a later term the target may have lost what it held.
+    // Checks that a transfer's target has the whole log. A target in a later term is exempt, because its log may have been overwritten.
     private void RequireCaughtUp(Protocol leader, Message order)
     {
         TestMember target = members.First(member => member.Id == order.To);
@@ -221,13 +221,13 @@ internal sealed class Claims(IReadOnlyList<TestMember> members, Func<NodeId, lon
         ConfigurationHistory history = leader.Protocol.Configurations;
         Require(history.CountAfter(leader.Commit) <= 1, "one configuration change at a time");
         bool isOwn = history.Index > leader.Commit && leader.Protocol.Log.TermAt(history.Index) == leader.Term;
-        // An entry that carries the founding configuration, for whoever did not found, changes nothing.
+        // An entry that only repeats the initial configuration for later members is not a change.
         bool isChange = !history.Current.Equals(history.At(history.Index.Previous));
         bool mayChange = leader.Protocol.Log.TermAt(leader.Commit) == leader.Term;
         Require(!isOwn || !isChange || mayChange, "no configuration change before a commit in the term");
     }
 
-    // Builds never get older here, so whoever spoke a format when it was raised speaks it still.
+    // Checks that every member supports a raised format. Schedules never downgrade, so a member keeps supporting the format.
     private void RequireSpoken(RaftCore leader)
     {
         ConfigurationHistory history = leader.Protocol.Configurations;
@@ -257,15 +257,15 @@ internal sealed class Claims(IReadOnlyList<TestMember> members, Func<NodeId, lon
     private void RequireOnQuorum(RaftCore core)
     {
         LogPosition position = new(core.Protocol.Log.TermAt(core.Commit) ?? default, core.Commit);
-        // What was appended in this very step may have come after the commit, or before it.
+        // A configuration appended in this step may have come before or after the commit.
         LogIndex latest = core.Protocol.Configurations.Index;
         bool isNew = latest > core.Commit && latest > _configurations.GetValueOrDefault(core.Status.Self);
         bool isWon = IsOnQuorum(position, core.Protocol.Configuration) || (isNew && IsOnQuorum(position, core.ConfigurationAt(core.Commit)));
         Require(isWon, "a committed entry is durable on a quorum");
     }
 
-    // A member that acknowledged an entry and then lost its disk cannot vote the entry away: nobody counts it, as long as the configuration
-    // names its former disk.
+    // Whether a quorum stores an entry. A member that acknowledged the entry and then lost its disk still counts while the configuration records its
+    // old disk, because its votes are ignored.
     private bool IsOnQuorum(LogPosition position, Configuration configuration)
     {
         Ballot[] holders =

@@ -3,7 +3,7 @@ using RaftKv.Raft.Tests.Harness;
 
 namespace RaftKv.Raft.Tests.Schedules;
 
-/// <summary>Leaders lose their followers while they take commands, and come back when others have led (Raft figures 7 and 8).</summary>
+/// <summary>Partitions leaders while they accept commands, and reconnects them after other members have led (Raft figures 7 and 8).</summary>
 internal sealed class DeposingTemper(DrawnGroup group, Faults faults) : ITemper
 {
     private static readonly MessageKind[] ElectionKinds =
@@ -36,7 +36,7 @@ internal sealed class DeposingTemper(DrawnGroup group, Faults faults) : ITemper
         }
     }
 
-    /// <summary>Its last commands reach one follower at most, and somebody else is elected, often whoever led before.</summary>
+    /// <summary>Deposes a leader whose last commands reached at most one follower. The next leader is often the previous leader.</summary>
     private void Depose(TestMember leader)
     {
         group.Propose(leader);
@@ -53,7 +53,9 @@ internal sealed class DeposingTemper(DrawnGroup group, Faults faults) : ITemper
         _deposed = leader;
     }
 
-    /// <summary>Two leaders each reach the same follower alone, and then the first of them, which crashed meanwhile, leads again.</summary>
+    /// <summary>
+    /// Recreates Raft figure 8: two leaders each replicate only to the same follower, and then the first leader restarts and is elected again.
+    /// </summary>
     private void FigureEight(TestMember first)
     {
         TestMember reached = group.AnyMember();
@@ -63,7 +65,7 @@ internal sealed class DeposingTemper(DrawnGroup group, Faults faults) : ITemper
         group.Run($"restart {first.Id}");
         if (group.World.Leader() == second)
             LoseTo(first, second, reached);
-        // What was promised to it before it crashed.
+        // Deliver the acknowledgements that were sent to the first leader before it crashed.
         group.Run($"deliver to={first.Id} kind={MessageKind.AppendResponse}");
         _deposed = second;
     }
@@ -74,7 +76,7 @@ internal sealed class DeposingTemper(DrawnGroup group, Faults faults) : ITemper
         Reach(leader, reached);
         faults.Part([leader.Id]);
         group.TimeOut(group.World.Members.Where(member => member != leader && member != next && member != reached));
-        // It may have to catch up with the term first.
+        // The member may need several campaigns to catch up with the term.
         for (int campaign = 0; campaign < 3 && next.IsUp && next.Core.Role != Role.Leader; campaign++)
         {
             group.Run($"timeout {next.Id}");
@@ -89,7 +91,7 @@ internal sealed class DeposingTemper(DrawnGroup group, Faults faults) : ITemper
             group.Run($"persist {follower.Id} count={follower.PendingWrites}");
     }
 
-    /// <summary>The one deposed last hears the new leader while its own disk is still busy with what the new one replaces.</summary>
+    /// <summary>Reconnects the last deposed leader while its disk is still writing entries that the new leader overwrites.</summary>
     private void Return(TestMember leader)
     {
         if (_deposed is not { IsUp: true } returning || returning == leader)

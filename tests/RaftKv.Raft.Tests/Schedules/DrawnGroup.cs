@@ -4,8 +4,7 @@ using RaftKv.Raft.Tests.Traces;
 namespace RaftKv.Raft.Tests.Schedules;
 
 /// <summary>
-/// A group to which nothing happens but drawn commands of the trace language. They are kept as they ran: they alone play the same
-/// schedule again, without any randomness.
+/// A group driven only by randomly generated trace commands. The commands are recorded, so that they replay the schedule without randomness.
 /// </summary>
 internal sealed class DrawnGroup
 {
@@ -30,7 +29,7 @@ internal sealed class DrawnGroup
 
     public IReadOnlyList<string> Commands => _commands;
 
-    /// <summary>A member whose disk stands still, or null.</summary>
+    /// <summary>The member whose disk is stalled, or null.</summary>
     public TestMember? Stalled { get; set; }
 
     public void Run(string command)
@@ -43,10 +42,10 @@ internal sealed class DrawnGroup
 
     public NodeId AnyNode() => AnyMember().Id;
 
-    /// <summary>So many ticks pass at every member.</summary>
+    /// <summary>Advances every member by a number of ticks.</summary>
     public void PassTime(int ticks) => Run(ticks == 1 ? "tick" : $"tick count={ticks}");
 
-    /// <summary>Clocks run ahead, until somebody campaigns. Leases forbid that.</summary>
+    /// <summary>Advances the members' clocks until a member campaigns. Leases do not allow such clock skew.</summary>
     public void TimeOut(IEnumerable<TestMember> members)
     {
         const int ElectionTicks = 10;
@@ -57,7 +56,7 @@ internal sealed class DrawnGroup
         }
     }
 
-    /// <summary>One to three commands that nobody proposed before.</summary>
+    /// <summary>Proposes one to three unique commands.</summary>
     public void Propose(TestMember member)
     {
         if (!member.IsUp)

@@ -4,11 +4,11 @@ using RaftKv.Raft.Tests.Traces;
 namespace RaftKv.Raft.Tests.Schedules;
 
 /// <summary>How a list of commands fails.</summary>
-/// <param name="Claim">What breaks, in words that are the same whenever the same breaks.</param>
-/// <param name="Command">The place of the command that breaks it.</param>
+/// <param name="Claim">The fixed text of the violated invariant.</param>
+/// <param name="Command">The index of the command that violates it.</param>
 internal sealed record Failure(string Claim, int Command)
 {
-    /// <summary>Runs commands on a group of their own; null when every claim holds.</summary>
+    /// <summary>Runs commands on a new group. Returns null if no invariant is violated.</summary>
     public static Failure? Of(IReadOnlyList<string> commands)
     {
         RaftTraceWorld world = new(new TraceOutput(isOff: true));
@@ -28,7 +28,8 @@ internal sealed record Failure(string Claim, int Command)
         return null;
     }
 
-    // A group that cannot know yet which disk was lost, or waits for a member that does not exist, fails rightly: another story.
+    // Whether a command breaks the test's assumptions: it wipes a disk whose identity is not known yet, or names a member that does not exist. Such a
+    // failure is not the bug being shrunk.
     private static bool IsUnfair(RaftTraceWorld world, TraceArguments command) => command.Name switch
     {
         "wipe" => !Faults.CanLoseDisk(world, world[command.Node(0)]),

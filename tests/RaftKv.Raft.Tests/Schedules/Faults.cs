@@ -5,7 +5,7 @@ using RaftKv.Raft.Tests.Traces;
 
 namespace RaftKv.Raft.Tests.Schedules;
 
-/// <summary>Members stop and start again, lose their disks, and lose sight of each other.</summary>
+/// <summary>Injects crashes, restarts, disk losses and network partitions.</summary>
 internal sealed class Faults(DrawnGroup group)
 {
     public int WipeCount { get; private set; }
@@ -47,7 +47,7 @@ internal sealed class Faults(DrawnGroup group)
             group.Run($"cut {others} {victim}");
     }
 
-    /// <summary>These are cut off from all others, and nobody else from anybody.</summary>
+    /// <summary>Partitions the given members from all others, and removes any earlier partition.</summary>
     public void Part(IEnumerable<NodeId> side)
     {
         if (group.World.Cut.Count > 0)
@@ -57,7 +57,7 @@ internal sealed class Faults(DrawnGroup group)
             group.Run($"cut {ids}");
     }
 
-    /// <summary>One member no longer hears the leader that all others hear, until it campaigns against it.</summary>
+    /// <summary>Blocks the leader's messages to one member, until that member campaigns.</summary>
     public void Deafen(TestMember leader)
     {
         TestMember deaf = group.AnyMember();
@@ -73,7 +73,7 @@ internal sealed class Faults(DrawnGroup group)
             group.Run("mend");
     }
 
-    /// <summary>Whether a group can lose a disk: everybody knows under which identity the member was admitted.</summary>
+    /// <summary>Whether a member's disk may be wiped, which requires every member to know its recorded disk identity.</summary>
     public static bool CanLoseDisk(RaftTraceWorld world, TestMember member)
     {
         Configuration known = member.Core.Status.Configuration;

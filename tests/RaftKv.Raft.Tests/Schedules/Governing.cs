@@ -3,7 +3,7 @@ using RaftKv.Raft.Tests.Harness;
 
 namespace RaftKv.Raft.Tests.Schedules;
 
-/// <summary>Membership and leadership change at random, by every way there is.</summary>
+/// <summary>Makes random membership changes and leadership transfers of every kind.</summary>
 internal sealed class Governing(DrawnGroup group)
 {
     private const string ChangeKinds = "vlrj";
@@ -26,7 +26,7 @@ internal sealed class Governing(DrawnGroup group)
 
     public void HandOver(TestMember member) => group.Run($"transfer {member.Id} {group.AnyNode()}");
 
-    /// <summary>As many voters as can be make room for members that are none, all at once.</summary>
+    /// <summary>Replaces as many voters as possible with non-voters, in one change.</summary>
     public void Replace(TestMember leader)
     {
         Configuration configuration = leader.Core.Protocol.Configuration;

@@ -1,6 +1,6 @@
 namespace RaftKv.Raft.Tests.Schedules;
 
-/// <summary>Bends a schedule, now and then, towards states that even chances meet too rarely.</summary>
+/// <summary>Occasionally steers a schedule toward states that uniformly random steps rarely reach.</summary>
 internal interface ITemper
 {
     void Bend();

@@ -4,7 +4,7 @@ using RaftKv.Raft.Tests.Traces;
 
 namespace RaftKv.Raft.Tests.Schedules;
 
-/// <summary>Members ask for reads all the time, while messages lag and leaders hand over or crash.</summary>
+/// <summary>Requests reads constantly, while messages are delayed and leaders transfer leadership or crash.</summary>
 internal sealed class LaggingTemper(DrawnGroup group, Faults faults, Governing governing) : ITemper
 {
     public void Bend()
@@ -32,7 +32,7 @@ internal sealed class LaggingTemper(DrawnGroup group, Faults faults, Governing g
             faults.CrashOrRestart(group.AnyMember());
     }
 
-    /// <summary>A leader hears late that it leads still, and then answers reads for as long as it thinks it may.</summary>
+    /// <summary>Delays a leader's heartbeat responses and partitions it, and then requests reads for as long as it might serve them.</summary>
     private void Starve(TestMember leader)
     {
         group.PassTime(1 + group.Random.Next(4));
@@ -50,7 +50,7 @@ internal sealed class LaggingTemper(DrawnGroup group, Faults faults, Governing g
         && core.Term == request.Term
         && core.Protocol.VotedFor == NodeId.None;
 
-    /// <summary>A member forgets what it never wrote down, and then somebody asks for its vote.</summary>
+    /// <summary>Restarts a member, so that it loses its volatile state, before a vote request reaches it.</summary>
     private void RestartOneWhoIsAsked()
     {
         Message? asks = group.World.InFlight.Find(IsNews) ?? group.World.InFlight.Find(message => message is VoteRequest);

@@ -5,7 +5,7 @@ using RaftKv.Raft.Tests.Harness;
 
 namespace RaftKv.Raft.Tests.Schedules;
 
-/// <summary>What leadership rests on, told from the messages alone: votes, rounds that a quorum echoed, and questions for reads.</summary>
+/// <summary>Checks elections, leases and reads from the messages alone: votes, heartbeat rounds and read index requests.</summary>
 internal sealed class Leadership(bool leases)
 {
     private const int ElectionTicks = 10;
@@ -22,7 +22,7 @@ internal sealed class Leadership(bool leases)
     private readonly Dictionary<NodeId, long> _clocks = [];
     private readonly Dictionary<NodeId, long> _starts = [];
 
-    /// <summary>Counts what happened to the group: a later number is a later moment.</summary>
+    /// <summary>A logical clock that orders the group's events.</summary>
     public long Step { get; set; }
 
     public void Started(NodeId node) => _starts[node] = Clock(node);
@@ -54,7 +54,7 @@ internal sealed class Leadership(bool leases)
                 break;
             case VoteResponse { Granted: true } vote:
                 RequireUnbound(vote, isPreVote: false);
-                // A vote that was given may be given again: it elects nobody else.
+                // A granted vote may be repeated, because it cannot elect a different candidate.
                 bool isNew = _votes.Add((vote.To, vote.Term, vote.From));
                 RequireNoPromise(member.Id, isExempt: !isNew || _transfers.Contains((vote.To, vote.Term)));
                 break;
@@ -86,7 +86,9 @@ internal sealed class Leadership(bool leases)
 
     public void ReadAsked(NodeId node, long request) => _reads[(node, request)] = Step;
 
-    /// <summary>A read is confirmed by a lease in force, by a round or an answer to a question since it was asked.</summary>
+    /// <summary>
+    /// Checks that a read is confirmed by a valid lease, or by a heartbeat round or read index request that started after the read.
+    /// </summary>
     public void ReadConfirmed(TestMember member, long request, Message? cause)
     {
         long asked = _reads[(member.Id, request)];
@@ -107,7 +109,7 @@ internal sealed class Leadership(bool leases)
         if (JointQuorum.VoteResult(core.Protocol.Configuration, [new Ballot(self, true)]) == VoteResult.Won)
             return;
         Require(!_handedOver.Contains((self, core.Term)), "no lease outlives an order to campaign");
-        // Voters of a new configuration promised by taking it, which no echo shows.
+        // The voters of a new configuration made their promise by accepting its entry, which heartbeat responses do not show.
         if (core.Protocol.Log.TermAt(core.Protocol.Configurations.Index) == core.Term)
             return;
         RequireQuorum(core, voter => Echo(core, voter) is { } start && Clock(self) - start.Tick < ElectionTicks,
@@ -117,12 +119,12 @@ internal sealed class Leadership(bool leases)
     private void RequireUnbound(Message vote, bool isPreVote) =>
         Require(_unbound.Contains((vote.From, vote.To, vote.Term, isPreVote)), "no vote against a leader that was just heard");
 
-    /// <summary>Whether a member must not vote now: it heard a leader, or leads (thesis 4.2.3 and 6.4.1).</summary>
+    /// <summary>Whether a member must not vote now, because it recently heard from a leader or is the leader (thesis 4.2.3 and 6.4.1).</summary>
     private bool IsBound(TestMember voter, Message request)
     {
         Protocol protocol = voter.Core.Protocol;
         if (protocol.Term == request.Term && protocol.VotedFor == request.From)
-            return false;                                                      // it may say the same again
+            return false;                                                      // it may repeat its vote
         bool isRecent = _words.TryGetValue(voter.Id, out Word word) && Clock(voter.Id) - word.Tick < ElectionTicks;
         bool follows = isRecent && word.Term == protocol.Term && word.Leader == protocol.Leader;
         bool isInContact = request.Term > protocol.Term && (follows || voter.Core.Role == Role.Leader);

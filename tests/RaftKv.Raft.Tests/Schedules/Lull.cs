@@ -2,7 +2,7 @@ using RaftKv.Raft.Tests.Harness;
 
 namespace RaftKv.Raft.Tests.Schedules;
 
-/// <summary>All work is done and nobody wants anything for a while, so that the group comes to rest; then somebody does.</summary>
+/// <summary>Finishes all work and stays idle for a while, so that the group quiesces before the next request.</summary>
 internal sealed class Lull(DrawnGroup group)
 {
     private const int RoundsMax = 3;

@@ -2,7 +2,7 @@ using RaftKv.Raft.Tests.Harness;
 
 namespace RaftKv.Raft.Tests.Schedules;
 
-/// <summary>A trace that is drawn instead of written: the network, the disks and the clocks of a group do whatever the seed says.</summary>
+/// <summary>A randomly generated trace. The seed determines the behavior of the group's network, disks and clocks.</summary>
 internal sealed class Schedule
 {
     private readonly DrawnGroup _group;
@@ -28,7 +28,7 @@ internal sealed class Schedule
         };
     }
 
-    /// <summary>The commands so far: replayed, they do the same again.</summary>
+    /// <summary>The commands so far. Replaying them reproduces the run.</summary>
     public IReadOnlyList<string> Commands => _group.Commands;
 
     public Claims Claims => _group.World.Claims;
@@ -107,7 +107,7 @@ internal sealed class Schedule
 
     private void Snapshot(TestMember member)
     {
-        // Where messages lag or leaders change, state may be old news when it comes.
+        // With delayed messages or leader changes, delay snapshots too, so that some are stale when they arrive.
         bool isSlow = _group.Options.Temper is Temper.Lagging or Temper.Deposing;
         if (member.HasSnapshotOrder && (!isSlow || _group.Random.Chance(0.3)))
             _group.Run($"fetch {member.Id}");

@@ -1,6 +1,6 @@
 namespace RaftKv.Raft.Tests.Schedules;
 
-/// <summary>What may happen in one random schedule. Drawn from the seed, features off at random, so that runs differ in kind.</summary>
+/// <summary>The features of one random schedule. The seed turns features off at random, so that runs differ in kind (swarm testing).</summary>
 internal sealed class ScheduleOptions
 {
     public required Temper Temper { get; init; }
@@ -23,7 +23,7 @@ internal sealed class ScheduleOptions
 
     public required bool Compactions { get; init; }
 
-    /// <summary>Leases hold while clocks agree: with them, all members tick together.</summary>
+    /// <summary>Whether lease reads are on. Leases need synchronized clocks, so all members then tick together.</summary>
     public required bool LeaseReads { get; init; }
 
     public required bool Wipes { get; init; }
@@ -47,19 +47,19 @@ internal sealed class ScheduleOptions
     /// <summary>Whether damaged copies of messages arrive too.</summary>
     public required bool Damage { get; init; }
 
-    /// <summary>Whether idle groups come to rest.</summary>
+    /// <summary>Whether idle groups quiesce.</summary>
     public required bool Quiesces { get; init; }
 
-    /// <summary>Whether Readys are handed back, to be used again.</summary>
+    /// <summary>Whether Readys are returned for reuse.</summary>
     public required bool HandsBack { get; init; }
 
-    /// <summary>Whether members compare the whole log with itself all the time.</summary>
+    /// <summary>Whether members audit their whole log before each Ready.</summary>
     public required bool Audits { get; init; }
 
-    /// <summary>Whether members that start again speak newer formats than before.</summary>
+    /// <summary>Whether restarted members support newer formats than before.</summary>
     public required bool Upgrades { get; init; }
 
-    /// <summary>The command that founds such a group.</summary>
+    /// <summary>Returns the trace command that creates a group with these options.</summary>
     public string ToCommand(ulong seed)
     {
         List<string> words = [$"nodes {Members} seed={seed} machines=slow uncommitted=4000 page=300"];
@@ -90,8 +90,8 @@ internal sealed class ScheduleOptions
     public static ScheduleOptions Draw(SplittableRandom random)
     {
         Temper temper = (Temper)random.Fork("temper").Next(4);
-        // A change made before the group has noticed a lost disk may need that very member, and beside a witness a data disk may be the
-        // only one to hold an entry: these exclude each other.
+        // Disk wipes exclude membership changes and witnesses. A change made before the loss is detected may need the wiped member, and with a
+        // witness, the wiped disk may have had the only copy of an entry.
         bool wipes = random.Chance(0.4) && temper != Temper.Splitting;
         return new ScheduleOptions
         {

@@ -3,7 +3,7 @@ using RaftKv.Raft.Tests.Harness;
 namespace RaftKv.Raft.Tests.Schedules;
 
 /// <summary>
-/// Random schedules of whole groups (Raft figure 3, thesis 3.6): whatever happens, the claims hold, and healing brings progress.
+/// Runs random schedules on whole groups (Raft figure 3, thesis 3.6). The invariants must always hold, and a healed group must make progress.
 /// </summary>
 public sealed class ScheduleTests
 {

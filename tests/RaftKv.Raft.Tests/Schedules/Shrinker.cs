@@ -3,12 +3,12 @@ using System.Diagnostics;
 namespace RaftKv.Raft.Tests.Schedules;
 
 /// <summary>
-/// Makes commands that break a claim few and simple, while the same claim still breaks (delta debugging: Zeller and Hildebrandt,
-/// Simplifying and Isolating Failure-Inducing Input, IEEE TSE 28(2), 2002).
+/// Minimizes a failing list of commands while it still violates the same invariant (delta debugging: Zeller and Hildebrandt, Simplifying and
+/// Isolating Failure-Inducing Input, IEEE TSE 28(2), 2002).
 /// </summary>
-/// <param name="failure">How commands fail; null when they do not.</param>
+/// <param name="failure">Runs commands, and returns their failure or null.</param>
 /// <param name="commandsMax">How many commands may run in all.</param>
-/// <param name="timeMax">How long it may take.</param>
+/// <param name="timeMax">The time limit.</param>
 internal sealed class Shrinker(Func<IReadOnlyList<string>, Failure?> failure, long commandsMax, TimeSpan timeMax)
 {
     private readonly long _end = Stopwatch.GetTimestamp() + (long)(timeMax.TotalSeconds * Stopwatch.Frequency);
@@ -18,8 +18,8 @@ internal sealed class Shrinker(Func<IReadOnlyList<string>, Failure?> failure, lo
 
     private bool IsSpent => _commandsRun >= commandsMax || Stopwatch.GetTimestamp() >= _end;
 
-    /// <summary>Commands that break the same claim, and the last of which breaks it.</summary>
-    /// <exception cref="ArgumentException">The commands break nothing.</exception>
+    /// <summary>Returns a minimized list whose last command violates the same invariant.</summary>
+    /// <exception cref="ArgumentException">The commands do not fail.</exception>
     public IReadOnlyList<string> Shrink(IReadOnlyList<string> commands)
     {
         Failure first = failure(commands) ?? throw new ArgumentException("nothing breaks", nameof(commands));
@@ -34,7 +34,7 @@ internal sealed class Shrinker(Func<IReadOnlyList<string>, Failure?> failure, lo
         return Simpler.Merge(_commands) is { } merged && TryKeep(merged) ? merged : _commands;
     }
 
-    // Large pieces first; from the end, because what comes last depends on most.
+    // Removes large chunks first. It starts at the end, because later commands depend on earlier commands.
     private bool RemoveChunks()
     {
         int before = _commands.Count;

@@ -2,17 +2,17 @@ using RaftKv.Raft.Tests.Traces;
 
 namespace RaftKv.Raft.Tests.Schedules;
 
-/// <summary>A failing schedule as a short trace file, fit for the folder of traces as it is.</summary>
+/// <summary>Turns a failing schedule into a short trace file that can be added to the Traces folder unchanged.</summary>
 internal static class ShrunkTrace
 {
     private const long CommandsMax = 5_000_000;
     private static readonly TimeSpan TimeMax = TimeSpan.FromSeconds(30);
 
-    /// <summary>Commands that break the same claim, as few as can be found.</summary>
+    /// <summary>Returns the shortest list of commands found that violates the same invariant.</summary>
     public static IReadOnlyList<string> Shrink(IReadOnlyList<string> commands) =>
         new Shrinker(Failure.Of, CommandsMax, TimeMax).Shrink(commands);
 
-    /// <summary>The text of a trace: a comment that says what breaks, then the commands with what each brings about.</summary>
+    /// <summary>Returns the text of a trace: a comment with the violated invariant, and then each command with its output.</summary>
     public static string Text(string origin, string claim, IReadOnlyList<string> commands)
     {
         RaftTraceWorld world = new(new TraceOutput(isOff: false));
@@ -28,14 +28,14 @@ internal static class ShrunkTrace
             }
             catch (Exception broken) when (Failure.ClaimOf(broken) == claim)
             {
-                // The claim is in the comment; what the command brings about once it is kept again is recorded then.
+                // The header comment already reports the violation. The command's output is recorded after the bug is fixed.
             }
             steps.Add(new TraceStep(comments, command, output));
         }
         return TraceFile.Print(steps);
     }
 
-    /// <summary>Runs a schedule; one that fails leaves a trace, and the exception names its path.</summary>
+    /// <summary>Runs a schedule. If it fails, writes a trace file and includes the path in the exception.</summary>
     public static Schedule Run(ulong seed)
     {
         Schedule schedule = new(seed);
@@ -51,7 +51,7 @@ internal static class ShrunkTrace
         }
     }
 
-    /// <summary>Shrinks the commands of a failed schedule and writes the trace; the path of the file.</summary>
+    /// <summary>Shrinks a failed schedule and writes it as a trace. Returns the file's path.</summary>
     private static string Write(ulong seed, IReadOnlyList<string> commands)
     {
         IReadOnlyList<string> few = Shrink(commands);

@@ -2,12 +2,12 @@ using RaftKv.Raft.Tests.Traces;
 
 namespace RaftKv.Raft.Tests.Schedules;
 
-/// <summary>What can be tried in place of a command, so that a trace reads better.</summary>
+/// <summary>Suggests simpler replacements for a command, to make a shrunk trace easier to read.</summary>
 internal static class Simpler
 {
-    /// <summary>Simpler commands than one, the boldest first.</summary>
+    /// <summary>Returns simpler variants of a command, simplest first.</summary>
     /// <param name="command">The command.</param>
-    /// <param name="founding">The command that founded the group.</param>
+    /// <param name="founding">The command that created the group.</param>
     public static IEnumerable<string> Than(string command, string founding)
     {
         TraceArguments arguments = new(command);
@@ -35,7 +35,7 @@ internal static class Simpler
         }
     }
 
-    /// <summary>Ticks that follow each other become one command; null when none do.</summary>
+    /// <summary>Merges consecutive ticks into one command. Returns null if there are none.</summary>
     public static List<string>? Merge(IReadOnlyList<string> commands)
     {
         List<string> merged = [];

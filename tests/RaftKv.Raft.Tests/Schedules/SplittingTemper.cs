@@ -4,7 +4,7 @@ using RaftKv.Raft.Tests.Harness;
 
 namespace RaftKv.Raft.Tests.Schedules;
 
-/// <summary>While a change is under way, only the new or only the old voters reach each other.</summary>
+/// <summary>Partitions the old voters from the new voters during a membership change.</summary>
 internal sealed class SplittingTemper(DrawnGroup group, Faults faults, Governing governing) : ITemper
 {
     public void Bend()
@@ -37,12 +37,12 @@ internal sealed class SplittingTemper(DrawnGroup group, Faults faults, Governing
             governing.Replace(leader);
         else
             governing.Govern(leader);
-        // Before the change has reached everybody.
+        // Partition before the change has reached every member.
         if (group.Random.Chance(0.5) && leader.Core.Protocol.Configuration is { IsJoint: true } joint)
             CutOff(leader, joint);
     }
 
-    /// <summary>A majority of one set of voters is left to itself, with as few of the other set as can be, the leader among them or not.</summary>
+    /// <summary>Isolates a majority of one set of voters, with as few members of the other set as possible, and with or without the leader.</summary>
     private void CutOff(TestMember leader, Configuration joint)
     {
         bool isNew = group.Random.Chance(0.7);

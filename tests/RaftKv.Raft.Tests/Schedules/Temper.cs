@@ -1,17 +1,17 @@
 namespace RaftKv.Raft.Tests.Schedules;
 
-/// <summary>What a random schedule is bent towards: states that even chances meet too rarely.</summary>
+/// <summary>The rare states that a random schedule is steered toward.</summary>
 internal enum Temper
 {
-    /// <summary>Everything by even chances.</summary>
+    /// <summary>No bias.</summary>
     Even,
 
-    /// <summary>Leaders are cut off with entries of their own, and the next ones too, as in figure 8 of the paper.</summary>
+    /// <summary>Successive leaders are partitioned with uncommitted entries, as in Raft figure 8.</summary>
     Deposing,
 
-    /// <summary>Joint configurations meet partitions between the old and the new voters, and leaders that crash.</summary>
+    /// <summary>During joint configurations, the old and new voters are partitioned and leaders crash.</summary>
     Splitting,
 
-    /// <summary>Messages arrive much later, across terms and rounds, while members ask for reads and leaders hand over.</summary>
+    /// <summary>Messages are delayed across terms and rounds, during reads and leadership transfers.</summary>
     Lagging,
 }

@@ -3,7 +3,7 @@ using RaftKv.Raft.Tests.Traces;
 
 namespace RaftKv.Raft.Tests.Schedules;
 
-/// <summary>What becomes of messages: they arrive, late or twice or never or damaged.</summary>
+/// <summary>Delivers, delays, duplicates, drops and corrupts messages.</summary>
 internal sealed class Traffic(DrawnGroup group)
 {
     private const double Damaged = 0.02;
@@ -13,7 +13,7 @@ internal sealed class Traffic(DrawnGroup group)
 
     private List<Message> InFlight => group.World.InFlight;
 
-    /// <summary>One of the messages in flight arrives, unless those picked are lost or late.</summary>
+    /// <summary>Delivers one message in flight, unless every pick is dropped or delayed.</summary>
     public void DeliverOne()
     {
         for (int pick = 0; pick < PicksMax && Pick() is { } message; pick++)
@@ -30,7 +30,7 @@ internal sealed class Traffic(DrawnGroup group)
         }
     }
 
-    /// <summary>What was held back long enough arrives.</summary>
+    /// <summary>Delivers the delayed messages that are due.</summary>
     public void DeliverLate()
     {
         if (_due.Count == 0)
@@ -42,7 +42,7 @@ internal sealed class Traffic(DrawnGroup group)
         }
     }
 
-    // How likely a message is to be held back.
+    // The probability that a message is delayed.
     private double Lag(Message message) => group.Options.Temper != Temper.Lagging ? 0 : message is VoteRequest ? 0.5 : 0.2;
 
     private bool IsOverdue(Message message) =>
@@ -59,7 +59,7 @@ internal sealed class Traffic(DrawnGroup group)
         bool returns = group.Options.Temper == Temper.Deposing && message is AppendResponse && group.Random.Chance(0.3);
         bool isKept = returns || group.Random.Chance(group.Options.Repeat);
         group.Run(isKept ? $"deliver {words} keep=on" : $"deliver {words}");
-        // An answer to a leader that was deposed meanwhile, and may lead again.
+        // Delay a response until its leader has been deposed, and possibly re-elected.
         if (returns)
             _due[message] = group.Commands.Count + 50 + group.Random.Next(200);
     }

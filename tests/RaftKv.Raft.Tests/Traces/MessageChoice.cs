@@ -2,7 +2,7 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Raft.Tests.Traces;
 
-/// <summary>The messages in flight that a command speaks of: "[from=1] [to=2,3] [kind=Heartbeat] [nth=2]".</summary>
+/// <summary>Selects the messages in flight that a command refers to: "[from=1] [to=2,3] [kind=Heartbeat] [nth=2]".</summary>
 internal static class MessageChoice
 {
     public static Message[] Of(RaftTraceWorld world, TraceArguments arguments)
@@ -15,7 +15,7 @@ internal static class MessageChoice
         return nth == 0 ? matching : [.. matching.Skip(nth - 1).Take(1)];
     }
 
-    /// <summary>The words that choose just one message.</summary>
+    /// <summary>Returns the arguments that select exactly one message.</summary>
     public static string Words(RaftTraceWorld world, Message chosen)
     {
         int nth = 1;

@@ -7,8 +7,7 @@ using RaftKv.Raft.Tests.Schedules;
 namespace RaftKv.Raft.Tests.Traces;
 
 /// <summary>
-/// The members of a trace or of a schedule, the messages in flight, and the claims that hold whatever is done to them.
-/// What is done to a member that is down does nothing.
+/// The state of a trace or schedule: the members, the messages in flight and the invariant checker. Commands for a stopped member are ignored.
 /// </summary>
 internal sealed class RaftTraceWorld(TraceOutput output)
 {
@@ -27,7 +26,7 @@ internal sealed class RaftTraceWorld(TraceOutput output)
 
     public List<Message> InFlight { get; } = [];
 
-    /// <summary>Links on which whatever is sent is lost; what was under way before arrives.</summary>
+    /// <summary>The links that drop new messages. Messages already in flight still arrive.</summary>
     public HashSet<(NodeId From, NodeId To)> Cut { get; } = [];
 
     /// <summary>Members whose writes wait for the command "persist".</summary>
@@ -47,7 +46,7 @@ internal sealed class RaftTraceWorld(TraceOutput output)
 
     public TestMember? Find(NodeId id) => _members.Find(member => member.Id == id);
 
-    /// <summary>Who leads, in the latest term in which anybody does.</summary>
+    /// <summary>Returns the leader with the highest term, or null.</summary>
     public TestMember? Leader()
     {
         TestMember? latest = null;
@@ -83,10 +82,10 @@ internal sealed class RaftTraceWorld(TraceOutput output)
         Speak();
     }
 
-    /// <summary>The identity of the disk that a member has now; 0 where members state none.</summary>
+    /// <summary>Returns a member's current disk identity, or 0 if disk identities are disabled.</summary>
     public long IncarnationOf(NodeId id) => _settings.Incarnations ? 100 * id.Value + _wipes.GetValueOrDefault(id) : 0;
 
-    /// <summary>Lets every member do what follows from what was done to it, except for slow disks, and checks every claim.</summary>
+    /// <summary>Lets every member process its pending work, except writes to slow disks, and checks every invariant.</summary>
     public void Work()
     {
         foreach (TestMember member in _members)
@@ -112,7 +111,7 @@ internal sealed class RaftTraceWorld(TraceOutput output)
         Work();
     }
 
-    /// <summary>A message arrives; it stays in flight, to arrive again, only if told so.</summary>
+    /// <summary>Delivers a message. With keep, the message also stays in flight.</summary>
     public void Deliver(Message message, bool keep = false)
     {
         if (!keep)
@@ -126,7 +125,7 @@ internal sealed class RaftTraceWorld(TraceOutput output)
         Received = null;
     }
 
-    /// <summary>A message arrives that nobody can have sent: it is refused and counted, and nothing else changes.</summary>
+    /// <summary>Delivers an impossible message, and checks that it is rejected and counted without any other change.</summary>
     public void Garble(Message damaged, NodeId to)
     {
         if (Find(to) is not { IsUp: true } member)
@@ -147,7 +146,7 @@ internal sealed class RaftTraceWorld(TraceOutput output)
         return member.Core.Propose(batch);
     }
 
-    /// <summary>A member asks for a read index. The number of its request, and what became of it at once.</summary>
+    /// <summary>Requests a read index on a member. Returns the request ID and the immediate status.</summary>
     public (long Request, ReadStatus Status) Read(TestMember member)
     {
         long request = ++_lastRequest;
@@ -182,7 +181,7 @@ internal sealed class RaftTraceWorld(TraceOutput output)
         member.Wipe(waits ? Configuration.Empty : member.Disk.Founding);
     }
 
-    // Connections come and go with the members, and each tells what both speak.
+    // Tells the members which formats their running peers support, as a connection handshake would.
     private void Speak()
     {
         if (!_settings.Speaks)

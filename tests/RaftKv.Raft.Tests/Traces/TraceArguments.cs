@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace RaftKv.Raft.Tests.Traces;
 
-/// <summary>The words of one command: plain ones in order, and named ones.</summary>
+/// <summary>The positional and named arguments of a command.</summary>
 internal sealed class TraceArguments
 {
     private readonly List<string> _plain = [];
@@ -42,7 +42,7 @@ internal sealed class TraceArguments
 
     public bool Is(string name, bool otherwise) => Named(name) is { } text ? text == "on" : otherwise;
 
-    /// <summary>The members a list names: "1", "1,3"; all when it is missing.</summary>
+    /// <summary>Whether a named list, such as "1" or "1,3", contains a member. A missing list matches all members.</summary>
     public bool Matches(string name, NodeId node) => Named(name) is not { } list || Nodes(list).Contains(node);
 
     public NodeId Node(int place) => Nodes(_plain[place]).First();

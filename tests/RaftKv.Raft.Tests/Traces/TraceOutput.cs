@@ -3,8 +3,8 @@ using RaftKv.Raft.Tests.Harness;
 
 namespace RaftKv.Raft.Tests.Traces;
 
-/// <summary>What the current command of a trace has brought about, line by line.</summary>
-/// <param name="isOff">Whether nobody reads it: schedules run many commands for nothing but their claims.</param>
+/// <summary>Collects the output lines of a trace's current command.</summary>
+/// <param name="isOff">Whether to discard the output. Schedules run many commands, and need only the invariant checks.</param>
 internal sealed class TraceOutput(bool isOff)
 {
     private readonly SortedDictionary<NodeId, string> _lastStatus = [];

@@ -5,7 +5,7 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Raft.Tests.Traces;
 
-/// <summary>Owns the text of traces: a change of some ToString never changes them.</summary>
+/// <summary>Formats trace output, so that a change to a ToString method does not change the traces.</summary>
 internal static class TracePrinter
 {
     public static string Message(Message message) => $"{message.From}>{message.To} {message.Kind} term={message.Term}{Body(message)}";

@@ -12,8 +12,8 @@ internal static class TraceRunner
             .Select(type => (ITraceCommand)Activator.CreateInstance(type)!)
             .ToFrozenDictionary(command => command.Name);
 
-    /// <summary>Runs one command and all that follows from it.</summary>
-    /// <exception cref="ClaimViolatedException">A claim no longer holds.</exception>
+    /// <summary>Runs one command and the work that it causes.</summary>
+    /// <exception cref="ClaimViolatedException">An invariant is violated.</exception>
     public static void Run(RaftTraceWorld world, string line)
     {
         TraceArguments arguments = new(line);
@@ -23,7 +23,7 @@ internal static class TraceRunner
         world.Work();
     }
 
-    /// <summary>The trace as the core of now plays it.</summary>
+    /// <summary>Replays a trace, and returns its text with the current output.</summary>
     public static string Replay(string text)
     {
         RaftTraceWorld world = new(new TraceOutput(isOff: false));

@@ -2,29 +2,29 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Raft.Tests.Traces;
 
-/// <summary>What the command "nodes" says about a group: who belongs to it, and the options of every member.</summary>
+/// <summary>The arguments of the "nodes" command: the group's members and their options.</summary>
 internal sealed class TraceSettings(TraceArguments arguments)
 {
     public bool LeaseReads => arguments.Is("leases", false);
 
     public bool Incarnations => arguments.Is("incarnations", false);
 
-    /// <summary>Whether Readys are handed back to the cores once they are used up.</summary>
+    /// <summary>Whether Readys are returned to their cores after use.</summary>
     public bool HandsBack => arguments.Is("handback", true);
 
     /// <summary>Whether members begin with the first format, and each start of one after that is an upgrade.</summary>
     public bool Upgrades => arguments.Is("upgrades", false);
 
-    /// <summary>Whether members tell each other what they speak.</summary>
+    /// <summary>Whether members report their supported formats to each other.</summary>
     public bool Speaks => Upgrades || Library > 1;
 
     /// <summary>Whether writes wait for the command "persist".</summary>
     public bool SlowDisks => arguments.Named("disks") == "slow";
 
-    /// <summary>Whether state machines wait for the command "apply", and entries asked back from the log for "logread".</summary>
+    /// <summary>Whether applying waits for the "apply" command, and log reads wait for "logread".</summary>
     public bool SlowMachines => arguments.Named("machines") == "slow";
 
-    /// <summary>What election timeouts are drawn from.</summary>
+    /// <summary>The seed for the election timeouts.</summary>
     public ulong Seed => (ulong)arguments.Number("seed", 1);
 
     public Configuration Founding()
@@ -61,6 +61,6 @@ internal sealed class TraceSettings(TraceArguments arguments)
 
     private int Library => arguments.Number("library", 1);
 
-    // 1.1, 1.2, 2.2, 2.3 and so on: now the machine has something new, now the library.
+    // Returns 1.1, 1.2, 2.2, 2.3 and so on, raising the state machine's and the library's number in turn.
     private static LogFormat NewestOf(long run) => new(1 + (int)run / 2, 1 + (int)(run + 1) / 2);
 }

@@ -2,9 +2,7 @@ using System.Runtime.CompilerServices;
 
 namespace RaftKv.Raft.Tests.Traces;
 
-/// <summary>
-/// Every trace file in this folder tells a story of the protocol, must come out word for word, and keeps the claims of the schedules.
-/// </summary>
+/// <summary>Replays every trace file in this folder. The output must match the recording exactly, and the invariants must hold.</summary>
 public sealed class TraceTests
 {
     public static TheoryData<string> Files =>

@@ -2,7 +2,7 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Raft.Tests.Traces.Commands;
 
-/// <summary>"add 4": a member starts that knows of no group.</summary>
+/// <summary>"add 4": starts a member without a configuration.</summary>
 internal sealed class AddCommand : ITraceCommand
 {
     public string Name => "add";

@@ -2,7 +2,7 @@ using RaftKv.Raft.Tests.Harness;
 
 namespace RaftKv.Raft.Tests.Traces.Commands;
 
-/// <summary>"cancel 1": one member keeps the leadership that it was handing over.</summary>
+/// <summary>"cancel 1": a leader cancels its leadership transfer.</summary>
 internal sealed class CancelCommand : ITraceCommand
 {
     public string Name => "cancel";

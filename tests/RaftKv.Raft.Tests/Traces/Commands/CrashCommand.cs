@@ -2,7 +2,7 @@ using RaftKv.Raft.Tests.Harness;
 
 namespace RaftKv.Raft.Tests.Traces.Commands;
 
-/// <summary>"crash 1": one member stops; what its disk had not finished is lost.</summary>
+/// <summary>"crash 1": a member crashes and loses its unfinished writes.</summary>
 internal sealed class CrashCommand : ITraceCommand
 {
     public string Name => "crash";

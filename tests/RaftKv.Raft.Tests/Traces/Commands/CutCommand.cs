@@ -3,7 +3,7 @@ using RaftKv.Raft.Tests.Harness;
 namespace RaftKv.Raft.Tests.Traces.Commands;
 
 /// <summary>
-/// "cut 1 2,3": messages from the first to the others are lost from now on; "cut 1,2" parts them from all others, both ways.
+/// "cut 1 2,3": drops all later messages from member 1 to members 2 and 3. "cut 1,2" partitions those members from all others, in both directions.
 /// </summary>
 internal sealed class CutCommand : ITraceCommand
 {

@@ -3,8 +3,8 @@ using RaftKv.Raft.Messages;
 namespace RaftKv.Raft.Tests.Traces.Commands;
 
 /// <summary>
-/// "deliver [from=1] [to=2,3] [kind=Heartbeat] [nth=2] [keep=on]": the messages in flight that match arrive, or the nth of them;
-/// those sent meanwhile do not. With keep, they stay in flight to arrive again.
+/// "deliver [from=1] [to=2,3] [kind=Heartbeat] [nth=2] [keep=on]": delivers the matching messages in flight, or only the nth. Messages sent as a
+/// result are not delivered. With keep, the delivered messages also stay in flight.
 /// </summary>
 internal sealed class DeliverCommand : ITraceCommand
 {

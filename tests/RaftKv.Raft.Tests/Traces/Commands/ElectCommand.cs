@@ -1,6 +1,6 @@
 namespace RaftKv.Raft.Tests.Traces.Commands;
 
-/// <summary>"elect 1": one member times out and everything that follows arrives.</summary>
+/// <summary>"elect 1": a member times out, and all resulting messages are delivered.</summary>
 internal sealed class ElectCommand : ITraceCommand
 {
     public string Name => "elect";

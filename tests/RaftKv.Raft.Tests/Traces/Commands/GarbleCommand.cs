@@ -4,8 +4,8 @@ using RaftKv.Raft.Tests.Harness;
 namespace RaftKv.Raft.Tests.Traces.Commands;
 
 /// <summary>
-/// "garble [from=1] [to=2] [kind=Heartbeat] [nth=1] [field=Commit] [value=-1] [way=3]": damaged copies of the messages that match
-/// arrive, which stay in flight themselves; way chooses among the ways to damage them that are left.
+/// "garble [from=1] [to=2] [kind=Heartbeat] [nth=1] [field=Commit] [value=-1] [way=3]": delivers corrupted copies of the matching messages, and keeps
+/// the originals in flight. The way argument selects one of the remaining kinds of corruption.
 /// </summary>
 internal sealed class GarbleCommand : ITraceCommand
 {

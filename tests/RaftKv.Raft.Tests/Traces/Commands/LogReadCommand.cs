@@ -2,7 +2,7 @@ using RaftKv.Raft.Tests.Harness;
 
 namespace RaftKv.Raft.Tests.Traces.Commands;
 
-/// <summary>"logread 1 [count=2]": the oldest range of entries that a slow member asked for comes back from its log, or so many of them.</summary>
+/// <summary>"logread 1 [count=2]": completes a slow member's oldest log read, with at most count entries.</summary>
 internal sealed class LogReadCommand : ITraceCommand
 {
     public string Name => "logread";

@@ -1,6 +1,6 @@
 namespace RaftKv.Raft.Tests.Traces.Commands;
 
-/// <summary>"mend": the network is whole again.</summary>
+/// <summary>"mend": removes all network partitions.</summary>
 internal sealed class MendCommand : ITraceCommand
 {
     public string Name => "mend";

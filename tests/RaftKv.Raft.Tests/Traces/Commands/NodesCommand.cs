@@ -1,6 +1,6 @@
 namespace RaftKv.Raft.Tests.Traces.Commands;
 
-/// <summary>"nodes 3 [option=value ...]": founds a group; <see cref="TraceSettings"/> knows the options.</summary>
+/// <summary>"nodes 3 [option=value ...]": creates a group. See <see cref="TraceSettings"/> for the options.</summary>
 internal sealed class NodesCommand : ITraceCommand
 {
     public string Name => "nodes";

@@ -2,7 +2,7 @@ using RaftKv.Raft.Tests.Harness;
 
 namespace RaftKv.Raft.Tests.Traces.Commands;
 
-/// <summary>"progress 3 bytes=100 [failed=on]": a member has received so much of a snapshot, or failed to.</summary>
+/// <summary>"progress 3 bytes=100 [failed=on]": a member reports the progress or the failure of a snapshot transfer.</summary>
 internal sealed class ProgressCommand : ITraceCommand
 {
     public string Name => "progress";

@@ -2,7 +2,7 @@ using RaftKv.Raft.Tests.Harness;
 
 namespace RaftKv.Raft.Tests.Traces.Commands;
 
-/// <summary>"raise 1": one member raises the format to the newest that every member speaks.</summary>
+/// <summary>"raise 1": one member raises the format to the newest that every member supports.</summary>
 internal sealed class RaiseCommand : ITraceCommand
 {
     public string Name => "raise";

@@ -1,6 +1,6 @@
 namespace RaftKv.Raft.Tests.Traces.Commands;
 
-/// <summary>"settle": everything in flight arrives, and what follows from it, until nothing moves. Prints states only.</summary>
+/// <summary>"settle": delivers messages until none is in flight. Prints states only.</summary>
 internal sealed class SettleCommand : ITraceCommand
 {
     public string Name => "settle";

@@ -2,7 +2,7 @@ using RaftKv.Raft.Tests.Harness;
 
 namespace RaftKv.Raft.Tests.Traces.Commands;
 
-/// <summary>"transfer 1 2": one member asks that another leads.</summary>
+/// <summary>"transfer 1 2": member 1 requests a leadership transfer to member 2.</summary>
 internal sealed class TransferCommand : ITraceCommand
 {
     public string Name => "transfer";

@@ -3,8 +3,7 @@ using RaftKv.Raft.Tests.Harness;
 namespace RaftKv.Raft.Tests.Traces.Commands;
 
 /// <summary>
-/// "wipe 2": the disk of a member that is down is replaced by an empty one, with another identity; "wipe 2 waits": its next start is
-/// that of a node which waits to be told who its group is.
+/// "wipe 2": gives a stopped member an empty disk with a new identity. With "wipe 2 waits", the member restarts without a configuration.
 /// </summary>
 internal sealed class WipeCommand : ITraceCommand
 {
