@@ -7,6 +7,6 @@ internal static class DirectoryEntries
     public const string Log = "wal";
     public const string Store = "store";
 
-    /// <summary>Keeps a member from starting in a directory whose restore is incomplete.</summary>
+    /// <summary>A marker file that prevents a member from starting in a directory whose restore is incomplete.</summary>
     public const string BootstrapMark = "founding";
 }

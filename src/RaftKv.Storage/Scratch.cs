@@ -1,9 +1,9 @@
 namespace RaftKv.Storage;
 
-/// <summary>Arrays that are written before they are read, again and again: they grow with what they have to hold.</summary>
+/// <summary>Manages reusable, uninitialized scratch arrays that grow as needed.</summary>
 internal static class Scratch
 {
-    /// <summary>The array with room for so many bytes. When it was too small it is another one, and what it held is gone.</summary>
+    /// <summary>Returns the array, after replacing it if it is too small. The old content is not copied.</summary>
     public static byte[] Reserve(ref byte[] scratch, int bytes)
     {
         if (scratch.Length < bytes)

@@ -1,16 +1,16 @@
-// Opens the lock file by name: see OsDirectory.
+// This file opens the lock file by path. See OsDirectory.
 #pragma warning disable RS0030
 
 using Microsoft.Win32.SafeHandles;
 
 namespace RaftKv.Storage.Disk;
 
-/// <summary>The file <c>LOCK</c> of a directory, held by this process until it is disposed of or the process ends, however it ends.</summary>
+/// <summary>An exclusive lock on a directory's <c>LOCK</c> file. It is held until it is disposed, or until the process exits or crashes.</summary>
 /// <remarks>
-/// On Unix it is locked by a call of our own: .NET locks files too, but a switch turns that off for a whole process, and it goes on without a
-/// lock when the file system has none. The lock is the same, so each keeps the other out. On Windows a file that is opened without sharing is
-/// locked, and nothing turns that off. The handle is closed in programs that this process starts, and the lock is given up by name, so that
-/// a child between fork and exec cannot keep it.
+/// On Unix, this class calls <c>flock</c> directly. .NET's own locking can be disabled for the whole process, and is silently skipped on file systems
+/// without locks. Both use the same kind of lock, so they exclude each other. On Windows, opening the file without sharing locks it, and that cannot
+/// be disabled.
+/// <para>Child processes do not inherit the handle. The lock is released explicitly, so that a child between fork and exec cannot keep it.</para>
 /// </remarks>
 internal sealed class DirectoryLock : IDisposable
 {
@@ -19,7 +19,7 @@ internal sealed class DirectoryLock : IDisposable
     // On Windows a virus scanner that reads the file looks like a holder of the lock, but only for a moment.
     private static readonly TimeSpan ScannerWaitMax = TimeSpan.FromSeconds(1);
 
-    // A lock belongs to an open file nearly everywhere, and to the process on some network file systems: this set covers those.
+    // The directories locked by this process. Some network file systems lock per process instead of per handle, and would allow a second lock.
     private static readonly HashSet<string> HeldHere = new(StringComparer.Ordinal);
 
     private readonly string _directory;
@@ -29,8 +29,8 @@ internal sealed class DirectoryLock : IDisposable
 
     /// <summary>Takes the lock of a directory.</summary>
     /// <param name="directory">Its full path.</param>
-    /// <exception cref="StorageLockedException">Another live process holds it, or this one does.</exception>
-    /// <exception cref="StorageIoException">It cannot be locked at all.</exception>
+    /// <exception cref="StorageLockedException">This process or another running process holds the lock.</exception>
+    /// <exception cref="StorageIoException">The file cannot be opened or locked.</exception>
     public static DirectoryLock Take(string directory)
     {
         lock (HeldHere)
@@ -61,7 +61,7 @@ internal sealed class DirectoryLock : IDisposable
         Forget(_directory);
     }
 
-    /// <summary>What to say when the system did not lock a file.</summary>
+    /// <summary>Creates the exception for a failed attempt to lock.</summary>
     /// <param name="directory">The directory.</param>
     /// <param name="error">The error number of <c>flock</c>.</param>
     internal static StorageException Refusal(string directory, int error) => LibC.IsWouldBlock(error)

@@ -3,10 +3,10 @@ using Microsoft.Win32.SafeHandles;
 
 namespace RaftKv;
 
-/// <summary>The one place where files and directories are flushed. Each call returns zero, or the system's error number.</summary>
+/// <summary>Performs all flushes of files and directories. Each method returns zero or the system's error number.</summary>
 /// <remarks>
-/// On Unix .NET's own calls report success whatever <c>fsync</c> answers, so they are banned (eng/BannedSymbols.Common.txt). A flush that was
-/// interrupted by a signal has not failed and is made again; one that failed never is.
+/// On Unix, .NET's flush methods ignore <c>fsync</c> errors, so they are banned (eng/BannedSymbols.Common.txt). A flush that a signal interrupted is
+/// repeated, because it has not failed. A failed flush is never retried.
 /// </remarks>
 internal static partial class DiskFlush
 {
@@ -18,13 +18,15 @@ internal static partial class DiskFlush
     private const int CloseOnExecLinux = 0x80000;
     private const int CloseOnExecDarwin = 0x1000000;
 
-    /// <summary>Flushes a file's data, and of its metadata at least what is needed to read it back.</summary>
+    /// <summary>Flushes a file's data, and at least the metadata that is needed to read it.</summary>
     public static int OfFile(SafeFileHandle file) => OperatingSystem.IsLinux() ? Call(FDataSync, file) : OfAll(file);
 
-    /// <summary>Flushes a directory: its names. Not on Windows, which has no handle for them.</summary>
+    /// <summary>Flushes a directory's entries. Not available on Windows.</summary>
     public static int OfDirectory(SafeFileHandle directory) => OfAll(directory);
 
-    /// <summary>Flushes a directory by its path. Windows journals names itself, and some network file systems offer no such flush.</summary>
+    /// <summary>
+    /// Flushes a directory by path. It succeeds without a flush on Windows, which journals names, and on network file systems that lack the call.
+    /// </summary>
     public static int OfDirectory(string path)
     {
         if (OperatingSystem.IsWindows())
@@ -36,7 +38,7 @@ internal static partial class DiskFlush
         return error == Invalid ? 0 : error;
     }
 
-    /// <summary>Opens a directory so that it can be flushed; null when the system refuses, with the error number. Not on Windows.</summary>
+    /// <summary>Opens a directory for flushing. On failure, returns null and the error number. Not available on Windows.</summary>
     public static SafeFileHandle? OpenDirectory(string path, out int error)
     {
         int descriptor;
@@ -53,7 +55,7 @@ internal static partial class DiskFlush
     {
         if (OperatingSystem.IsWindows())
             return FlushFileBuffers(file) != 0 ? 0 : Marshal.GetHRForLastWin32Error();
-        // On macOS fsync leaves what it flushes in the device's cache. It stands in only where the file system does not know the full flush.
+        // On macOS, fsync does not flush the device's cache. Use it only if the file system does not support F_FULLFSYNC.
         if (OperatingSystem.IsMacOS()
             && Call(static handle => Control(handle, FullSyncDarwin), file) is not (Invalid or NoSuchControl or NotSupportedDarwin) and var error)
             return error;
@@ -75,7 +77,7 @@ internal static partial class DiskFlush
     [LibraryImport("libc", EntryPoint = "fsync", SetLastError = true)]
     private static partial int FSync(SafeFileHandle file);
 
-    // F_FULLFSYNC takes none of the variable arguments, which cannot be passed on every processor.
+    // fcntl is variadic, and variadic arguments cannot be passed on every processor. F_FULLFSYNC needs none.
     [LibraryImport("libc", EntryPoint = "fcntl", SetLastError = true)]
     private static partial int Control(SafeFileHandle file, int command);
 

@@ -4,8 +4,8 @@ using Microsoft.Win32.SafeHandles;
 namespace RaftKv.Storage.Disk;
 
 /// <summary>
-/// The calls of the C library that .NET does not wrap, or wraps without telling what went wrong. Only <see cref="WindowsRename"/>,
-/// <see cref="DiskFlush"/> and <see cref="FileCache"/> also call native code for files.
+/// C library calls that .NET does not wrap, or whose errors it hides. The only other native file calls are in <see cref="WindowsRename"/>,
+/// <see cref="DiskFlush"/> and <see cref="FileCache"/>.
 /// </summary>
 internal static partial class LibC
 {
@@ -32,18 +32,18 @@ internal static partial class LibC
     private const int CloseOnExecLinux = 0x80000;
     private const int CloseOnExecDarwin = 0x1000000;
 
-    /// <summary>Whether an error number says that a device, a quota or the limit on a file's size leaves no room.</summary>
+    /// <summary>Whether an error number means a full device, an exceeded quota or an exceeded file size limit.</summary>
     public static bool IsNoRoom(int error) =>
         error is NoSpace or FileTooLarge || error == (OperatingSystem.IsLinux() ? QuotaExceededLinux : QuotaExceededDarwin);
 
-    /// <summary>Whether an error number says that somebody else holds a lock.</summary>
+    /// <summary>Whether an error number means that the lock is already held.</summary>
     public static bool IsWouldBlock(int error) => error == (OperatingSystem.IsLinux() ? WouldBlockLinux : WouldBlockDarwin);
 
-    /// <summary>An error number in the system's words.</summary>
+    /// <summary>Returns the system's message for an error number.</summary>
     public static string Describe(int error) => $"{Marshal.GetPInvokeErrorMessage(error)} (error {error})";
 
-    /// <summary>How long this process may make a file (<c>ulimit -f</c>), in bytes.</summary>
-    /// <remarks>Whoever tries to make a longer one is sent a signal that ends the process.</remarks>
+    /// <summary>Returns the process's file size limit (<c>ulimit -f</c>), in bytes.</summary>
+    /// <remarks>A process that exceeds the limit is killed by a signal.</remarks>
     public static long FileBytesMax()
     {
         Limit limit = default;
@@ -52,10 +52,10 @@ internal static partial class LibC
         return (long)Math.Min(limit.Present, long.MaxValue);
     }
 
-    /// <summary>Has the writing of a range's bytes to the device begin. Linux only. Zero, or the error number.</summary>
+    /// <summary>Starts writeback of a range to the device. Linux only. Returns zero or the error number.</summary>
     public static int BeginWriteBack(SafeFileHandle file, long offset, long length) => WriteBack(file, offset, length, BeginWrites);
 
-    /// <summary>Waits until what was begun for a range has come to the device. Linux only. Zero, or the error number.</summary>
+    /// <summary>Waits for a range's writeback to complete. Linux only. Returns zero or the error number.</summary>
     public static int AwaitWriteBack(SafeFileHandle file, long offset, long length) => WriteBack(file, offset, length, WaitForWritesBegun);
 
     private static int WriteBack(SafeFileHandle file, long offset, long length, int what)
@@ -67,7 +67,7 @@ internal static partial class LibC
         return error == NotImplemented ? 0 : error;
     }
 
-    /// <summary>Locks a file for this handle alone, without waiting. Zero, or the error number.</summary>
+    /// <summary>Locks a file exclusively, without waiting. Returns zero or the error number.</summary>
     public static int LockExclusively(SafeFileHandle file)
     {
         int error;
@@ -77,7 +77,7 @@ internal static partial class LibC
         return error;
     }
 
-    /// <summary>Gives a lock up, also where a child process has a copy of the handle.</summary>
+    /// <summary>Releases a lock, even if a child process has a copy of the handle.</summary>
     public static void Unlock(SafeFileHandle file) => _ = FLock(file, Unlocked);
 
     /// <summary>Reserves blocks and extends the length. Zero, or the error number.</summary>
@@ -91,8 +91,8 @@ internal static partial class LibC
     }
 
     /// <summary>
-    /// Where the last bytes end that the file system has data for; the length where it cannot tell. Linux only. Moves the file's position,
-    /// which nothing here reads or writes at.
+    /// Returns the offset of the file's trailing hole, or the length if that is unknown. Linux only. It moves the file position, which is harmless
+    /// because all I/O uses explicit offsets.
     /// </summary>
     public static long FindDataEnd(SafeFileHandle file, long length)
     {
@@ -110,9 +110,7 @@ internal static partial class LibC
         return length;
     }
 
-    /// <summary>
-    /// Opens a file for reading and writing, making an empty one when there is none; null when the system refuses, with the error number.
-    /// </summary>
+    /// <summary>Opens a file for reading and writing, and creates it if necessary. On failure, returns null and the error number.</summary>
     public static SafeFileHandle? OpenOrCreate(string path, out int error)
     {
         SafeFileHandle? file = Open(path, ReadWrite, out error);
@@ -124,8 +122,8 @@ internal static partial class LibC
 
     /// <summary>Makes an empty file that only its owner can read. Zero, or the error number.</summary>
     /// <remarks>
-    /// <c>open</c> takes the rights of a new file as a variable argument, which cannot be passed on every processor; hence <c>creat</c>, which
-    /// would empty a file that somebody makes at the same moment.
+    /// This uses <c>creat</c>, because <c>open</c> takes the permissions as a variadic argument, which cannot be passed on every processor. As a
+    /// result, it truncates a file that is created concurrently.
     /// </remarks>
     public static int CreateEmpty(string path)
     {

@@ -1,4 +1,4 @@
-// Files are opened by name here and in DirectoryLock alone; everything else works on the handles that are handed out.
+// Only this file and DirectoryLock open files by path. All other code uses the handles that they return.
 #pragma warning disable RS0030
 
 using Microsoft.Win32.SafeHandles;
@@ -110,7 +110,7 @@ public sealed class OsDirectory : IStorageDirectory
     /// <inheritdoc/>
     public void RenameNew(string from, string to)
     {
-        // .NET renames over a file that it could not look for.
+        // If .NET's own existence check fails, it overwrites the target.
         if (Exists(to))
             throw new StorageIoException($"Renaming {from} to {to} in {Path} failed: there is a file of that name.");
         Rename(from, to, replaces: false);
@@ -168,8 +168,8 @@ public sealed class OsDirectory : IStorageDirectory
     /// <inheritdoc/>
     public void Dispose() => _handle?.Dispose();
 
-    // Null only when the system says that there is nothing: File.Exists and Directory.Exists take every error for that, and then a store that
-    // could not be seen for a moment would be replaced by an empty one.
+    // Returns a path's attributes, or null only if the system reports that the path does not exist. File.Exists and Directory.Exists return false on
+    // any error, so a briefly unreadable store would be replaced by an empty store.
     private static FileAttributes? Look(string path)
     {
         try
@@ -215,7 +215,7 @@ public sealed class OsDirectory : IStorageDirectory
         {
             const FileShare share = FileShare.ReadWrite | FileShare.Delete;
             long lengthMax = OperatingSystem.IsWindows() ? long.MaxValue : LibC.FileBytesMax();
-            // .NET gives a new handle's file rights for all. It still refuses a name that is taken.
+            // .NET would create the file with permissions for all users. If the file exists, the mode stays CreateNew, so the open still fails.
             if (mode == FileMode.CreateNew && !OperatingSystem.IsWindows() && Look(path) is null)
             {
                 if (LibC.CreateEmpty(path) is not 0 and var refusal)

@@ -1,6 +1,6 @@
 namespace RaftKv.Storage.Disk;
 
-/// <summary>Turns what the base library throws into what storage throws.</summary>
+/// <summary>Translates .NET's I/O exceptions into storage exceptions.</summary>
 internal static class OsErrors
 {
     private const int WindowsDiskFull = unchecked((int)0x80070070);
@@ -13,7 +13,7 @@ internal static class OsErrors
 
     public static bool IsSharingViolation(Exception error) => error is IOException && error.HResult == WindowsSharingViolation;
 
-    /// <summary>Whether a device, a quota or the limit on a file's size left no room.</summary>
+    /// <summary>Whether an error means a full device, an exceeded quota or an exceeded file size limit.</summary>
     public static bool IsNoRoom(Exception error) => IsTooLong(error) || (OperatingSystem.IsWindows()
         ? error.HResult is WindowsDiskFull or WindowsHandleDiskFull or WindowsQuotaExceeded
         : LibC.IsNoRoom(error.HResult));
@@ -27,7 +27,7 @@ internal static class OsErrors
             : new StorageIoException($"{what}: {error.Message}", error);
     }
 
-    // So .NET reports EFBIG, which a limit on the size of files gives (ulimit -f), or what the file system can hold. On Windows the
-    // parameter has another name.
+    // Whether an exception is .NET's form of EFBIG: the file would exceed ulimit -f or the file system's maximum. The parameter name differs on
+    // Windows.
     private static bool IsTooLong(Exception error) => error is ArgumentOutOfRangeException { ParamName: "value" or "length" };
 }

@@ -3,7 +3,7 @@ using Microsoft.Win32.SafeHandles;
 
 namespace RaftKv.Storage.Disk;
 
-/// <summary>A file of the operating system: positioned reads and writes over a handle, no buffer of its own.</summary>
+/// <summary>An operating system file, with unbuffered reads and writes at explicit offsets.</summary>
 /// <remarks>
 /// On Linux a flush is fdatasync: it persists the data and the length, not the times. It is <c>F_FULLFSYNC</c> on macOS, and
 /// <c>FlushFileBuffers</c> on Windows.
@@ -14,13 +14,13 @@ internal sealed class OsFile : IStorageFile
     private readonly SafeFileHandle _handle;
     private readonly long _lengthMax;
     private long _length;
-    private (long Offset, long Length) _writtenBack;    // by the last call of BeginWriteBack
+    private (long Offset, long Length) _writtenBack;    // the range of the last BeginWriteBack call
     private volatile bool _failed;
 
-    /// <summary>Takes an open file.</summary>
+    /// <summary>Wraps an open file.</summary>
     /// <param name="path">Its path.</param>
     /// <param name="handle">The file.</param>
-    /// <param name="lengthMax">The length that it may have at most.</param>
+    /// <param name="lengthMax">The file's maximum length.</param>
     public OsFile(string path, SafeFileHandle handle, long lengthMax)
     {
         _lengthMax = lengthMax;
@@ -98,7 +98,7 @@ internal sealed class OsFile : IStorageFile
         ThrowIfFailed();
         if (!OperatingSystem.IsLinux())
             return;
-        // The system tells a failure to whoever asks first, and only once: then the next flush would not hear of it.
+        // The kernel reports a writeback error only once, so the next flush would miss it. Treat it as a failed flush here.
         int error = _writtenBack.Length > 0 ? LibC.AwaitWriteBack(_handle, _writtenBack.Offset, _writtenBack.Length) : 0;
         if (error == 0 && length > 0)
             error = LibC.BeginWriteBack(_handle, offset, length);
@@ -128,8 +128,8 @@ internal sealed class OsFile : IStorageFile
         }
     }
 
-    // After a failed flush the system may count what it did not write as clean: a second flush would succeed and lie, and so would a read by
-    // the next process. The cache forgets what is clean; the medium answers instead.
+    // Marks the file as failed. After a failed flush, the kernel may mark unwritten pages as clean. A second flush would then succeed falsely, and
+    // the next process would read data that is not on disk. Evicting the cache makes later reads come from the device.
     [DoesNotReturn]
     private void Fail(Exception error)
     {
@@ -155,7 +155,7 @@ internal sealed class OsFile : IStorageFile
         return error == 0;
     }
 
-    // Before the system is asked, which would end the process.
+    // Checks the file size limit in advance, because exceeding it would kill the process.
     private void ThrowIfTooLong(long length)
     {
         if (length > _lengthMax && length > _length)

@@ -1,18 +1,18 @@
 namespace RaftKv.Storage.Disk;
 
-/// <summary>Refuses processors on which files would be read wrongly, or memory would run out of addresses.</summary>
+/// <summary>Rejects big-endian processors, which would misread the files, and 32-bit processes, which would run out of address space.</summary>
 internal static class SupportedProcessor
 {
-    /// <exception cref="StoragePlatformException">This process runs on one of them.</exception>
+    /// <exception cref="StoragePlatformException">The processor or process is not supported.</exception>
     public static void Require()
     {
         if (Refusal(IntPtr.Size, BitConverter.IsLittleEndian) is { } refusal)
             throw new StoragePlatformException(refusal);
     }
 
-    /// <summary>Why storage does not work there; null when it does.</summary>
-    /// <param name="pointerBytes">Bytes of an address.</param>
-    /// <param name="isLittleEndian">Whether numbers begin with their lowest byte.</param>
+    /// <summary>Returns the reason that a platform is not supported, or null if it is.</summary>
+    /// <param name="pointerBytes">The size of a pointer.</param>
+    /// <param name="isLittleEndian">Whether the processor is little-endian.</param>
     public static string? Refusal(int pointerBytes, bool isLittleEndian)
     {
         if (pointerBytes < sizeof(long))

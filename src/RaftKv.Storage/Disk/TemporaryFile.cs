@@ -5,7 +5,7 @@ namespace RaftKv;
 /// <summary>Files that are written under a temporary name and then renamed, so that a crash leaves them complete or absent.</summary>
 internal static class TemporaryFile
 {
-    /// <summary>Creates an empty file, in place of one that an earlier attempt has left.</summary>
+    /// <summary>Creates an empty file, and replaces any leftover from an earlier attempt.</summary>
     public static IStorageFile Create(IStorageDirectory directory, string temporary)
     {
         if (directory.Exists(temporary))
@@ -16,7 +16,7 @@ internal static class TemporaryFile
     /// <summary>Durably gives a flushed and closed file its final name.</summary>
     public static void Commit(IStorageDirectory directory, string temporary, string name, bool replaces)
     {
-        // A crash may keep the rename and undo what came before it. The leftover of an earlier attempt would then get the name.
+        // Flush first, because a crash can keep the rename but undo earlier directory changes. A leftover file would then get the final name.
         directory.Flush();
         if (replaces)
             directory.Rename(temporary, name);
@@ -25,7 +25,7 @@ internal static class TemporaryFile
         directory.Flush();
     }
 
-    /// <summary>Does both for a small file.</summary>
+    /// <summary>Creates, writes and commits a small file.</summary>
     public static void Write(IStorageDirectory directory, string temporary, string name, ReadOnlySpan<byte> content, bool replaces)
     {
         using (IStorageFile file = Create(directory, temporary))

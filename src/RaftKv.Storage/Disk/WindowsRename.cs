@@ -7,8 +7,8 @@ using Microsoft.Win32.SafeHandles;
 namespace RaftKv.Storage.Disk;
 
 /// <summary>
-/// Renames a file over another one that is open, as every Unix does: a backup or another member may be reading it. <c>MoveFileEx</c>, and so .NET,
-/// refuses that; <c>FILE_RENAME_POSIX_SEMANTICS</c> allows it on NTFS as of Windows 10 version 1607 and Windows Server 2016.
+/// Renames a file over an open file, as Unix does, because a backup or another member may be reading the target. <c>MoveFileEx</c>, which .NET uses,
+/// refuses to do that. <c>FILE_RENAME_POSIX_SEMANTICS</c> allows it on NTFS since Windows 10 version 1607 and Windows Server 2016.
 /// </summary>
 internal static partial class WindowsRename
 {
@@ -23,14 +23,14 @@ internal static partial class WindowsRename
     private const int NotSupported = 50;
     private const int InvalidParameter = 87;
 
-    // Longer ones need a prefix that says so, as .NET gives them.
+    // The longest path that needs no extended-length prefix. .NET adds that prefix in the same way.
     private const int PlainPathMax = 247;
 
-    // The fields of FILE_RENAME_INFO where addresses have 8 bytes.
+    // Field offsets in FILE_RENAME_INFO, for 64-bit processes.
     private const int NameLengthOffset = 16;
     private const int NameOffset = 20;
 
-    /// <summary>Renames a file; false when the file system knows no such renaming, and nothing was done.</summary>
+    /// <summary>Renames a file. Returns false, and does nothing, if the file system does not support POSIX renames.</summary>
     /// <param name="from">The file, with its full path.</param>
     /// <param name="to">The new name, with its full path.</param>
     /// <exception cref="IOException">The system refused.</exception>
@@ -54,7 +54,7 @@ internal static partial class WindowsRename
         return path.StartsWith(@"\\", StringComparison.Ordinal) ? @"\\?\UNC\" + path[2..] : @"\\?\" + path;
     }
 
-    /// <summary>The structure that asks for a file to be renamed.</summary>
+    /// <summary>Builds the FILE_RENAME_INFO structure.</summary>
     /// <param name="to">The new name, with its full path.</param>
     internal static byte[] Request(string to)
     {

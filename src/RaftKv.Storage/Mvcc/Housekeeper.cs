@@ -3,32 +3,32 @@ using RaftKv.Storage.Trees;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>
-/// The work that can be put off, in slices: versions that wait go to their leaves; what compaction made unreadable is removed, and then pages move
-/// towards the beginning of the file so that it can end earlier. The last two free places with the next checkpoint only, so that they ask for one.
+/// Runs deferred maintenance in short slices. It merges waiting versions into their leaves, removes compacted versions, and moves pages toward the
+/// start of the file so that the file can be truncated. The last two tasks request a checkpoint, because freed pages are reusable only after one.
 /// </summary>
 internal sealed class Housekeeper(MvccStore owner, TreeStore store, bool shrinksAtRest)
 {
-    // What a round moved makes the file shorter one checkpoint later, and a free list at its end only leaves after two. When the file is
-    // no shorter after that than it has been since the last sweep, something is in the way, such as a reader of long ago or a busy writer:
-    // then one round for each checkpoint that comes anyway.
+    // The most consecutive shrink rounds without effect. A round shortens the file one checkpoint later, or two if the free list is at the file's
+    // end. If the file then has not reached a new minimum since the last sweep, an old reader or a busy writer is blocking it. Shrinking then slows
+    // to one round per regular checkpoint.
     private const int FutileRoundsMax = 3;
 
     private readonly HistorySweeper _sweeper = new(owner.Writer);
     private readonly ChangeCutter _cutter = new(store, owner.Writer);
     private readonly LeafSettler _settler = new(store, owner.Waiting);
-    private long _lastSlice;       // its transaction
-    private uint _pagesMin = uint.MaxValue;     // of the file, when a round ended since the last sweep
+    private long _lastSlice;       // the last slice's transaction number
+    private uint _pagesMin = uint.MaxValue;     // the smallest file size after a round, since the last sweep
     private int _futileRounds;
     private bool _isInRound;
 
-    /// <summary>Whether slices freed so much that a checkpoint is worth its cost, and no more can be freed before it.</summary>
+    /// <summary>Whether slices have freed enough pages to justify a checkpoint, and can free no more until it happens.</summary>
     public bool AwaitsCheckpoint => !SweepDue && (!_isInRound || WaitsForRest) && _futileRounds < FutileRoundsMax
         && _lastSlice > store.Durable.Transaction && store.Shrinker.IsWorthCheckpoint(store.SinceDurable.Pages);
 
-    /// <summary>Whether a slice would find something to do.</summary>
+    /// <summary>Whether there is maintenance work to do.</summary>
     public bool IsDue => SweepDue || ShrinkDue || _settler.IsDue(store.Current);
 
-    /// <summary>Whether pages are to move towards the beginning of the file.</summary>
+    /// <summary>Whether pages should be moved toward the start of the file.</summary>
     public bool ShrinkDue => !WaitsForRest && (_isInRound || (store.Shrinker.IsDue && MayBeginRound));
 
     private bool WaitsForRest => shrinksAtRest && store.Shrinker.CanWaitForRest;
@@ -39,10 +39,10 @@ internal sealed class Housekeeper(MvccStore owner, TreeStore store, bool shrinks
         ? _lastSlice <= store.Durable.Transaction
         : _lastSlice < store.Durable.Transaction;
 
-    /// <summary>Forgets that rounds did not make the file shorter.</summary>
+    /// <summary>Resets the count of shrink rounds that had no effect.</summary>
     public void TryAgain() => _futileRounds = 0;
 
-    /// <summary>Removes compacted versions as a batch of its own; whether more are left.</summary>
+    /// <summary>Removes compacted versions in a separate batch. Returns true if more remain.</summary>
     public bool Sweep(int changesMax)
     {
         if (!SweepDue)
@@ -58,7 +58,7 @@ internal sealed class Housekeeper(MvccStore owner, TreeStore store, bool shrinks
         return SweepDue;
     }
 
-    /// <summary>Moves versions that wait to their leaves, as a batch of its own, when more wait than should; whether there was one.</summary>
+    /// <summary>Merges waiting versions into their leaves in a separate batch, if too many are waiting. Returns true if it ran a batch.</summary>
     public bool Settle(int versionsMax)
     {
         if (!_settler.IsDue(store.Current))
@@ -70,11 +70,11 @@ internal sealed class Housekeeper(MvccStore owner, TreeStore store, bool shrinks
         return true;
     }
 
-    /// <summary>Moves pages as a batch of its own; whether the round over the trees is unfinished.</summary>
+    /// <summary>Moves pages in a separate batch. Returns true if the round over the trees is unfinished.</summary>
     public bool Shrink(int pagesMax)
     {
         using MvccWriteTransaction batch = owner.BeginSlice();
-        // RestingShrinker does this on another thread, so everything that a round leaves behind changes within the batch.
+        // RestingShrinker calls this on another thread, so update all round state while the batch holds the write lock.
         bool goesOn = _isInRound = store.Shrinker.Step(batch.Transaction, pagesMax);
         if (!goesOn)
         {

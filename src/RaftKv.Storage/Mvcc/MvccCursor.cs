@@ -82,7 +82,7 @@ public sealed class MvccCursor
         return version;
     }
 
-    // The cursor keeps no page but its own.
+    // Copies the key's waiting version, if it has one. A copy is needed because the cursor pins only its own leaf.
     private bool TryCopyWaiting(out ReadOnlySpan<byte> version)
     {
         ReadOnlySpan<byte> key = _cursor.Key;

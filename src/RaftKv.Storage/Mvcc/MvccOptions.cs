@@ -61,12 +61,12 @@ public sealed class MvccOptions
     /// </remarks>
     public bool WritesAhead { get; init; }
 
-    /// <summary>How long hardly anything must be written before the store gives back what only a busy one needs.</summary>
+    /// <summary>How long the store must be nearly idle before it releases the free pages that it needs only under load.</summary>
     internal int RestMilliseconds { get; init; } = 1000;
 
     internal const long ReserveBytesDefault = 4L << 20;
 
-    /// <summary>Bytes of pages that are not written yet, at which a checkpoint is due.</summary>
+    /// <summary>The size of the dirty pages at which a checkpoint is due.</summary>
     internal long DirtyBytesMax => CacheBytes / 8 * 5;
 
     internal void Validate()

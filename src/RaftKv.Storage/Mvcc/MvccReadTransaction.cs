@@ -9,7 +9,7 @@ namespace RaftKv.Storage.Mvcc;
 /// </summary>
 public sealed class MvccReadTransaction : IDisposable
 {
-    // Most stores are compacted all the time, so that nearly all versions have to be sorted: a million of them at once.
+    // Enough to sort a million versions in one pass. Most stores compact continuously, so nearly all of their versions need sorting.
     private const long ReadSortBytesMax = 256L << 20;
 
     private readonly TreeStore _store;
@@ -155,11 +155,13 @@ public sealed class MvccReadTransaction : IDisposable
     public void ReadVersions(VersionVisitor visit, long sortBytesMax) => ReadVersions(
         visit, (versions, visitor) => new VersionWalk(versions, sortBytesMax).Walk(versions.CompactedRevision, versions.Revision, visitor));
 
-    /// <summary>Reads the versions that changes made, deletions included, in order and in parts that may end inside a revision.</summary>
+    /// <summary>
+    /// Reads the versions that changes created, including deletions, in revision order. Each call reads one part, which may end inside a revision.
+    /// </summary>
     /// <param name="revision">The revision of the first change; after the compacted one.</param>
-    /// <param name="order">Its order within that revision, or one after the last there.</param>
+    /// <param name="order">The first change's order within that revision. It may be one past the revision's last change.</param>
     /// <param name="bytesMax">The part ends with the change that reaches this many bytes of keys and values.</param>
-    /// <param name="visit">Receives the versions; none when no change is left.</param>
+    /// <param name="visit">Receives the versions. It is not called if no change remains.</param>
     /// <exception cref="StorageCorruptException">A page is damaged.</exception>
     public void ReadVersionsFrom(long revision, int order, long bytesMax, VersionVisitor visit)
     {
@@ -270,7 +272,7 @@ public sealed class MvccReadTransaction : IDisposable
                 Span<byte> copy = Scratch.Reserve(ref scratch, length).AsSpan(0, length);
                 key.CopyTo(copy);
                 version.CopyValue(versions.Reader.File, copy[key.Length..]);
-                // The visitor may wait for a disk or a client. Within an access the writer would soon wait too, for memory.
+                // Unpin during the callback, which may wait for a disk or a client. A long pin would make the writer wait for memory.
                 _reader.Unpin();
                 visit(new StoredVersion
                 {

@@ -182,7 +182,7 @@ public sealed class MvccStore : IDisposable
             CompactStep(stepsMax);
         else if (_housekeeper.ShrinkDue)
             ShrinkStep(stepsMax);
-        // The last, as it may find the disk full, which the others help against.
+        // Do this last, because it fails on a full disk, and the other steps free space.
         SettleStep(stepsMax);
         if (_options.WritesAhead)
             Resting.Watch();
@@ -203,16 +203,16 @@ public sealed class MvccStore : IDisposable
         _store.Dispose();
     }
 
-    /// <summary>Begins a batch of work that can be put off, or that is part of another.</summary>
+    /// <summary>Begins a batch without throttling, for maintenance or as part of another operation.</summary>
     internal MvccWriteTransaction BeginSlice() => new(this, _store);
 
-    /// <summary>Removes compacted versions, at most about as many as said, as a batch of its own; whether more are left.</summary>
+    /// <summary>Removes about the given number of compacted versions in a separate batch. Returns true if more remain.</summary>
     internal bool CompactStep(int changesMax = 1000) => _housekeeper.Sweep(changesMax);
 
-    /// <summary>Moves versions that wait to their leaves, as a batch of its own; whether there was one.</summary>
+    /// <summary>Merges waiting versions into their leaves in a separate batch. Returns true if it ran a batch.</summary>
     internal bool SettleStep(int versionsMax = 64) => _housekeeper.Settle(versionsMax);
 
-    /// <summary>Moves pages from the end of the file to free places, as a batch of its own; whether the round is unfinished.</summary>
+    /// <summary>Moves pages from the end of the file into gaps, in a separate batch. Returns true if the round is unfinished.</summary>
     internal bool ShrinkStep(int pagesMax = 256) => _housekeeper.Shrink(pagesMax);
 
     internal static void CheckLimits(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)

@@ -19,7 +19,7 @@ public sealed class MvccWriteTransaction : IDisposable
     private readonly VersionReader _versions;
     private long _commandRevision;
     private int _order;
-    private int _loadedOrder = -1;    // of the newest revision, as far as this batch has loaded it
+    private int _loadedOrder = -1;    // the order of the last version that this batch loaded
     private bool _ended;
 
     internal MvccWriteTransaction(MvccStore owner, TreeStore store)
@@ -27,7 +27,7 @@ public sealed class MvccWriteTransaction : IDisposable
         _owner = owner;
         _store = store;
         _transaction = store.BeginWrite();
-        owner.Writer.Puts.Clear();     // an exception may have left some of a batch that was dropped
+        owner.Writer.Puts.Clear();     // a batch that failed may have left buffered puts
         owner.Writer.Transient.Rules = [];
         _versions = new VersionReader(store, _transaction.Reader, _transaction.Trees, _transaction.Marks);
         BeginCommand();
@@ -35,7 +35,7 @@ public sealed class MvccWriteTransaction : IDisposable
 
     internal TreeTransaction Transaction => _transaction;
 
-    /// <summary>Reads what the batch has done so far.</summary>
+    /// <summary>A reader that includes the batch's changes so far.</summary>
     internal VersionReader Versions
     {
         get
@@ -112,8 +112,8 @@ public sealed class MvccWriteTransaction : IDisposable
     }
 
     /// <summary>Deletes every key of a range, written as in <see cref="RangeQuery"/>; one change per key, in key order.</summary>
-    /// <param name="key">The key, or the beginning.</param>
-    /// <param name="rangeEnd">The end; empty for the one key.</param>
+    /// <param name="key">The key, or the start of the range.</param>
+    /// <param name="rangeEnd">The exclusive end of the range, or empty for a single key.</param>
     /// <returns>The number of deleted keys.</returns>
     public long DeleteRange(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> rangeEnd = default)
     {
@@ -132,8 +132,8 @@ public sealed class MvccWriteTransaction : IDisposable
     /// Deletes the first keys of a range, so that you can do other work between the parts of a large deletion. Call it until it returns 0. All parts
     /// belong to the current command.
     /// </summary>
-    /// <param name="key">The key, or the beginning.</param>
-    /// <param name="rangeEnd">The end; empty for the one key.</param>
+    /// <param name="key">The key, or the start of the range.</param>
+    /// <param name="rangeEnd">The exclusive end of the range, or empty for a single key.</param>
     /// <param name="keysMax">The maximum number of keys to delete. The call may delete fewer, even if more remain.</param>
     /// <returns>How many keys were deleted; 0 when none is left.</returns>
     public int DeleteFirst(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> rangeEnd, int keysMax)
@@ -282,7 +282,7 @@ public sealed class MvccWriteTransaction : IDisposable
         ApplyPuts();
         long[] marks = _transaction.Marks;
         marks[MetaPage.VersionMark] = format;
-        // How far a removal has got means something else from now on; it begins anew.
+        // The sweep marks have a different meaning in the new format, so restart the sweep.
         marks[MvccMark.SweepTop] = marks[MvccMark.SweptRevision];
         marks[MvccMark.SweepSeen] = marks[MvccMark.SweepSeenOrder] = 0;
     }
@@ -310,7 +310,7 @@ public sealed class MvccWriteTransaction : IDisposable
         _store.Rollback(_transaction);
     }
 
-    // Puts wait until something else is read or changed: see PutBuffer.
+    // Applies the buffered puts. It must run before any other read or change; see PutBuffer.
     private void ApplyPuts()
     {
         _transaction.ThrowIfHalfDone();

@@ -4,34 +4,33 @@ using RaftKv.Storage.Trees;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>
-/// Makes the file shorter once hardly anything is written to it. Under load the pages that puts replace between two checkpoints stay free, as the
-/// next puts need as many; at rest they are waste, and nobody calls the store any more. So this has a thread of its own, as long as there is waste.
+/// Shrinks the file when the store is nearly idle. Under load, the pages freed between two checkpoints are kept for the next puts, but an idle store
+/// does not need them. An idle store also receives no calls, so this class runs its own thread while there are surplus pages.
 /// </summary>
 /// <remarks>
-/// A busy store pays nothing: pages move only when, at the pace of the last pause, puts would take longer than <see cref="PausesMin"/> pauses to
-/// fill as many again, and they stop as soon as the load is back. When the file gets no shorter, as with a reader of long ago, the pauses become
-/// longer.
+/// A busy store pays nothing. Pages move only if puts, at their recent rate, would need more than <see cref="PausesMin"/> pauses to fill the surplus.
+/// Moving stops as soon as the load returns. If the file does not shrink, for example because of an old reader, the pauses grow.
 /// </remarks>
 internal sealed class RestingShrinker(MvccStore store, int pauseMilliseconds) : IDisposable
 {
     private const int PausesMin = 64;
     private const int PauseGrowthMax = 1024;
 
-    // The first makes free what puts replaced and moves pages there, the next ones what that freed.
+    // The first round moves pages into the space that puts freed. Each later round uses the space that the previous round freed.
     private const int RoundsMax = 4;
 
-    // A writer may have to wait for them: under a millisecond, unless they come from the disk.
+    // A writer may have to wait for a slice. This many pages take under a millisecond if they are cached.
     private const int PagesPerSlice = 64;
 
     private readonly object _turn = new();
     private Thread? _thread;
-    private ExceptionDispatchInfo? _defect;     // for whoever does the housekeeping, as this thread has nobody to tell
+    private ExceptionDispatchInfo? _defect;     // rethrown by the next Watch call, because this thread has no caller
     private int _pauseGrowth = 1;
     private volatile bool _isClosed;
 
     private TreeShrinker Shrinker => store.Trees.Shrinker;
 
-    /// <summary>Has the thread wait for rest if there is something to give back.</summary>
+    /// <summary>Starts the background thread if the file has surplus pages.</summary>
     public void Watch()
     {
         _defect?.Throw();
@@ -46,9 +45,9 @@ internal sealed class RestingShrinker(MvccStore store, int pauseMilliseconds) : 
         }
     }
 
-    /// <summary>Gives back what only a busy store needs, beside readers and the writer.</summary>
-    /// <param name="pagesMadeMax">It ends when <see cref="TreeShrinker.PagesMade"/> has passed this.</param>
-    /// <returns>False when that was in vain: the file is longer than it should be, although the writer left time.</returns>
+    /// <summary>Releases the surplus pages, concurrently with readers and the writer.</summary>
+    /// <param name="pagesMadeMax">The call stops when <see cref="TreeShrinker.PagesMade"/> exceeds this value.</param>
+    /// <returns>False if the file is still too long although the writer did not interrupt the work.</returns>
     public bool GiveBack(long pagesMadeMax = long.MaxValue)
     {
         for (int round = 0; round < RoundsMax && !_isClosed; round++)
@@ -94,7 +93,7 @@ internal sealed class RestingShrinker(MvccStore store, int pauseMilliseconds) : 
         }
     }
 
-    // False when there is nothing to give back any more, or the store is being closed.
+    // Waits until the store is nearly idle. Returns false if there are no surplus pages, or the store is closing.
     private bool WaitForRest()
     {
         lock (_turn)
@@ -106,13 +105,13 @@ internal sealed class RestingShrinker(MvccStore store, int pauseMilliseconds) : 
                 if (!_isClosed && !store.CompactionPending && (Shrinker.PagesMade - made) * PausesMin < Shrinker.PagesToSpare)
                     return true;
             }
-            // Decided under the lock: whoever frees more from now on starts another thread.
+            // Clear this under the lock, so that the next Watch call starts a new thread.
             _thread = null;
             return false;
         }
     }
 
-    /// <summary>Ends the thread, which may be in the middle of a checkpoint.</summary>
+    /// <summary>Stops the thread, and waits for it to finish any checkpoint in progress.</summary>
     public void Dispose()
     {
         Thread? thread;

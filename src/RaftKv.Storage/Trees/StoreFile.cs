@@ -3,10 +3,10 @@ using RaftKv.Storage.Pages;
 
 namespace RaftKv.Storage.Trees;
 
-/// <summary>Making the file, and its two metas.</summary>
+/// <summary>Creates a store's file, and reads and writes its two meta pages.</summary>
 internal static class StoreFile
 {
-    /// <summary>Makes an empty store: complete under another name first, so that no crash leaves half of one.</summary>
+    /// <summary>Creates an empty store under a temporary name and then renames it, so that a crash cannot leave a partial file.</summary>
     public static void Create(IStorageDirectory directory, string name, int pageSizeBytes)
     {
         string temporary = name + ".new";

@@ -3,12 +3,12 @@ using RaftKv.Storage.Pages;
 namespace RaftKv.Storage.Trees;
 
 /// <summary>
-/// What transactions and checkpoints of a store share: its file, cache and free space, and which roots are published and durable. Changed only by
-/// whoever holds the <see cref="WriterGate"/>.
+/// The state that a store's transactions and checkpoints share: the file, cache, free space, and the published and durable roots. Changing it
+/// requires the <see cref="WriterGate"/>.
 /// </summary>
 internal sealed class StorePages : IDisposable
 {
-    /// <summary>Well under a millisecond of work, for which the writer is kept out.</summary>
+    /// <summary>The pages to reclaim in one slice, which blocks the writer for well under a millisecond.</summary>
     public const int PagesReclaimedPerSlice = 4096;
 
     private readonly Func<uint, bool> _isHeld;
@@ -25,7 +25,7 @@ internal sealed class StorePages : IDisposable
         FreeList = new FreeList(file.FirstPage, free);
         Space = new FileSpace(file, FreeList, reserveBytes);
         if (reserveBytes > 0)
-            FreeList.TrimTail();     // the file may end before free pages, and then they need room
+            FreeList.TrimTail();     // the file may have been truncated, so trailing free pages may have no space
         DurableTransaction = FrozenTransaction = meta.Transaction;
         _current = new TreeState(meta.Transaction, meta.Trees, meta.Marks);
         WriterReader = new PageReader(Cache, Readers, Readers.Acquire());
@@ -49,7 +49,7 @@ internal sealed class StorePages : IDisposable
 
     public PageReader WriterReader { get; }
 
-    /// <summary>Transaction of the newest checkpoint, durable or under way; pages made later are in none.</summary>
+    /// <summary>The transaction of the newest checkpoint, durable or running. No checkpoint contains pages created later.</summary>
     public long FrozenTransaction { get; set; }
 
     /// <summary>Transaction of the newest durable checkpoint.</summary>
@@ -62,25 +62,25 @@ internal sealed class StorePages : IDisposable
         set => Volatile.Write(ref field, value);
     }
 
-    /// <summary>What left the file in an unknown state; null while nothing has.</summary>
+    /// <summary>The failure that left the file in an unknown state, or null.</summary>
     public string? Failure { get; set; }
 
     public bool IsClosed => _closed;
 
     /// <summary>
-    /// The newest root that a reader has held for long; <see cref="ReaderSlot.Idle"/> for none. Writer only, as of the transaction's beginning.
+    /// The newest snapshot of a long-running reader, or <see cref="ReaderSlot.Idle"/>. Writer only; updated when a transaction begins.
     /// </summary>
     public long LongestReader { get; private set; }
 
     public TreeState Current => Volatile.Read(ref _current);
 
-    /// <summary>Notes a leaf that was filled in order and will hardly change again. Writer only.</summary>
+    /// <summary>Notes a leaf that was filled sequentially and is unlikely to change. Writer only.</summary>
     public void LeaveFull(uint leaf) => Spiller.AddFull(leaf);
 
     /// <summary>Writes pages out when too many have their only copy in memory. Writer only, between two changes.</summary>
     public void MakeRoom() => Spiller.MakeRoom(CheckpointingTransaction);
 
-    /// <summary>Frees what can be freed, and lets the file grow, before a transaction begins.</summary>
+    /// <summary>Reclaims pages and grows the file before a transaction begins.</summary>
     public void PrepareTransaction()
     {
         ThrowIfUnusable();
@@ -90,10 +90,10 @@ internal sealed class StorePages : IDisposable
         Spiller.WriteBackRuns(CheckpointingTransaction);
     }
 
-    /// <summary>Shows new roots to every reader that begins from now on.</summary>
+    /// <summary>Makes new roots visible to readers that begin later.</summary>
     public void Publish(TreeState state) => Volatile.Write(ref _current, state);
 
-    /// <summary>Frees some pages that no reader and no checkpoint reaches any more; whether there are more.</summary>
+    /// <summary>Frees some pages that no reader or checkpoint can reach. Returns true if more may remain.</summary>
     public bool Reclaim()
     {
         _released.Clear();
@@ -115,7 +115,7 @@ internal sealed class StorePages : IDisposable
             throw new StorageFailedException($"{File.Name}: the state of the file is unknown after an earlier failure; reopen it: {Failure}");
     }
 
-    /// <summary>Ends all writing. Cache and file stay for the readers that are left.</summary>
+    /// <summary>Stops all writing. The cache and the file stay open for the remaining readers.</summary>
     public void Dispose()
     {
         _closed = true;

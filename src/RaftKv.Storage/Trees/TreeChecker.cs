@@ -3,8 +3,8 @@ using RaftKv.Storage.Pages;
 namespace RaftKv.Storage.Trees;
 
 /// <summary>
-/// Walks trees page by page: every checksum against the bytes in the file, levels, key order inside and between pages, and that no page
-/// is reached twice. Damage is listed, not thrown.
+/// Verifies trees page by page: checksums against the file's bytes, levels, key order within and across pages, and that no page is reachable twice.
+/// It collects defects instead of throwing.
 /// </summary>
 internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uint pageCount)
 {
@@ -16,7 +16,7 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
 
     public List<string> Defects { get; } = [];
 
-    /// <summary>Called with the number of pages found so far, for each one more.</summary>
+    /// <summary>Called for each page found, with the count so far.</summary>
     public Action<long>? PageReached { get; set; }
 
     /// <summary>Pages found so far.</summary>
@@ -155,7 +155,7 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
             Report(store.File.Corrupt(run.Page, $"{what} of page {owner} does not have its checksum").Message);
     }
 
-    // The page as the file has it, or as memory does while it was not written yet.
+    // Loads a page from the file, or from memory if it has not been written yet.
     private byte[]? Load(PagePointer pointer)
     {
         byte[] bytes = _buffer.AsSpan().ToArray();
@@ -184,7 +184,7 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
         return null;
     }
 
-    // Null when the rest of a long key cannot be read, which is reported with its run.
+    // Returns a key, or null if its overflow run is unreadable. The check of the run reports that defect.
     private byte[]? KeyOf(NodePage page, int index)
     {
         try
@@ -197,6 +197,6 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
         }
     }
 
-    // Want of memory, and a file that was given up, say nothing of the bytes.
+    // Whether an exception indicates damage. A full cache or a failed store does not.
     private static bool IsUnreadable(StorageException exception) => exception is StorageCorruptException or StorageIoException;
 }

@@ -2,10 +2,10 @@ using RaftKv.Storage.Pages;
 
 namespace RaftKv.Storage.Trees;
 
-/// <summary>What fits a page of a size, so that any split leaves two pages, and what goes to runs instead.</summary>
+/// <summary>The size limits for cells, which guarantee that a split needs only two pages. Larger keys and values use overflow runs.</summary>
 internal static class TreeLimits
 {
-    /// <summary>Longest key of a tree in bytes; the layers above stay below it with what they add to the user's.</summary>
+    /// <summary>The longest key of a tree, in bytes. It leaves room for the bytes that the layers above add to a user's key.</summary>
     public const int KeyBytesMax = 40 << 10;
 
     /// <summary>Bytes of a long key in its cell, for the smallest page size.</summary>
@@ -16,7 +16,7 @@ internal static class TreeLimits
     /// <summary>The most a key and its value may take together in a cell.</summary>
     public static int CellBytesMax(int pageSizeBytes) => (pageSizeBytes - NodePage.HeaderBytes) / 4 - NodePage.SlotBytes - 8;
 
-    /// <summary>The longest key that a cell has whole.</summary>
+    /// <summary>Returns the length of the longest key that is stored fully inline.</summary>
     public static int InlineKeyBytesMax(int pageSizeBytes)
         => CellBytesMax(pageSizeBytes) - NodePage.LeafCellBytes - RunReference.Bytes - ValueRoom;
 

@@ -9,6 +9,6 @@ internal sealed class TreeState(long transaction, TreeRoot[] trees, long[] marks
 
     public TreeRoot[] Trees => trees;
 
-    /// <summary>Numbers of the layer above.</summary>
+    /// <summary>The marks: numbers that the layer above stores with each checkpoint.</summary>
     public long[] Marks => marks;
 }

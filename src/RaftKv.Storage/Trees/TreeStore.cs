@@ -3,9 +3,7 @@ using RaftKv.Storage.Pages;
 
 namespace RaftKv.Storage.Trees;
 
-/// <summary>
-/// Eight trees in one copy-on-write file: one writer, readers on published roots, checkpoints that run beside both.
-/// </summary>
+/// <summary>Eight copy-on-write B+trees in one file. One writer, any number of snapshot readers and a checkpoint can run concurrently.</summary>
 internal sealed class TreeStore : IDisposable
 {
     private readonly WriterGate _writing = new();
@@ -53,7 +51,7 @@ internal sealed class TreeStore : IDisposable
         return OpenExisting(directory, name, cacheBytes, reserveBytes, writesAhead);
     }
 
-    /// <summary>Opens the store of a directory that has one.</summary>
+    /// <summary>Opens an existing store.</summary>
     public static TreeStore OpenExisting(IStorageDirectory directory, string name, long cacheBytes, long reserveBytes = 0,
         bool writesAhead = false)
     {
@@ -73,7 +71,7 @@ internal sealed class TreeStore : IDisposable
         }
     }
 
-    /// <summary>Takes a slot with the present root pinned; <see cref="EndRead"/> gives it back.</summary>
+    /// <summary>Begins a read of the current root. <see cref="EndRead"/> ends it.</summary>
     public PageReader BeginRead(out TreeState state)
     {
         ReaderSlot slot = Announce(out state);
@@ -81,7 +79,7 @@ internal sealed class TreeStore : IDisposable
     }
 
     /// <summary>
-    /// As <see cref="BeginRead"/>, for one look that ends before anybody else gets hold of the reader: it is the slot's, and is used again.
+    /// Like <see cref="BeginRead"/>, for a single lookup. The reader belongs to the slot and is reused, so it must not escape the call.
     /// </summary>
     public PageReader BeginLook(out TreeState state)
     {
@@ -108,7 +106,7 @@ internal sealed class TreeStore : IDisposable
     {
         if (!Pages.IsClosed)
             return reader;
-        EndRead(reader);    // who closed the store may have left its memory to this one
+        EndRead(reader);    // Dispose may have left freeing the memory to this reader
         throw new ObjectDisposedException(GetType().FullName);
     }
 
@@ -119,7 +117,7 @@ internal sealed class TreeStore : IDisposable
             FreeMemoryWhenUnused();
     }
 
-    /// <summary>A read whose root, free pages and free list pages belong together: what is none of these is lost.</summary>
+    /// <summary>Begins a read with a consistent root, set of free pages and set of free list pages. A page in none of them has leaked.</summary>
     public PageReader BeginCheck(out TreeState state, out PageBitmap free, out IReadOnlyList<uint> freeListPages)
     {
         _checkpointer.Suspend();
@@ -128,7 +126,8 @@ internal sealed class TreeStore : IDisposable
             free = FreeList.FreeInCheckpoint();
             freeListPages = [.. _checkpointer.FreeListPages];
             PageReader reader = BeginRead(out state);
-            // Counts as older than its root: who examines copies of pages needs the checksums that a checkpoint of this root would forget.
+            // Register as older than the root. The check verifies copies of pages, so it needs checksums that a checkpoint of this root would
+            // discard.
             Interlocked.Exchange(ref reader.Slot.Snapshot, state.Transaction - 1);
             return reader;
         }
@@ -138,7 +137,7 @@ internal sealed class TreeStore : IDisposable
         }
     }
 
-    /// <summary>Pins the last durable checkpoint: nothing it reaches is written again until <see cref="EndRead"/>.</summary>
+    /// <summary>Pins the last durable checkpoint, so that none of its pages is overwritten until <see cref="EndRead"/>.</summary>
     public PageReader BeginBackup(out MetaPage meta)
     {
         _checkpointer.Suspend();
@@ -188,8 +187,8 @@ internal sealed class TreeStore : IDisposable
         }
     }
 
-    /// <summary>Shows the transaction to every reader that begins from now on; durable with the next checkpoint.</summary>
-    /// <exception cref="InvalidOperationException">A change of it failed; nothing was shown, roll it back.</exception>
+    /// <summary>Makes the transaction visible to new readers. It becomes durable with the next checkpoint.</summary>
+    /// <exception cref="InvalidOperationException">One of its changes failed. Nothing was committed; roll it back.</exception>
     public void Commit(TreeTransaction transaction)
     {
         transaction.ThrowIfHalfDone();
@@ -208,7 +207,7 @@ internal sealed class TreeStore : IDisposable
         _writing.Leave();
     }
 
-    /// <summary>Drops the transaction as if it had never been.</summary>
+    /// <summary>Discards the transaction's changes.</summary>
     public void Rollback(TreeTransaction transaction)
     {
         Pages.WriterReader.Unpin();
@@ -228,7 +227,7 @@ internal sealed class TreeStore : IDisposable
     /// <inheritdoc cref="WriterGate.LetWaiterPass"/>
     public void LetWaiterPass() => _writing.LetWaiterPass();
 
-    /// <summary>Closes without a checkpoint. Memory goes when the last reader has ended.</summary>
+    /// <summary>Closes the store without a checkpoint. The memory is freed when the last reader ends.</summary>
     public void Dispose()
     {
         _checkpointer.Suspend();
@@ -239,7 +238,8 @@ internal sealed class TreeStore : IDisposable
             Writer.Dispose();
         }
         _checkpointer.Resume();
-        // A reader that ends now sees that the store is closed, or its end is seen here; the readers' side goes without a fence.
+        // Either a reader that ends now sees that the store is closed, or this thread sees that the reader ended. The process-wide barrier saves the
+        // readers a fence.
         Interlocked.MemoryBarrierProcessWide();
         FreeMemoryWhenUnused();
     }

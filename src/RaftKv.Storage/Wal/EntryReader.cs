@@ -2,19 +2,19 @@ using RaftKv.Storage.Disk;
 
 namespace RaftKv.Storage.Wal;
 
-/// <summary>Reads entries back from where they lie, many with one read where they lie close, and checks every byte.</summary>
+/// <summary>Reads entries from their segments and verifies their checksums. Nearby entries are combined into one read.</summary>
 internal sealed class EntryReader(long group, IBlockCodec codec, long maxBytes, List<WalEntry> into)
 {
-    // Larger arrays are freed only by collections of the whole heap.
+    // Larger arrays go to the large object heap, which only a full GC frees.
     private const int PieceBytesMax = 80 << 10;
     private const int GapBytesMax = 4 << 10;
 
     private long _bytes;
     private int _count;
 
-    /// <summary>Reads the entries at some locations until they are as many bytes as were asked for.</summary>
-    /// <param name="first">The index of the first; the others follow it.</param>
-    /// <param name="locations">Where they lie, in segments that are pinned.</param>
+    /// <summary>Reads the entries at the given locations, up to the byte limit.</summary>
+    /// <param name="first">The first entry's index. The other entries are consecutive.</param>
+    /// <param name="locations">The entries' locations, in pinned segments.</param>
     /// <returns>How many were read.</returns>
     public int Read(long first, ReadOnlySpan<EntryLocation> locations)
     {
@@ -25,7 +25,7 @@ internal sealed class EntryReader(long group, IBlockCodec codec, long maxBytes, 
             int together = CountTogether(locations);
             if (!TryReadTogether(first, locations[..together], out bool goesOn))
             {
-                // The place that the device refuses may lie between two entries.
+                // The unreadable sector may be between two entries, so retry with a single entry.
                 together = 1;
                 if (!TryReadTogether(first, locations[..together], out goesOn))
                     throw Damaged(locations[0], $"the device cannot read entry {first} of group {group}");
@@ -59,7 +59,7 @@ internal sealed class EntryReader(long group, IBlockCodec codec, long maxBytes, 
         return count;
     }
 
-    // False when the device refuses.
+    // Returns false on a read error.
     private bool TryReadTogether(long first, ReadOnlySpan<EntryLocation> locations, out bool goesOn)
     {
         try

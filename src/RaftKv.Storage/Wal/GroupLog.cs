@@ -1,9 +1,9 @@
 namespace RaftKv.Storage.Wal;
 
-/// <summary>Where one entry lies.</summary>
+/// <summary>The location of an entry in a segment.</summary>
 internal readonly record struct EntryLocation(Segment Segment, long Offset, int Length)
 {
-    /// <summary>The length of an entry that damage swallowed; the offset is where that was noticed.</summary>
+    /// <summary>The length that marks an entry lost to damage. The offset is then where the loss was detected.</summary>
     public const int Hole = -1;
 }
 
@@ -31,13 +31,10 @@ internal sealed class GroupLog(long group)
     /// <summary>Whether a release has not been written to the log yet.</summary>
     public bool ReleaseIsNews { get; set; }
 
-    /// <summary>Whether nothing was ever written of the group: a release made it, and the next write tells of that.</summary>
+    /// <summary>Whether the group exists only because of a release that has not been written yet.</summary>
     public bool IsToBeTold => ReleaseIsNews && Entries == 0 && States == 0;
 
-    /// <summary>
-    /// The sequence of the oldest segment without which the next opening would not find the entries that it finds now; the greatest number
-    /// when the group has none.
-    /// </summary>
+    /// <summary>The oldest segment that recovery needs in order to find this group's entries, or the maximum value if the group has none.</summary>
     public long OldestSegment
     {
         get
@@ -64,10 +61,10 @@ internal sealed class GroupLog(long group)
         Add(segment, index, tag, offset, length, segment.Header.Sequence);
 
     /// <summary>Adds an entry that is lost.</summary>
-    /// <param name="segment">The segment in which that was noticed.</param>
+    /// <param name="segment">The segment in which the loss was detected.</param>
     /// <param name="index">The entry's index.</param>
-    /// <param name="offset">Where it was noticed.</param>
-    /// <param name="neededFrom">The segment from which on the log must be read to notice it again.</param>
+    /// <param name="offset">The offset at which the loss was detected.</param>
+    /// <param name="neededFrom">The oldest segment that recovery needs in order to detect the loss again.</param>
     public void AddHole(Segment segment, long index, long offset, long neededFrom) =>
         Add(segment, index, WriteAheadLog.UnknownTag, offset, EntryLocation.Hole, neededFrom);
 
@@ -86,14 +83,14 @@ internal sealed class GroupLog(long group)
         Last = index;
     }
 
-    /// <summary>Puts an entry at another place and leaves the others alone. One that is gone meanwhile stays gone.</summary>
+    /// <summary>Moves one entry to a new location, and keeps all other entries. It does nothing if the entry no longer exists.</summary>
     public void Replace(Segment segment, long index, long tag, long offset, int length)
     {
         if (index < First || index > Last)
             return;
         int at = _extents.FindIndex(extent => extent.LastIndex >= index);
         Extent whole = _extents[at];
-        // A repair alone brings no entry into being: it must be read behind what it repairs.
+        // A repair record does not create an entry, so recovery still needs the segment of the original.
         Extent repaired = new(segment, index, whole.NeededFrom);
         repaired.Append(offset, length);
         Extent[] parts = [whole.Slice(whole.FirstIndex, index - 1), repaired, whole.Slice(index + 1, whole.LastIndex)];
@@ -195,7 +192,7 @@ internal sealed class GroupLog(long group)
     /// <summary>Consecutive entries in one segment.</summary>
     private sealed class Extent(Segment segment, long firstIndex, long neededFrom)
     {
-        // The places lie in blocks, of which the first grows to its size: a log of one entry needs little, and none is copied many times.
+        // Locations are stored in blocks. Only the first block grows, so a short log needs little memory and a long log is never copied.
         private const int BlockShift = 10;
         private const int BlockPlaces = 1 << BlockShift;
 
@@ -205,7 +202,7 @@ internal sealed class GroupLog(long group)
 
         public Segment Segment => segment;
 
-        /// <summary>The sequence of the segment from which on the log must be read to find the entries.</summary>
+        /// <summary>The oldest segment that recovery needs in order to find these entries.</summary>
         public long NeededFrom => neededFrom;
 
         public long FirstIndex => firstIndex + _start;

@@ -1,6 +1,6 @@
 namespace RaftKv.Storage.Wal;
 
-/// <summary>What keeps a log. <see cref="WriteAheadLog"/> has the same members, and says what they promise.</summary>
+/// <summary>The storage behind a <see cref="WriteAheadLog"/>. That class has the same members and documents them.</summary>
 internal interface ILogBackend : IDisposable
 {
     WalRecoveryReport Recovery { get; }

@@ -142,7 +142,7 @@ internal sealed class SegmentLog : ILogBackend
     public IReadOnlyList<string> CopyDamaged() =>
         [.. Recovery.Damage.Select(damage => damage.File).Distinct().Select(_files.KeepCopy).OfType<string>()];
 
-    // The mark tells damage to the last records from a crash.
+    // Writes a mark and closes the log. The mark distinguishes later damage to the last records from a torn write.
     public void Dispose()
     {
         if (_disposed)
@@ -162,7 +162,7 @@ internal sealed class SegmentLog : ILogBackend
             _state.Segments.ForEach(segment => segment.Dispose());
     }
 
-    // A record that says nothing.
+    // Creates a batch with one empty mark record.
     private static WalBatch Mark()
     {
         WalBatch mark = new();

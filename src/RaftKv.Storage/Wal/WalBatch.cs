@@ -67,7 +67,9 @@ public sealed class WalBatch
     /// <summary>The encoded records followed by a zero header; checksums, chain and counters are still to be filled in.</summary>
     internal Span<byte> EncodedWithTerminator => _buffer.AsSpan(0, EncodedBytes + RecordHeader.Bytes);
 
-    /// <summary>Compresses in place the entries from the threshold on that get an eighth shorter by it. Repeating it is cheap.</summary>
+    /// <summary>
+    /// Compresses, in place, the entries of at least the threshold size that shrink by at least an eighth. Calling it again is cheap.
+    /// </summary>
     internal void Compress(IBlockCodec codec, int thresholdBytes)
     {
         if (_payloadBytesMax < thresholdBytes)
@@ -97,7 +99,7 @@ public sealed class WalBatch
         _buffer.AsSpan(EncodedBytes, RecordHeader.Bytes).Clear();
     }
 
-    /// <summary>Adds a group as it stands, for the start of a segment.</summary>
+    /// <summary>Adds a group's current bounds and state, for the start of a segment.</summary>
     internal void AddGroup(GroupLog group) =>
         Add(RecordType.GroupStart, group.Group, group.First - 1, group.Last, 0, group.State, group.Entries, group.States);
 
@@ -135,7 +137,7 @@ public sealed class WalBatch
     /// <summary>Whether a sample has all byte values about equally often, as encrypted and compressed bytes do.</summary>
     private static bool LooksRandom(ReadOnlySpan<byte> payload)
     {
-        // Runs, because each byte by itself would fetch a line of the cache, and the sample nearly the whole payload.
+        // Sample in runs. Single bytes would each load a cache line, and so touch nearly the whole payload.
         const int runs = 16;
         const int runBytes = 64;
         const int sampled = runs * runBytes;

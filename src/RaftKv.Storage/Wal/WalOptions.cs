@@ -22,7 +22,9 @@ public sealed class WalOptions
     /// </value>
     public bool PreparesAhead { get; init; } = true;
 
-    /// <summary>Whether that is done by the append itself once it is durable, so that a test meets every moment of it.</summary>
+    /// <summary>
+    /// Whether the append itself prepares the next segment, after it is durable. Tests use this to reach every step deterministically.
+    /// </summary>
     internal bool PreparesInline { get; init; }
 
     internal bool StartsThreads => PreparesAhead && !PreparesInline;

@@ -3,7 +3,7 @@ using RaftKv.Storage.Trees;
 
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>Examines a store: the trees page by page, and every page of the file accounted for exactly once.</summary>
+/// <summary>Checks a store: verifies every page of the trees, and that each page of the file is either used once or free.</summary>
 internal sealed class StoreCheck(TreeStore store, Action<StoreProgress>? progress = null)
 {
     private const int PagesPerReport = 1024;

@@ -54,10 +54,10 @@ public sealed class RangeQuery
     /// <summary>Leave out keys last changed after this revision; 0: none.</summary>
     public long ModRevisionMax { get; init; }
 
-    /// <summary>Leave out keys made before this revision; 0: none.</summary>
+    /// <summary>Leave out keys created before this revision; 0: none.</summary>
     public long CreateRevisionMin { get; init; }
 
-    /// <summary>Leave out keys made after this revision; 0: none.</summary>
+    /// <summary>Leave out keys created after this revision; 0: none.</summary>
     public long CreateRevisionMax { get; init; }
 
     internal bool HasFilter => ModRevisionMin != 0 || ModRevisionMax != 0 || CreateRevisionMin != 0 || CreateRevisionMax != 0;

@@ -36,9 +36,9 @@ public sealed class RangeResult
     /// <summary>Keys in the range at that revision, before limit and filters, unless the query skips counting.</summary>
     public long Count { get; }
 
-    /// <summary>Whether the limit cut something off.</summary>
+    /// <summary>Whether a limit omitted some keys.</summary>
     public bool More { get; }
 
-    /// <summary>Whether <see cref="RangeQuery.BytesMax"/> cut something off; then <see cref="More"/> is set too.</summary>
+    /// <summary>Whether <see cref="RangeQuery.BytesMax"/> omitted some keys. If so, <see cref="More"/> is set too.</summary>
     public bool IsCut { get; internal init; }
 }

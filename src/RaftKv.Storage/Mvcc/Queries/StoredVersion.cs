@@ -9,7 +9,7 @@ public readonly ref struct StoredVersion
     /// <summary>The value; empty for a deletion.</summary>
     public ReadOnlySpan<byte> Value { get; init; }
 
-    /// <summary>The revision that made it.</summary>
+    /// <summary>The revision that created this version.</summary>
     public required long Revision { get; init; }
 
     /// <summary>Its order among the changes of that revision, from 0.</summary>
@@ -18,7 +18,7 @@ public readonly ref struct StoredVersion
     /// <summary>The revision in which the key was created; 0 for a deletion.</summary>
     public long CreateRevision { get; init; }
 
-    /// <summary>The number of puts since then; 0 for a deletion.</summary>
+    /// <summary>The number of puts since the key was created; 0 for a deletion.</summary>
     public long Version { get; init; }
 
     /// <summary>The ID of the lease that the key is attached to, or 0 for none.</summary>

@@ -3,7 +3,7 @@ using RaftKv.Storage.Trees;
 
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>Named blobs beside the keys: no revision, no history.</summary>
+/// <summary>Reads named blobs, which are stored separately from the keys and have no revisions or history.</summary>
 internal static class BlobIndex
 {
     public static byte[]? Get(VersionReader versions, ReadOnlySpan<byte> name)

@@ -3,8 +3,8 @@ using RaftKv.Storage.Trees;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>
-/// Tells which change carries the version that another one made. For walks over all changes: made by one look at them, it finds each version by one
-/// descent, where the way back from the newest one would be as long as the key was changed often.
+/// Maps each change to the later change that carries its version. A walk over all changes builds this index in one pass, and then finds each version
+/// with one descent. Without it, each lookup would follow the key's chain back from its newest version.
 /// </summary>
 /// <remarks>It takes 16 bytes for each change.</remarks>
 internal sealed class CarrierIndex
@@ -15,7 +15,7 @@ internal sealed class CarrierIndex
     private readonly int _count;
 
     /// <param name="versions">The view.</param>
-    /// <param name="from">The first revision that counts.</param>
+    /// <param name="from">The first revision to index.</param>
     public CarrierIndex(VersionReader versions, long from)
     {
         (_versions, _finder) = (versions, new VersionFinder(versions));
@@ -36,8 +36,8 @@ internal sealed class CarrierIndex
         }
     }
 
-    /// <summary>The version that a put made; good until the reader moves on.</summary>
-    /// <param name="change">The put's number among the changes.</param>
+    /// <summary>Returns the version that a put created. It is valid until the reader's next access.</summary>
+    /// <param name="change">The put's position among the indexed changes.</param>
     /// <param name="key">Its key.</param>
     public VersionRecord Find(int change, ReadOnlySpan<byte> key)
     {
@@ -52,13 +52,13 @@ internal sealed class CarrierIndex
                 _versions.Reader, _versions.Trees[MvccTree.Revisions].Root, place, out ReadOnlySpan<byte> value, out bool isRun));
             return RevisionEntry.Parse(value, isRun).Replaced;
         }
-        // The newest one, or one that went to the history.
+        // No change carries the version, so it is either the newest version or in the history tree.
         if (!_versions.TryGetNewest(key, out found) || found.Place != (revision, order))
             Invariant.Check(_finder.TryFind(key, (revision, order), out found) && found.Place == (revision, order));
         return found;
     }
 
-    // Most revisions have one change.
+    // Finds a change's position. It guesses before it searches, because most revisions have one change.
     private int IndexOf((long Revision, int Order) place)
     {
         if (_count == 0 || place.Revision < _changes[0].Revision)

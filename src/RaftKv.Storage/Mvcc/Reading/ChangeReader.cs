@@ -3,7 +3,7 @@ namespace RaftKv.Storage.Mvcc;
 /// <summary>Reads the history of changes in order, whole revisions at a time.</summary>
 internal sealed class ChangeReader(VersionReader versions)
 {
-    // What the objects of a change take beside keys and values.
+    // The memory overhead of a change's objects, in addition to its keys and values.
     private const int ChangeBytes = 256;
 
     private readonly List<StoreChange> _changes = [];
@@ -39,7 +39,7 @@ internal sealed class ChangeReader(VersionReader versions)
         return new ChangeBatch(RevisionStatus.Ok, _changes, Math.Max(query.FromRevision, versions.Revision + 1), compacted);
     }
 
-    // As in etcd the version before is the one of the revision before, so it goes when that revision is compacted.
+    // Returns the key's version in the previous revision. As in etcd, it is unavailable once that revision is compacted.
     private KeyValue? Previous(ChangeScan scan)
         => scan.Revision > versions.CompactedRevision && scan.TryGetPrevious(out VersionRecord previous)
             ? versions.Materialize(scan.Key, previous, keysOnly: false)

@@ -2,14 +2,14 @@ using RaftKv.Storage.Trees;
 
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>The changes of a view in the order of revisions, each with the version that it made.</summary>
+/// <summary>Iterates over a view's changes in revision order, each with the version that it created.</summary>
 /// <remarks>
-/// A version lies with the change that replaced it, which comes later. So some changes are read ahead, and what one of them replaced is handed to
-/// the one that made it; only the last of each key is looked up.
+/// A version is stored with the later change that replaced it. The scan therefore reads ahead, and gives each replaced version to the change that
+/// created it. Only each key's last change in that window needs a lookup.
 /// </remarks>
 internal sealed class ChangeScan(VersionReader versions, KeyInterval? wanted = null)
 {
-    // Most scans end after a few changes.
+    // The initial read-ahead is small, because most scans end after a few changes.
     private const int ChangesAheadMin = 8;
     private const int ChangesAheadMax = 128;
     private const int None = -1;
@@ -17,7 +17,7 @@ internal sealed class ChangeScan(VersionReader versions, KeyInterval? wanted = n
     private readonly TreeCursor _revisions = new(versions.Reader, versions.Trees[MvccTree.Revisions].Root);
     private readonly VersionFinder _finder = new(versions);
     private Change[] _changes = [];
-    private int[] _lastOfBucket = [];      // the last change whose key falls into it
+    private int[] _lastOfBucket = [];      // for each hash bucket, the last change with a key in it
     private byte[] _bytes = [];
     private byte[] _key = [];
     private int _length;
@@ -25,7 +25,7 @@ internal sealed class ChangeScan(VersionReader versions, KeyInterval? wanted = n
     private int _index;
     private bool _more;
 
-    // Bytes that were copied out of a page; none has a negative length.
+    // The location of bytes that were copied from a page into the buffer. A length of 0 means none.
     private readonly record struct Copied(int Start, int Length, bool IsRun);
 
     private record struct Change(long Revision, int Order, ChangeKind Kind, Copied Key, Copied Version, Copied Replaced, bool IsNewest, int Before);
@@ -38,18 +38,18 @@ internal sealed class ChangeScan(VersionReader versions, KeyInterval? wanted = n
 
     public ReadOnlySpan<byte> Key => Bytes(_changes[_index].Key);
 
-    /// <summary>Whether the key is one of those wanted; of others only the change's place, kind and key are known.</summary>
+    /// <summary>Whether the key is in the wanted range. For other keys, only the change's revision, order, kind and key are available.</summary>
     public bool IsWanted => Wants(Key);
 
-    /// <summary>Whether the change made what is the newest version of its key in this view.</summary>
+    /// <summary>Whether the change created its key's newest version in this view.</summary>
     public bool IsNewest => _changes[_index].IsNewest;
 
-    /// <summary>The version that a put made, or the deletion; valid until the scan moves.</summary>
+    /// <summary>The version or tombstone that the change created. It is valid until the scan moves.</summary>
     public VersionRecord Version => Kind == ChangeKind.Delete
         ? new VersionRecord { ModRevision = Revision, Order = Order }
         : Record(_changes[_index].Version);
 
-    /// <summary>Moves to the first change that is not before a place.</summary>
+    /// <summary>Moves to the first change at or after a revision and order.</summary>
     public bool SeekAtLeast(long revision, int order)
     {
         Span<byte> place = stackalloc byte[HistoryKey.SuffixBytes];
@@ -60,7 +60,7 @@ internal sealed class ChangeScan(VersionReader versions, KeyInterval? wanted = n
 
     public bool MoveNext() => ++_index < _count || ReadAhead();
 
-    /// <summary>The version that the key had before the revision of the present change; whether there was one.</summary>
+    /// <summary>Gets the key's version before the current change's revision. Returns false if there was none.</summary>
     public bool TryGetPrevious(out VersionRecord previous)
     {
         Change change = _changes[_index];
@@ -114,7 +114,7 @@ internal sealed class ChangeScan(VersionReader versions, KeyInterval? wanted = n
         _changes[_count++] = new Change(revision, order, entry.Kind, Copy(key, false), default, replaced, false, before);
     }
 
-    // Puts the change that is being added before others of its bucket.
+    // Links the new change at the head of its hash bucket, and returns the previous head.
     private int Chain(ReadOnlySpan<byte> key)
     {
         ref int last = ref _lastOfBucket[Crc32C.Compute(0, key) % (uint)_lastOfBucket.Length];

@@ -3,10 +3,13 @@ using RaftKv.Storage.Trees;
 
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>Walks the changes from a revision on without looking for the versions that they made, and so in a fraction of the time.</summary>
+/// <summary>
+/// Walks the changes from a revision onward. It is much faster than <see cref="ChangeScan"/>, because it does not look up the versions that they
+/// created.
+/// </summary>
 internal sealed class ChangeWalk(VersionReader versions, long fromRevision)
 {
-    // A slot in a page, and the lengths before a cell.
+    // The overhead of a page entry: its slot and its length fields.
     private const int CellBytes = 8;
 
     private readonly TreeCursor _changes = new(versions.Reader, versions.Trees[MvccTree.Revisions].Root);
@@ -40,7 +43,7 @@ internal sealed class ChangeWalk(VersionReader versions, long fromRevision)
         return bytes;
     }
 
-    // The change, what it replaced, and the marker of a deletion.
+    // Estimates the stored size of the current change, the version that it replaced, and its tombstone if it is a deletion.
     private long Bytes(VersionFinder finder)
     {
         RevisionEntry change = RevisionEntry.Of(_changes);

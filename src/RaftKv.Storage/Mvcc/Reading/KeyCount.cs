@@ -5,8 +5,8 @@ namespace RaftKv.Storage.Mvcc;
 
 /// <summary>Counts the keys that a range had at a revision.</summary>
 /// <remarks>
-/// Branches know how many keys lie below them, so the newest count takes two descents. An older one follows from it and the changes since, unless
-/// those are more than the keys. Kubernetes asks for it with every page of a list.
+/// Branch pages store key counts, so the current count takes two descents. A past count is derived from it and the later changes, unless scanning the
+/// keys is cheaper. Kubernetes requests this count with every page of a list.
 /// </remarks>
 internal static class KeyCount
 {
@@ -32,7 +32,7 @@ internal static class KeyCount
         return Math.Max(0, end - TreeReader.Rank(versions.Reader, keys.Root, interval.Start.Span));
     }
 
-    // Keys created less keys deleted, from a place on.
+    // Returns the keys created minus the keys deleted, from a change onward.
     private static long Growth(VersionReader versions, KeyInterval interval, ReadOnlySpan<byte> from)
     {
         var changes = new TreeCursor(versions.Reader, versions.Trees[MvccTree.Revisions].Root);
@@ -54,7 +54,7 @@ internal static class KeyCount
         return growth;
     }
 
-    // Right before the change on which the cursor stands.
+    // Whether the key existed just before the cursor's change.
     private static bool WasThere(VersionFinder finder, TreeCursor changes, ReadOnlySpan<byte> key)
     {
         Span<byte> place = stackalloc byte[HistoryKey.SuffixBytes];

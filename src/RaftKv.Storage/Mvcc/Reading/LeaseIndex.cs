@@ -3,7 +3,7 @@ using RaftKv.Storage.Trees;
 
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>Which keys hang on which lease: (lease, key) to nothing.</summary>
+/// <summary>The index of the keys attached to each lease. Its entries have the key (lease, key) and an empty value.</summary>
 internal static class LeaseIndex
 {
     public const int LeaseBytes = 8;

@@ -3,11 +3,11 @@ using System.Numerics;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>
-/// The checksum of records in the order of their places, from checksums that were taken in any order. So nothing but the sums has to be sorted.
+/// Computes the checksum of records in revision order, from per-record checksums that are added in any order. Only the checksums need sorting.
 /// </summary>
 /// <remarks>
-/// Memory has an end: what does not fit is left out, the last places first, and the records have to be added once more. CRC-32C is linear, so the
-/// sum of two parts is the first part's, moved past as many zeros as the second has bytes, and the second's.
+/// If the checksums exceed the memory limit, the latest records are dropped, and the caller must add all records again in another pass. Combining
+/// works because CRC-32C is linear: the checksum of A then B is A's checksum, extended by as many zero bytes as B has, XOR B's checksum.
 /// </remarks>
 internal sealed class RecordSums(long recordsMax)
 {
@@ -15,7 +15,7 @@ internal sealed class RecordSums(long recordsMax)
     private (long Revision, int Order) _done = (long.MinValue, 0);
     private (long Revision, int Order) _end = (long.MaxValue, 0);
 
-    // Compares itself, which sorts twice as fast as a comparison from outside.
+    // A record's checksum. It implements IComparable, which sorts twice as fast as a separate comparer.
     private readonly record struct Sum(long Revision, int Order, int Length, uint Checksum) : IComparable<Sum>
     {
         public (long Revision, int Order) Place => (Revision, Order);
@@ -23,13 +23,13 @@ internal sealed class RecordSums(long recordsMax)
         public int CompareTo(Sum other) => Revision != other.Revision ? Revision.CompareTo(other.Revision) : Order.CompareTo(other.Order);
     }
 
-    /// <summary>Whether a record at a place may count in this pass.</summary>
+    /// <summary>Whether a record's revision and order fall within this pass.</summary>
     public bool Takes((long Revision, int Order) place) => place.CompareTo(_done) > 0 && place.CompareTo(_end) <= 0;
 
-    /// <summary>Adds a record; one that was there already changes nothing.</summary>
-    /// <param name="place">Its place.</param>
-    /// <param name="length">Its bytes.</param>
-    /// <param name="checksum">Their CRC-32C.</param>
+    /// <summary>Adds a record. Duplicates are ignored.</summary>
+    /// <param name="place">The record's revision and order.</param>
+    /// <param name="length">The record's length in bytes.</param>
+    /// <param name="checksum">The record's CRC-32C.</param>
     public void Add((long Revision, int Order) place, int length, uint checksum)
     {
         if (!Takes(place))
@@ -42,9 +42,9 @@ internal sealed class RecordSums(long recordsMax)
         _end = _sums[^1].Place;
     }
 
-    /// <summary>Moves a checksum past the records that were added.</summary>
-    /// <param name="checksum">The sum of all that is before them.</param>
-    /// <returns>Whether some were left out: then all are to be added again.</returns>
+    /// <summary>Extends a checksum with the records of this pass.</summary>
+    /// <param name="checksum">The checksum of all earlier data.</param>
+    /// <returns>True if records were dropped, so that another pass is needed.</returns>
     public bool Append(ref uint checksum)
     {
         _sums.Sort();

@@ -5,21 +5,21 @@ using RaftKv.Storage.Trees;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>etcd's HashKV: CRC-32C over "key" and the records of the history in order, as etcd would store them.</summary>
-/// <remarks>Each record is summed where it lies, for to look them up in their order would read a page for each.</remarks>
+/// <remarks>Records are checksummed in storage order, because looking them up in revision order would read a page for each.</remarks>
 internal sealed class RevisionHash(VersionReader versions, long memoryBytesMax)
 {
     private const int EtcdKeyBytesMax = 18;
     private const int RecordsMin = 16;
     private const int RecordsMax = 8 << 20;
 
-    // A sum has 24 bytes, and their list leaves as much garbage as it grows.
+    // A checksum entry has 24 bytes, and the growing list leaves the same amount as garbage.
     private const int BytesPerRecord = 48;
 
     private readonly RecordSums _sums = new(1L << BitOperations.Log2((ulong)Math.Clamp(memoryBytesMax / BytesPerRecord, RecordsMin, RecordsMax)));
     private readonly byte[] _etcdKey = new byte[EtcdKeyBytesMax];
     private byte[] _etcdValue = new byte[4096];
 
-    /// <summary>Values that do not count.</summary>
+    /// <summary>The values to exclude from the hash.</summary>
     public TransientRules? Transient { get; init; }
 
     public RevisionStatus TryCompute(long revision, out uint hash)
@@ -29,8 +29,8 @@ internal sealed class RevisionHash(VersionReader versions, long memoryBytesMax)
         RevisionStatus status = versions.StatusOf(last);
         if (status != RevisionStatus.Ok)
             return status;
-        // Of what is compacted count the versions that keys still had at the revision asked for. Where etcd keeps nothing it hashes what its
-        // sweep has left, so that is what counts here, swept or not.
+        // Of the compacted versions, hash those that were still current at the requested revision. If no key existed then, etcd hashes what its
+        // compaction left. Do the same, whether or not the sweep has run here.
         bool keepsAny = versions.Scan(new KeyInterval(default, new byte[1]), last).MoveNext();
         hash = Crc32C.Compute("key"u8);
         do
@@ -41,7 +41,7 @@ internal sealed class RevisionHash(VersionReader versions, long memoryBytesMax)
 
     private void Add(ReadOnlySpan<byte> key, in VersionRecord version)
     {
-        // So a value is read in about one pass, and not in each.
+        // Skip records outside this pass, so that each value is read about once instead of in every pass.
         if (!_sums.Takes(version.Place))
             return;
         BinaryPrimitives.WriteInt64BigEndian(_etcdKey, version.ModRevision);

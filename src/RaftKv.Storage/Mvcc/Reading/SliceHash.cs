@@ -4,23 +4,22 @@ using System.Security.Cryptography;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>
-/// SHA-256 over a slice of a store: first the newest versions in the order of their keys, then the history above the compacted revision in
-/// the order of its revisions. Equal on stores with equal history, whatever their layout and however far each has got in removing what is
-/// compacted.
+/// Computes the SHA-256 of a slice of a store. Slices cover the newest versions in key order, and then the history after the compacted revision in
+/// revision order. Stores with the same history have the same hashes, regardless of page layout and sweep progress.
 /// </summary>
 /// <remarks>
-/// A place between two slices is empty at the beginning, else 1 byte that names the part (1 keys, 2 history), then the key, or revision and
-/// order, big endian. Lengths and numbers are hashed little-endian, 8 bytes each.
+/// A slice's start position is empty for the first slice. Otherwise it is one byte for the part (1 keys, 2 history), followed by the key, or by the
+/// revision and order in big endian. Lengths and numbers are hashed as 8 bytes, little endian.
 /// </remarks>
 internal sealed class SliceHash : IDisposable
 {
     private const byte KeysPart = 1;
     private const byte HistoryPart = 2;
 
-    // What an entry counts for beside its bytes.
+    // The overhead per entry that counts toward the slice's size.
     private const int EntryBytes = 64;
 
-    // Most of what is hashed are numbers, and a call for each costs more than hashing it.
+    // The size of the input buffer. Most inputs are numbers, and a hash call for each would cost more than the hashing.
     private const int GatheredBytesMax = 4096;
 
     private readonly VersionReader _versions;
@@ -33,9 +32,9 @@ internal sealed class SliceHash : IDisposable
 
     public SliceHash(VersionReader versions, long bytesMax) => (_versions, _bytesMax) = (versions, bytesMax);
 
-    /// <summary>Hashes from a place on.</summary>
-    /// <param name="from">The place; empty or unknown: the beginning.</param>
-    /// <param name="next">The place of the next slice; empty when this was the last one.</param>
+    /// <summary>Hashes one slice.</summary>
+    /// <param name="from">The slice's start. An empty or unrecognized value means the start of the store.</param>
+    /// <param name="next">The start of the next slice, or empty after the last slice.</param>
     public byte[] Compute(ReadOnlySpan<byte> from, out byte[] next)
     {
         Append(_versions.Revision);
@@ -53,7 +52,7 @@ internal sealed class SliceHash : IDisposable
 
     public void Dispose() => _hash.Dispose();
 
-    // Null when there are no more keys.
+    // Hashes keys. Returns the start of the next slice, or null after the last key.
     private byte[]? Keys(ReadOnlySpan<byte> from)
     {
         VersionScan newest = _versions.Scan(new KeyInterval(from.ToArray(), new byte[1]), _versions.Revision);
@@ -68,7 +67,8 @@ internal sealed class SliceHash : IDisposable
         return null;
     }
 
-    // Null when there is no more history. What is not above the compacted revision is removed by each member in its own time.
+    // Hashes changes. Returns the start of the next slice, or null after the last change. It skips compacted changes, because each member removes
+    // them at its own pace.
     private byte[]? History(ReadOnlySpan<byte> from)
     {
         (long Revision, int Order) place = (_versions.CompactedRevision + 1, 0);

@@ -1,13 +1,13 @@
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>Reads a range in another order than that of its keys; equal pairs stay in key order.</summary>
+/// <summary>Reads a range that is sorted by something other than ascending key. Ties stay in key order.</summary>
 /// <remarks>
-/// Memory grows with the result, not with the range. Pairs beyond the limit are sorted out on the way, and only so many values are held: the
-/// others are read when they are needed.
+/// Memory use depends on the result, not on the range. Pairs beyond the limit are discarded during the scan. Only a bounded amount of values is kept,
+/// and the others are read again when needed.
 /// </remarks>
 internal sealed class SortedRange(VersionReader versions, RangeQuery query, long revision)
 {
-    // Fewer pairs beyond a limit are not worth sorting out before the end.
+    // The fewest surplus pairs that justify an intermediate sort.
     private const int SurplusMin = 64;
     private const long ValueBytesHeldMax = 16 << 20;
 
@@ -29,7 +29,7 @@ internal sealed class SortedRange(VersionReader versions, RangeQuery query, long
             items.Add(versions.Materialize(scan.Key, record, keysOnly: valueBytes + record.ValueLength > valueBytesMax));
             keyBytes += KeyBytes(items[^1]);
             valueBytes += items[^1].Value.Length;
-            // One pair beyond the limit tells that there are more.
+            // Keep one pair beyond the limit, to detect that there are more.
             if ((items.Count - SurplusMin) / 2 > _limit)
             {
                 items = First(items, _limit + 1);
@@ -58,7 +58,7 @@ internal sealed class SortedRange(VersionReader versions, RangeQuery query, long
         }
         catch (InvalidOperationException wrapped) when (wrapped.InnerException is StorageException unreadable)
         {
-            // Sorting wraps what a comparison throws.
+            // The sort wraps exceptions from its comparer.
             throw unreadable;
         }
     }

@@ -2,14 +2,14 @@ using RaftKv.Storage.Pages;
 
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>Tells which versions have <see cref="TransientValues"/>. For one thread at a time.</summary>
+/// <summary>Matches versions against <see cref="TransientValues"/> rules. Not thread-safe.</summary>
 internal sealed class TransientRules(PageFile file)
 {
     private byte[] _value = [];
 
     public IReadOnlyList<TransientValues> Rules { get; set; } = [];
 
-    /// <summary>Whether some versions of a key may have.</summary>
+    /// <summary>Whether any rule's key prefix matches a key.</summary>
     public bool Concern(ReadOnlySpan<byte> key)
     {
         for (int i = 0; i < Rules.Count; i++)
@@ -30,7 +30,7 @@ internal sealed class TransientRules(PageFile file)
         return false;
     }
 
-    // All of it, for a run has one checksum.
+    // Reads the whole value, because an overflow run has a single checksum.
     private ReadOnlySpan<byte> Value(scoped in VersionRecord version)
     {
         int length = checked((int)version.ValueLength);

@@ -2,17 +2,17 @@ using RaftKv.Storage.Trees;
 
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>What <see cref="VersionWalk"/> has, in the order in which the trees have it, so that each page is read about once.</summary>
-/// <remarks>A version may come twice: once with the change that replaced it, and once in the history.</remarks>
+/// <summary>Visits the same versions as <see cref="VersionWalk"/>, but in storage order, so that each page is read about once.</summary>
+/// <remarks>A version may be visited twice: with the change that replaced it, and in the history tree.</remarks>
 internal sealed class UnsortedVersions(VersionReader versions)
 {
     private byte[] _key = [];
 
-    /// <summary>Walks over what keys had at the compacted revision, and all changes since.</summary>
-    /// <param name="visit">Takes each version, and the deletions above the compacted revision.</param>
+    /// <summary>Visits the versions that were current at the compacted revision, and all later changes.</summary>
+    /// <param name="visit">Receives each version, and each deletion after the compacted revision.</param>
     public void Walk(VersionWalk.Visitor visit) => Walk(versions.CompactedRevision, versions.Revision, visit);
 
-    /// <summary>Walks over what keys had at a revision of what is compacted, and all changes behind that up to another revision.</summary>
+    /// <summary>Visits the compacted versions that were still current at one revision, and the uncompacted changes up to another revision.</summary>
     /// <inheritdoc cref="VersionWalk.Walk"/>
     public void Walk(long keptAt, long last, VersionWalk.Visitor visit)
     {
@@ -32,7 +32,7 @@ internal sealed class UnsortedVersions(VersionReader versions)
         }
     }
 
-    // What a change replaced the key had until then.
+    // Visits the deletions, and the replaced versions that changes carry. A replaced version was current until its change.
     private void WalkChanges(long keptAt, long last, VersionWalk.Visitor visit)
     {
         var changes = new TreeCursor(versions.Reader, versions.Trees[MvccTree.Revisions].Root);
@@ -63,14 +63,14 @@ internal sealed class UnsortedVersions(VersionReader versions)
         for (bool found = history.SeekFirst(); found; found = history.MoveNext())
         {
             versions.Reader.Pin();
-            // Milestones have no version, and deletions were among the changes.
+            // Skip milestones, which have no version, and deletions, which WalkChanges has visited.
             if (history.Value.IsEmpty || VersionRecord.Parse(history.Value, history.IsRun) is not { IsDeletion: false } version
                 || version.ModRevision > last)
                 continue;
             Span<byte> grouped = Scratch.Reserve(ref _key, 2 * history.KeyLength);
             Span<byte> key = grouped[history.KeyLength..];
             key = key[..HistoryKey.ReadKey(grouped[..history.CopyKey(grouped)], key)];
-            // Of what is compacted only the last version counts, and the sweep may have left others.
+            // Of a key's compacted versions, visit only the last. The sweep may not have removed the others yet.
             if (version.ModRevision > versions.CompactedRevision
                 || (finder.TryFind(key, kept, out VersionRecord then) && then.Place == version.Place))
                 visit(key, VersionRecord.Parse(history.Value, history.IsRun));

@@ -3,25 +3,25 @@ using RaftKv.Storage.Trees;
 
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>Finds the version that a key had at some place of the past.</summary>
+/// <summary>Finds the version that a key had at a past position (revision and order).</summary>
 /// <remarks>
-/// What a change replaced lies with the change, or in the history when the change is of format 2 or has no room for it. So the way leads from a
-/// later change back from version to version. For keys that are changed often it would be long: every 64th version leaves a milestone in the
-/// history, an entry without a value, and the way begins at the first entry that the history has behind the place.
+/// A replaced version is stored with the change that replaced it, or in the history tree if that change has format 2 or no room. A lookup therefore
+/// follows a chain backward from a later change. To keep chains short, every 64th version leaves a milestone, which is a history entry without a
+/// value. The lookup starts at the key's first history entry after the position.
 /// </remarks>
 internal sealed class VersionFinder(VersionReader versions)
 {
     /// <summary>Versions of a key from one milestone to the next.</summary>
     public const int MilestoneDistance = 64;
 
-    // So far back from the newest version it is quicker to go than to look into the history.
+    // The most steps to follow back from the newest version. For longer chains, searching the history tree is faster.
     private const int NewestStepsMax = 4;
 
     private readonly TreeCursor _history = new(versions.Reader, versions.Trees[MvccTree.History].Root);
     private byte[] _historyKey = [];
 
-    /// <summary>The newest version of a key that is not behind a place, or the deletion that is; good until the reader moves on.</summary>
-    /// <returns>Whether there is one that is not removed.</returns>
+    /// <summary>Finds a key's last version or tombstone at or before a position. The record is valid until the reader's next access.</summary>
+    /// <returns>False if there is none, or if it has been removed.</returns>
     public bool TryFind(ReadOnlySpan<byte> key, (long Revision, int Order) place, out VersionRecord record)
     {
         bool exists = versions.TryGetNewest(key, out record);
@@ -30,11 +30,11 @@ internal sealed class VersionFinder(VersionReader versions)
         return TryFindBefore(key, exists ? record.Place : null, place, out record);
     }
 
-    /// <summary>Does the same for a key whose newest version is known to be behind the place.</summary>
+    /// <summary>Like <see cref="TryFind"/>, for a key whose newest version is known to be after the position.</summary>
     /// <param name="key">The key.</param>
-    /// <param name="newest">Place of its newest version; null when the key is deleted.</param>
-    /// <param name="place">The last place that counts.</param>
-    /// <param name="record">What was found.</param>
+    /// <param name="newest">The position of the key's newest version, or null if the key is deleted.</param>
+    /// <param name="place">The latest position to accept.</param>
+    /// <param name="record">The version that was found.</param>
     public bool TryFindBefore(ReadOnlySpan<byte> key, (long Revision, int Order)? newest, (long Revision, int Order) place,
         out VersionRecord record)
     {
@@ -50,7 +50,7 @@ internal sealed class VersionFinder(VersionReader versions)
         return found;
     }
 
-    // The first change behind a place that the history knows of, else the newest.
+    // Returns the position of the key's first history entry after a position, or of its newest version if there is no such entry.
     private (long Revision, int Order)? FirstBehind(ReadOnlySpan<byte> key, (long Revision, int Order) place, (long Revision, int Order)? newest)
     {
         Scratch.Reserve(ref _historyKey, 2 * HistoryKey.Length(key.Length));
@@ -71,7 +71,8 @@ internal sealed class VersionFinder(VersionReader versions)
         return newest;
     }
 
-    // From a change that is behind the place to the version before it, and so on; false when the way ends in the history, or is too long.
+    // Follows replaced versions backward from a later change until it reaches the position. Returns false if the chain continues in the history tree,
+    // ends, or exceeds the step limit.
     private bool TryGoBack((long Revision, int Order) from, (long Revision, int Order) place, int stepsMax, out VersionRecord record)
     {
         PagePointer revisions = versions.Trees[MvccTree.Revisions].Root;

@@ -3,7 +3,7 @@ using RaftKv.Storage.Trees;
 
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>Reads versions from one state of the trees: a published one, or the one a write transaction is making.</summary>
+/// <summary>Reads versions from one state of the trees: either a committed state or that of the open write transaction.</summary>
 internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot[] trees, long[] marks)
 {
     public PageReader Reader => reader;
@@ -22,7 +22,7 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
     public RevisionStatus StatusOf(long revision)
         => revision > Revision ? RevisionStatus.Future : revision < CompactedRevision ? RevisionStatus.Compacted : RevisionStatus.Ok;
 
-    /// <summary>The newest version of a key, still in its page.</summary>
+    /// <summary>Gets a key's newest version without copying it from its page.</summary>
     public bool TryGetNewest(ReadOnlySpan<byte> key, out VersionRecord record)
     {
         bool isRun = false;
@@ -70,7 +70,7 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
         }
     }
 
-    // How clients of etcd get a key: one descent, and no cursor.
+    // The fast path for an etcd get of a single key: one descent and no cursor.
     private RangeResult CollectNewest(RangeQuery query)
     {
         bool isThere = TryGetNewest(query.Key.Span, out VersionRecord record);
@@ -80,7 +80,7 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
         return new RangeResult(RevisionStatus.Ok, items, isThere ? 1 : 0, false);
     }
 
-    // In the order of keys.
+    // Reads a range in key order.
     private RangeResult Collect(RangeQuery query, KeyInterval interval, long revision)
     {
         VersionScan scan = Scan(interval, revision);
@@ -118,7 +118,7 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
         return Materialize(key, record, keysOnly, ref none, runs: null);
     }
 
-    // With a reader of runs, a large value is there when that has finished.
+    // Copies a version. If a run reader is given, a large value is filled in only when that reader finishes.
     private KeyValue Materialize(ReadOnlySpan<byte> key, in VersionRecord record, bool keysOnly, ref Memory<byte> buffer, RunReader? runs)
     {
         int length = key.Length + (keysOnly ? 0 : checked((int)record.ValueLength));
@@ -136,12 +136,12 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
         };
     }
 
-    /// <summary>Finds a version in history by its exact place, or the newest one before it; the cursor stands on it.</summary>
+    /// <summary>Moves a cursor to a key's history entry at a position, or to its last entry before that position.</summary>
     /// <param name="cursor">A cursor over the history.</param>
     /// <param name="key">The user's key.</param>
     /// <param name="revision">Its revision.</param>
     /// <param name="order">Its order inside the revision.</param>
-    /// <param name="exact">Whether only that very version will do.</param>
+    /// <param name="exact">Whether to accept only the entry at exactly that position.</param>
     public static bool SeekHistory(TreeCursor cursor, ReadOnlySpan<byte> key, long revision, int order, bool exact)
     {
         Span<byte> wanted = stackalloc byte[HistoryKey.Length(key.Length)];

@@ -5,8 +5,8 @@ namespace RaftKv.Storage.Mvcc;
 
 /// <summary>The versions a range had at one revision, in key order.</summary>
 /// <remarks>
-/// At the newest revision this is a walk of the keys tree. At an older one the keys and the history are walked side by side: a key whose
-/// newest version is too new, or that is gone, is looked up in the past.
+/// At the newest revision, this scans the keys tree. At a past revision, it merges the keys tree and the history tree, and looks up the past version
+/// of each key that was changed or deleted since.
 /// </remarks>
 internal sealed class VersionScan
 {
@@ -41,13 +41,13 @@ internal sealed class VersionScan
         _finder = new VersionFinder(versions);
     }
 
-    /// <summary>The key of the present version.</summary>
+    /// <summary>The current key.</summary>
     public ReadOnlySpan<byte> Key => _candidate.AsSpan(0, _keyLength);
 
-    /// <summary>The present version; valid until the scan moves or another operation begins.</summary>
+    /// <summary>The current version. It is valid until the scan moves or another operation begins.</summary>
     public VersionRecord Record => VersionRecord.Parse(Stored(out bool isRun), isRun);
 
-    /// <summary>The same as it is stored, and whether its value lies in a run.</summary>
+    /// <summary>Returns the current version's stored bytes, and whether its value is in an overflow run.</summary>
     public ReadOnlySpan<byte> Stored(out bool isRun)
     {
         isRun = _recordIsRun;
@@ -65,7 +65,7 @@ internal sealed class VersionScan
         return count;
     }
 
-    // Of the key that the cursor over the keys stands on.
+    // Returns the newest version of the key at the keys cursor.
     private ReadOnlySpan<byte> Newest(out bool isRun)
     {
         isRun = false;
@@ -108,7 +108,7 @@ internal sealed class VersionScan
         history.SeekAtLeast(_historyKey.AsSpan(0, length));
     }
 
-    // The smallest key either cursor stands on; the history moves past all of its versions, the keys past it at once after use.
+    // Selects the smaller of the two cursors' keys. The history cursor skips that key's entries now, and the keys cursor advances on the next call.
     private bool TakeCandidate(TreeCursor history, out bool inKeys)
     {
         inKeys = _keys.IsValid;
@@ -163,7 +163,7 @@ internal sealed class VersionScan
         return finder.TryFindBefore(Key, newest, (_revision, int.MaxValue), out VersionRecord older) && !older.IsDeletion && Take(older);
     }
 
-    // Leaves room for the suffix behind it.
+    // Encodes a key for the history tree, and leaves room for the suffix.
     private int WriteGrouped(ReadOnlySpan<byte> key)
     {
         Scratch.Reserve(ref _historyKey, HistoryKey.Length(key.Length));

@@ -2,10 +2,10 @@ using RaftKv.Storage.Trees;
 
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>The versions of a view in the order of their revisions, compacted ones included as far as keys still had them at some revision.</summary>
+/// <summary>Visits a view's versions in revision order. This includes the compacted versions that were still current at a given revision.</summary>
 /// <remarks>
-/// No tree has the compacted ones in that order, so the keys are gone through as often as it takes to sort them part by part. A value of some length
-/// is not kept for that but looked up when its turn comes.
+/// No tree has the compacted versions in revision order, so they are sorted in parts, with one pass over the keys for each part. Long values are not
+/// kept during the sort, and are looked up again afterwards.
 /// </remarks>
 internal sealed class VersionWalk(VersionReader versions, long sortBytesMax = VersionWalk.SortBytesMax)
 {
@@ -15,20 +15,20 @@ internal sealed class VersionWalk(VersionReader versions, long sortBytesMax = Ve
     private readonly VersionFinder _finder = new(versions);
     private byte[] _key = [];
 
-    /// <summary>Takes a version; what it refers to is good until the call returns.</summary>
+    /// <summary>Receives a version, which is valid only during the call.</summary>
     public delegate void Visitor(ReadOnlySpan<byte> key, in VersionRecord version);
 
-    // A version with its key, copied out of the pages; without its bytes when it is looked up again.
+    // A copy of a key and its version. The version is null if it must be looked up again.
     private sealed record Copied((long Revision, int Order) Place, byte[] Key, byte[]? Version, bool IsRun)
     {
-        // With what the runtime takes for the objects.
+        // The memory use, including object overhead.
         public long Bytes => Key.Length + (Version?.Length ?? 0) + 128;
     }
 
-    /// <summary>Walks.</summary>
-    /// <param name="keptAt">Of compacted versions those count that keys still had at this revision.</param>
+    /// <summary>Visits the versions.</summary>
+    /// <param name="keptAt">Compacted versions are included if they were still current at this revision.</param>
     /// <param name="last">The last revision.</param>
-    /// <param name="visit">Takes each version, deletions above the compacted revision included.</param>
+    /// <param name="visit">Receives each version, and each deletion after the compacted revision.</param>
     public void Walk(long keptAt, long last, Visitor visit)
     {
         long compacted = versions.CompactedRevision;
@@ -84,7 +84,7 @@ internal sealed class VersionWalk(VersionReader versions, long sortBytesMax = Ve
         return found;
     }
 
-    // The first versions behind a place, in order, as many as may be sorted at once.
+    // Returns the next versions after a position, in order, as many as fit the sort memory.
     private List<Copied> Next(VersionScan scan, (long Revision, int Order) done, long compacted, out bool more)
     {
         var found = new List<Copied>();

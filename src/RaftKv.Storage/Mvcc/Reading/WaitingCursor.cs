@@ -2,25 +2,25 @@ using RaftKv.Storage.Trees;
 
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>Walks the keys whose newest versions wait, in their order, over both trees that name them.</summary>
-/// <param name="versions">What it reads.</param>
-/// <param name="lateOnly">Whether it walks only those that <see cref="MvccTree.WaitingKeys"/> names.</param>
+/// <summary>Iterates in key order over the keys that have a waiting version, by merging the two trees that list them.</summary>
+/// <param name="versions">The view to read.</param>
+/// <param name="lateOnly">Whether to read only <see cref="MvccTree.WaitingKeys"/>.</param>
 internal sealed class WaitingCursor(VersionReader versions, bool lateOnly = false)
 {
     private readonly Side _late = new(versions, MvccTree.WaitingKeys);
     private readonly Side _early = new(versions, MvccTree.EarlyWaitingKeys);
-    private Side? _side;    // the one that has the present key; none behind the last one
+    private Side? _side;    // the cursor that has the current key; null after the last key
     private bool _hasBegun;
 
     public bool IsValid => _side is not null;
 
-    /// <summary>The present key, copied into the cursor.</summary>
+    /// <summary>The current key, copied into the cursor.</summary>
     public ReadOnlySpan<byte> Key => _side!.Key;
 
-    /// <summary>The generation that has its newest version, copied into the cursor.</summary>
+    /// <summary>The generation that contains the key's newest version, copied into the cursor.</summary>
     public ReadOnlySpan<byte> Generation => _side!.Generation;
 
-    /// <summary>The newest version of the present key; good until the reader's access ends.</summary>
+    /// <summary>The current key's newest version. It is valid until the reader's access ends.</summary>
     public ReadOnlySpan<byte> Version => WaitingVersion.Get(versions.Reader, versions.Trees, Key, Generation);
 
     public void SeekAtLeast(ReadOnlySpan<byte> key)
@@ -37,7 +37,7 @@ internal sealed class WaitingCursor(VersionReader versions, bool lateOnly = fals
         Choose();
     }
 
-    /// <summary>Whether the newest version of a key waits, which is then the present one. For keys that ascend from call to call.</summary>
+    /// <summary>Advances to a key, and returns whether the key has a waiting version. Successive calls must pass ascending keys.</summary>
     public bool Has(ReadOnlySpan<byte> key)
     {
         if (!_hasBegun)
@@ -53,7 +53,7 @@ internal sealed class WaitingCursor(VersionReader versions, bool lateOnly = fals
         return false;
     }
 
-    // What came later counts.
+    // Selects the cursor with the smaller key. If both have the same key, the late tree's entry is newer and wins.
     private void Choose()
     {
         int order = !_early.IsValid ? -1 : !_late.IsValid ? 1 : _late.Key.SequenceCompareTo(_early.Key);

@@ -3,8 +3,9 @@ using System.Buffers.Binary;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>
-/// Keys of the history tree: the user's key in groups of eight bytes, each followed by how many of them count (9: all, and more follow),
-/// then revision and order, big endian. They sort by key, then by revision, and their length depends on the key's length alone.
+/// Encodes keys of the history tree. The user key is split into groups of eight bytes, each followed by its number of used bytes (9 means that more
+/// groups follow). The revision and order follow in big endian. The result sorts by key and then by revision, and its length depends only on the
+/// key's length.
 /// </summary>
 internal static class HistoryKey
 {
@@ -50,7 +51,7 @@ internal static class HistoryKey
     public static (long Revision, int Order) ReadSuffix(ReadOnlySpan<byte> suffix)
         => (BinaryPrimitives.ReadInt64BigEndian(suffix), BinaryPrimitives.ReadInt32BigEndian(suffix[8..]));
 
-    /// <summary>Takes the user's key out and returns its length.</summary>
+    /// <summary>Decodes the user key, and returns its length.</summary>
     public static int ReadKey(ReadOnlySpan<byte> historyKey, Span<byte> destination)
     {
         int length = 0;

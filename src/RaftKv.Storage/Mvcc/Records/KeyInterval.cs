@@ -1,6 +1,6 @@
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>A range of keys as etcd writes it, decided once.</summary>
+/// <summary>A key range, parsed from etcd's key and range end.</summary>
 internal readonly struct KeyInterval
 {
     private readonly ReadOnlyMemory<byte> _end;

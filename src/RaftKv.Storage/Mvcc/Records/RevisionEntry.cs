@@ -4,12 +4,12 @@ using RaftKv.Storage.Trees;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>
-/// An entry of the revisions tree: what a change did to which key and, from format 3 on, the version that it replaced. Valid as long as the
-/// bytes it was taken from.
+/// An entry of the revisions tree: a change's kind, its key and, from format 3 on, the version that it replaced. It refers to the bytes that it was
+/// parsed from.
 /// </summary>
 /// <remarks>
-/// Two forms. The plain one leaves what was replaced to the history, and its key lies in a run when it is long. The carrying one has the length
-/// of the key before the key, and the version replaced behind it, if there was one.
+/// There are two forms. The plain form leaves the replaced version in the history tree, and stores a long key in an overflow run. The carrying form
+/// has the key's length, the key, and then the replaced version if there is one.
 /// </remarks>
 internal readonly ref struct RevisionEntry
 {
@@ -17,7 +17,7 @@ internal readonly ref struct RevisionEntry
     private const byte CarryingFlag = 2;
     private const byte MilestoneFlag = 4;
 
-    /// <summary>Most bytes before the key: the form, and the length of a key whose cell has all of it.</summary>
+    /// <summary>The maximum size of the header before the key: the form byte and an inline key's length.</summary>
     public const int HeadBytesMax = 1 + 2;
 
     private readonly ReadOnlySpan<byte> _key;
@@ -42,19 +42,19 @@ internal readonly ref struct RevisionEntry
 
     public ChangeKind Kind => (ChangeKind)(_form & KindMask);
 
-    /// <summary>Whether what the change replaced is here, or was nothing; else the history has it.</summary>
+    /// <summary>Whether the entry has the carrying form. If not, any replaced version is in the history tree.</summary>
     public bool IsCarrying => (_form & CarryingFlag) != 0;
 
     /// <summary>Whether the history has a milestone for the change: see <see cref="VersionFinder"/>.</summary>
     public bool IsMilestone => (_form & MilestoneFlag) != 0;
 
-    /// <summary>Whether a replaced version is here.</summary>
+    /// <summary>Whether the entry contains a replaced version.</summary>
     public bool HasReplaced => !_replaced.IsEmpty;
 
-    /// <summary>The replaced version that is here, as it is stored.</summary>
+    /// <summary>The stored bytes of the replaced version.</summary>
     public ReadOnlySpan<byte> ReplacedBytes => _replaced;
 
-    /// <summary>Whether the value of the replaced version lies in a run.</summary>
+    /// <summary>Whether the value of the replaced version is in an overflow run.</summary>
     public bool IsReplacedRun => IsCarrying && _isRun;
 
     public VersionRecord Replaced => VersionRecord.Parse(_replaced, _isRun);
@@ -63,7 +63,7 @@ internal readonly ref struct RevisionEntry
 
     public static RevisionEntry Of(TreeCursor revisions) => new(revisions.Value, revisions.IsRun);
 
-    /// <summary>Copies the key into a buffer that grows when it must.</summary>
+    /// <summary>Copies the key into a buffer, which grows as needed.</summary>
     public ReadOnlySpan<byte> CopyKey(PageFile file, ref byte[] buffer)
     {
         bool isRun = _isRun && !IsCarrying;
@@ -72,7 +72,7 @@ internal readonly ref struct RevisionEntry
         return buffer.AsSpan(0, length);
     }
 
-    /// <summary>Whether an entry has room for a key and a replaced version of so many bytes.</summary>
+    /// <summary>Whether a key and a replaced version of the given lengths fit in one entry.</summary>
     public static bool CanCarry(int pageSizeBytes, int keyLength, int replacedLength)
         => HeadBytesMax + keyLength + replacedLength <= TreeLimits.InlineValueBytesMax(pageSizeBytes, HistoryKey.SuffixBytes);
 
@@ -91,14 +91,14 @@ internal readonly ref struct RevisionEntry
         store.Writer.Put(transaction, MvccTree.Revisions, place, what, isRun);
     }
 
-    /// <summary>Puts an entry of the carrying form, for which <see cref="CanCarry"/> has said that there is room.</summary>
+    /// <summary>Puts an entry of the carrying form. <see cref="CanCarry"/> must be true for it.</summary>
     /// <param name="store">The store.</param>
     /// <param name="transaction">The transaction.</param>
-    /// <param name="change">What happened, and whether the history has a milestone for it.</param>
+    /// <param name="change">The change's kind, and whether the history tree has a milestone for it.</param>
     /// <param name="key">The key.</param>
     /// <param name="place">Revision, and order inside it.</param>
     /// <param name="replaced">The version replaced, as it is stored; empty for none.</param>
-    /// <param name="isRun">Whether its value lies in a run, which belongs to this entry from now on.</param>
+    /// <param name="isRun">Whether the replaced value is in an overflow run. The entry takes ownership of that run.</param>
     public static void PutCarrying(TreeStore store, TreeTransaction transaction, (ChangeKind Kind, bool IsMilestone) change, ReadOnlySpan<byte> key,
         (long Revision, int Order) place, ReadOnlySpan<byte> replaced, bool isRun)
     {
@@ -120,7 +120,7 @@ internal readonly ref struct RevisionEntry
         return length + replaced.Length;
     }
 
-    /// <summary>Writes what the carrying form has before the key, and returns its length; the version replaced follows the key.</summary>
+    /// <summary>Writes the carrying form's header, and returns its length. The key and the replaced version follow it.</summary>
     public static int WriteCarryingHead(Span<byte> destination, (ChangeKind Kind, bool IsMilestone) change, int keyLength)
     {
         destination[0] = (byte)((byte)change.Kind | CarryingFlag | (change.IsMilestone ? MilestoneFlag : 0));

@@ -1,14 +1,14 @@
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>What the format versions of the store's file differ in, as far as the versions of keys go.</summary>
+/// <summary>The store's format versions, which differ in where the versions of keys are stored.</summary>
 internal static class StoreFormat
 {
-    /// <summary>What a change replaced goes to the history, beside the other versions of its key.</summary>
+    /// <summary>A replaced version is stored in the history tree, next to its key's other versions.</summary>
     public const int Plain = 2;
 
-    /// <summary>A change carries what it replaced.</summary>
+    /// <summary>A replaced version is stored with the change that replaced it.</summary>
     public const int Carrying = 3;
 
-    /// <summary>The newest version of a key may wait outside of its leaf; see <see cref="WaitingVersions"/>.</summary>
+    /// <summary>A key's newest version may be buffered outside its leaf; see <see cref="WaitingVersions"/>.</summary>
     public const int Waiting = 4;
 }

@@ -6,14 +6,14 @@ using RaftKv.Storage.Pages;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>
-/// A version as stored in the trees of keys and of history: variable-length numbers mod, order, mod minus create, version, lease
-/// (zigzag), then the value or, in a run, its reference. Version 0 is a deletion.
+/// A version as stored in the keys and history trees. It has five varints: mod revision, order, mod minus create revision, version, and lease (zigzag
+/// encoded). The value, or a reference to its overflow run, follows. Version 0 is a deletion.
 /// </summary>
 internal readonly ref struct VersionRecord
 {
     private const int Numbers = 5;
 
-    /// <summary>Most bytes the numbers take.</summary>
+    /// <summary>The maximum size of the five varints.</summary>
     public const int HeaderBytesMax = 10 + 5 + 10 + 10 + 10;
 
     public long ModRevision { get; init; }
@@ -33,7 +33,7 @@ internal readonly ref struct VersionRecord
 
     public bool IsDeletion => Version == 0;
 
-    /// <summary>Revision and order: versions of a key are told apart and ordered by it.</summary>
+    /// <summary>The version's position (revision and order), which identifies and orders the versions of a key.</summary>
     public (long Revision, int Order) Place => (ModRevision, Order);
 
     public static VersionRecord Parse(ReadOnlySpan<byte> bytes, bool isRun)
@@ -55,12 +55,12 @@ internal readonly ref struct VersionRecord
         };
     }
 
-    /// <summary>Only the value, or the reference to its run, of a version as it is stored: for walks over many.</summary>
+    /// <summary>Returns only the value or run reference of a stored version. This is a fast path for scans.</summary>
     public static ReadOnlySpan<byte> ValueOf(ReadOnlySpan<byte> bytes)
     {
         if (Vector128.IsHardwareAccelerated && bytes.Length >= Vector128<byte>.Count)
         {
-            // The last byte of each number has no top bit; the value begins behind the fifth.
+            // Each varint ends with a byte whose top bit is clear. The value starts after the fifth such byte.
             uint ends = ~Vector128.Create(bytes).ExtractMostSignificantBits() & 0xFFFF;
             for (int number = 1; number < Numbers; number++)
                 ends &= ends - 1;
@@ -72,10 +72,10 @@ internal readonly ref struct VersionRecord
         return bytes;
     }
 
-    /// <summary>Only the lease of a version as it is stored.</summary>
+    /// <summary>Returns only the lease of a stored version.</summary>
     public static long LeaseOf(ReadOnlySpan<byte> bytes)
     {
-        // It is the last of the numbers, and only 0 ends with a byte of 0.
+        // The lease is the last varint, and only the value 0 ends with a zero byte.
         return bytes[bytes.Length - ValueOf(bytes).Length - 1] == 0 ? 0 : Parse(bytes, isRun: false).Lease;
     }
 

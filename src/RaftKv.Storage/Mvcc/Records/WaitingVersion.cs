@@ -3,16 +3,16 @@ using RaftKv.Storage.Trees;
 
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>Finds newest versions that are not in the leaves of their keys yet; see <see cref="WaitingVersions"/>.</summary>
+/// <summary>Looks up waiting versions, which are not merged into their keys' leaves yet. See <see cref="WaitingVersions"/>.</summary>
 internal static class WaitingVersion
 {
-    /// <summary>Bytes of a generation's number, which stands before the keys of its versions.</summary>
+    /// <summary>The size of the generation number that prefixes a waiting version's key.</summary>
     public const int GenerationBytes = sizeof(uint);
 
-    /// <summary>About how many keys' newest versions wait; none when it is 0.</summary>
+    /// <summary>Returns the approximate number of keys that have a waiting version. A result of 0 is exact.</summary>
     public static long Count(TreeRoot[] trees) => trees[MvccTree.WaitingKeys].Count + trees[MvccTree.EarlyWaitingKeys].Count;
 
-    /// <summary>The newest version of a key if it waits, as it is stored; good until the reader's access ends.</summary>
+    /// <summary>Gets the stored bytes of a key's waiting version, if it has one. They are valid until the reader's access ends.</summary>
     public static bool TryGet(PageReader reader, TreeRoot[] trees, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> version)
     {
         version = default;
@@ -23,7 +23,7 @@ internal static class WaitingVersion
         return true;
     }
 
-    /// <summary>The version of a key in a generation where it is known to be.</summary>
+    /// <summary>Returns a key's version from a generation that is known to contain it.</summary>
     public static ReadOnlySpan<byte> Get(PageReader reader, TreeRoot[] trees, ReadOnlySpan<byte> key, ReadOnlySpan<byte> generation)
     {
         Span<byte> place = stackalloc byte[GenerationBytes + key.Length];

@@ -43,7 +43,7 @@ public static class StoreSalvage
         return report;
     }
 
-    // Null when the history was to be kept and some version is lost.
+    // Makes one attempt to copy. Returns null if the history should be kept but a version is lost.
     private static StoreSalvageReport? Copy(IStorageFile file, MetaPage meta, List<StoreSalvageLoss> unusable, IStorageDirectory target,
         EntryCounter counter, bool keepsHistory)
     {
@@ -114,7 +114,7 @@ public static class StoreSalvage
         }
     }
 
-    // A watch from the compacted revision finds its deletions, like after every compaction.
+    // Whether a history entry is a deletion at a revision. Those are kept, as after any compaction, for watches from the compacted revision.
     private static bool IsDeletionAt(long revision, ReadOnlySpan<byte> value, byte[]? run)
     {
         if (value.IsEmpty)
@@ -158,7 +158,7 @@ public static class StoreSalvage
             else
                 unusable.Add(Checkpoint(file, offset, 0, reason ?? "the meta is not valid"));
         }
-        // A new file has written only the one place of its first checkpoint.
+        // A new file has written only one of its two meta slots, so the other slot is not a loss.
         if (isUnwritten && metas is [{ Sequence: 1 }])
             unusable.Clear();
         return metas;

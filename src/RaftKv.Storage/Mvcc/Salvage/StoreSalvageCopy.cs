@@ -5,8 +5,8 @@ using RaftKv.Storage.Trees;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>
-/// Fills a new store with versions and blobs, in any order. What says the same a second time, the revisions and the leases, is made anew
-/// from the versions, so that the trees agree with each other whatever is missing.
+/// Fills a new store with versions and blobs, in any order. It rebuilds the revision and lease indexes from the versions, so the trees are consistent
+/// whatever was lost.
 /// </summary>
 internal sealed class StoreSalvageCopy : IDisposable
 {
@@ -22,10 +22,12 @@ internal sealed class StoreSalvageCopy : IDisposable
     private int _entries;
 
     /// <summary>Begins a copy.</summary>
-    /// <param name="directory">Where it is to be.</param>
+    /// <param name="directory">The directory for the copy.</param>
     /// <param name="name">Name of its file.</param>
     /// <param name="pageSizeBytes">Bytes per page.</param>
-    /// <param name="makesRevisions">Whether the revisions are made from the versions; else <see cref="PutChange"/> is given them.</param>
+    /// <param name="makesRevisions">
+    /// Whether to rebuild the revisions tree from the versions. If false, the caller supplies it through <see cref="PutChange"/>.
+    /// </param>
     public StoreSalvageCopy(IStorageDirectory directory, string name, int pageSizeBytes, bool makesRevisions)
     {
         _makesRevisions = makesRevisions;
@@ -77,10 +79,10 @@ internal sealed class StoreSalvageCopy : IDisposable
         EndEntry();
     }
 
-    /// <summary>Makes the copy durable under its marks and examines it.</summary>
+    /// <summary>Makes the copy durable with the given marks, and checks it.</summary>
     public CheckReport Complete(long[] marks)
     {
-        // The last mark counts the copy's own pages.
+        // Skip the last mark, which counts the copy's own overflow pages.
         marks.AsSpan(0, MetaPage.RunPagesMark).CopyTo(_transaction.Marks);
         _store.Commit(_transaction);
         _writing = false;

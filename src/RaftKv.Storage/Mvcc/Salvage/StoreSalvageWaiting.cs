@@ -3,20 +3,20 @@ using RaftKv.Storage.Pages;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>
-/// Finds in a damaged file the newest versions that wait apart from their leaves. Where nobody can tell whether one waits, the key is lost: what its
-/// leaf has may be of the past.
+/// Finds the waiting versions in a damaged file. If it cannot tell whether a key has a waiting version, the key is lost, because its leaf may be
+/// stale.
 /// </summary>
 internal sealed unsafe class StoreSalvageWaiting(StoreSalvageWalk walk, MetaPage meta)
 {
-    // Keys are asked for in their order, so that each page is needed for some time and then no more.
+    // A small cache is enough, because keys are requested in order, so each page is needed only for a while.
     private const int PagesKept = 1024;
 
     private readonly Loaded[] _loaded = new Loaded[PagesKept];
 
-    // Bytes are null for a page that cannot be read.
+    // A cached page. Its bytes are null if it is unreadable.
     private readonly record struct Loaded(uint Page, byte[]? Bytes, string Reason);
 
-    /// <summary>Puts the version that waits, if there is one, in the place of the one that the key's leaf has; false when the key is lost.</summary>
+    /// <summary>Replaces a leaf's version with the key's waiting version, if it has one. Returns false if the key is lost.</summary>
     public bool TryTakeNewest(ReadOnlySpan<byte> key, ref ReadOnlySpan<byte> version)
     {
         if (!TryFind(meta.Trees[MvccTree.WaitingKeys].Root, key, key, out byte[]? generation)
@@ -31,14 +31,14 @@ internal sealed unsafe class StoreSalvageWaiting(StoreSalvageWalk walk, MetaPage
         return true;
     }
 
-    /// <summary>Copies keys whose leaves are lost and whose newest versions are not, because they wait.</summary>
+    /// <summary>Copies the keys whose leaves are lost but whose waiting versions are readable.</summary>
     /// <param name="file">The damaged file.</param>
     /// <param name="meta">The checkpoint.</param>
-    /// <param name="losses">What could not be read; what is copied after all is taken from it.</param>
+    /// <param name="losses">The losses so far. Recovered keys are subtracted from them.</param>
     /// <param name="copy">The copy, which has all other keys.</param>
     public static void Rescue(PageFile file, MetaPage meta, List<StoreSalvageLoss> losses, StoreSalvageCopy copy)
     {
-        // What cannot be read here was found to be lost before.
+        // Discard this walk's losses, because they are already reported.
         var walk = new StoreSalvageWalk(file, []);
         var waiting = new StoreSalvageWaiting(walk, meta);
         walk.Walk(StoreSalvagePart.Keys, meta.Trees[MvccTree.WaitingKeys], Rescue);
@@ -71,7 +71,7 @@ internal sealed unsafe class StoreSalvageWaiting(StoreSalvageWalk walk, MetaPage
         => loss.Part == StoreSalvagePart.Keys && key.SequenceCompareTo(loss.FirstKey.Span) >= 0
             && (loss.EndKey.IsEmpty || key.SequenceCompareTo(loss.EndKey.Span) < 0);
 
-    // False when a page on the way cannot be read; null when the tree does not have the key.
+    // Looks up a key. Returns false if a page on the path is unreadable. The value is null if the tree does not contain the key.
     private bool TryFind(PagePointer pointer, ReadOnlySpan<byte> key, ReadOnlySpan<byte> userKey, out byte[]? value)
     {
         value = null;

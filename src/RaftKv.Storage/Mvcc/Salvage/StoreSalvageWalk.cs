@@ -2,15 +2,17 @@ using RaftKv.Storage.Pages;
 
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>Walks what is readable of a damaged file's trees. What is not is listed, with all that the pages above say of it.</summary>
+/// <summary>
+/// Walks the readable parts of a damaged file's trees. It reports each unreadable page, with the key range and entry count from its parent.
+/// </summary>
 internal sealed unsafe class StoreSalvageWalk(PageFile file, List<StoreSalvageLoss> losses)
 {
-    /// <summary>Receives an entry; the run is the value it refers to, null when the cell has all of it.</summary>
+    /// <summary>Receives an entry. The run is the content of its overflow run, or null if the value is inline.</summary>
     public delegate void EntryAction(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, byte[]? run);
 
     public PageFile File => file;
 
-    /// <summary>Whether a root can be read; a tree without pages can.</summary>
+    /// <summary>Whether a root is readable. An empty tree counts as readable.</summary>
     public bool CanRead(PagePointer root, out string reason)
     {
         reason = "";
@@ -23,7 +25,7 @@ internal sealed unsafe class StoreSalvageWalk(PageFile file, List<StoreSalvageLo
             Visit(part, tree.Root, -1, tree.Count, [], [], entry);
     }
 
-    // Bounds are the separators around the page; an empty one is not known.
+    // Visits a subtree. The bounds are the separators around its page, and an empty bound is unknown.
     private void Visit(StoreSalvagePart part, PagePointer pointer, int level, long entries, byte[] low, byte[] high, EntryAction entry)
     {
         if (TryLoad(pointer, level, out string defect) is not byte[] bytes)
@@ -61,7 +63,7 @@ internal sealed unsafe class StoreSalvageWalk(PageFile file, List<StoreSalvageLo
             Lose(part, RunReference.FromEnd(value).Page, 1, key, [.. key, 0], reason);
     }
 
-    /// <summary>A page of the level, -1 for any; null when it cannot be read.</summary>
+    /// <summary>Reads a page, and checks its level unless that is -1. Returns null if the page is unreadable.</summary>
     public byte[]? TryLoad(PagePointer pointer, int level, out string reason)
     {
         var bytes = new byte[file.PageSizeBytes];
@@ -105,7 +107,7 @@ internal sealed unsafe class StoreSalvageWalk(PageFile file, List<StoreSalvageLo
         }
     }
 
-    /// <summary>Notes that the newest version of a key is lost with a page; keys that follow each other are one loss.</summary>
+    /// <summary>Records that a key's newest version was lost with a page. Consecutive keys from the same page are reported as one loss.</summary>
     public void LoseKey(uint page, ReadOnlySpan<byte> key, string reason)
     {
         byte[] end = [.. key, 0];
@@ -119,7 +121,8 @@ internal sealed unsafe class StoreSalvageWalk(PageFile file, List<StoreSalvageLo
     {
         if (part == StoreSalvagePart.History)
         {
-            // Zeros at the end may be padding; and of a key named in full, earlier versions lie before the bound.
+            // Trailing zeros in the low bound may be padding. If the high bound has a complete key, that key's earlier versions are in the lost
+            // range.
             low = UserKey(low, out _).AsSpan().TrimEnd((byte)0).ToArray();
             high = UserKey(high, out bool whole);
             high = whole ? [.. high, 0] : high;
@@ -129,7 +132,7 @@ internal sealed unsafe class StoreSalvageWalk(PageFile file, List<StoreSalvageLo
         losses.Add(new StoreSalvageLoss(part, file.Name, file.OffsetOf(page), page, low, high, entries, reason));
     }
 
-    // The user's key in the beginning of a history key: separators end anywhere. Whole: what follows it was there too.
+    // Decodes the user key from a separator, which may be truncated anywhere. Also reports whether the user key is complete.
     private static byte[] UserKey(ReadOnlySpan<byte> historyKey, out bool whole)
     {
         const int group = 8;
@@ -147,7 +150,7 @@ internal sealed unsafe class StoreSalvageWalk(PageFile file, List<StoreSalvageLo
         return key.ToArray();
     }
 
-    // Null when the rest of a long key cannot be read.
+    // Returns a key, or null if the overflow run of a long key is unreadable.
     private byte[]? TryKey(NodePage page, int index, out string reason)
     {
         reason = "";

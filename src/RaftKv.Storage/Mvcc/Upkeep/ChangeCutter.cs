@@ -3,21 +3,21 @@ using RaftKv.Storage.Trees;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>
-/// Removes what a compaction made unreadable from a store of format 3. Changes carry what they replaced, so those before the compacted revision go
-/// from the beginning of the revisions tree as whole pages. The changes of exactly that revision stay, for watches from there, without what they
-/// replaced before it.
+/// Removes compacted data from a store of format 3 or later. Changes carry the versions that they replaced, so the changes before the compacted
+/// revision are dropped as whole pages from the start of the revisions tree. The changes at the compacted revision stay for watches, but lose the
+/// older versions that they carry.
 /// </summary>
 /// <remarks>
-/// What a change left to the history is removed with it: entries of format 2, changes without room, deletions and milestones. A slice may be
-/// repeated after a crash: what is gone is not found again.
+/// A change's history entries are removed with it: format 2 entries, versions that were too large to carry, tombstones and milestones. A slice is
+/// safe to repeat after a crash, because removed entries are not found again.
 /// </remarks>
 internal sealed class ChangeCutter(TreeStore store, VersionWriter writer)
 {
-    // Who has one change removed for each new one never gets rid of more than that, so then two go. With few left it would only bring the next
-    // checkpoint sooner.
+    // The backlog at which slices double in size. Removing one change for each new change would never catch up. With a small backlog, larger slices
+    // would only cause earlier checkpoints.
     private const long RevisionsBehindMax = 100_000;
 
-    /// <summary>A slice ends early when its keys are this long together.</summary>
+    /// <summary>A slice ends early when its keys reach this total size.</summary>
     public const int KeyBytesMax = 1 << 20;
 
     private readonly List<Left> _left = [];
@@ -25,10 +25,10 @@ internal sealed class ChangeCutter(TreeStore store, VersionWriter writer)
     private byte[] _key = [];
     private int _keysLength;
 
-    // What a change has in the history.
+    // A removed change that has entries in the history tree.
     private readonly record struct Left(int KeyAt, int KeyLength, long Revision, int Order, ChangeKind Kind, bool IsMilestone);
 
-    /// <summary>Does one slice, of about so many changes.</summary>
+    /// <summary>Runs one slice of about the given number of changes.</summary>
     public void Step(TreeTransaction transaction, VersionReader versions, int changesMax)
     {
         long[] marks = versions.Marks;
@@ -38,7 +38,7 @@ internal sealed class ChangeCutter(TreeStore store, VersionWriter writer)
             marks[MvccMark.SweptRevision] = marks[MvccMark.SweepTop] = compacted;
     }
 
-    // Takes away changes before the compacted revision, the oldest first; how many there were.
+    // Removes changes before the compacted revision, oldest first. Returns how many it removed.
     private int Cut(TreeTransaction transaction, VersionReader versions, int changesMax)
     {
         long compacted = versions.CompactedRevision;
@@ -66,7 +66,7 @@ internal sealed class ChangeCutter(TreeStore store, VersionWriter writer)
                 break;
             RevisionEntry entry = RevisionEntry.Of(revisions);
             carried += entry.HasReplaced ? 1 : 0;
-            // Format 2 keeps the change that made a live version, however long what that replaced is gone.
+            // Format 2 keeps the change that created a live version, even after an earlier sweep removed the version that it replaced.
             bool hasLeft = entry.IsCarrying ? entry.Kind == ChangeKind.Delete || entry.IsMilestone : revision >= swept;
             if (hasLeft)
                 Keep(entry.CopyKey(versions.Reader.File, ref _key), revision, order, entry);
@@ -81,7 +81,7 @@ internal sealed class ChangeCutter(TreeStore store, VersionWriter writer)
         return count;
     }
 
-    // Takes from the changes of the compacted revision what they replaced before it; whether all were seen.
+    // Strips the older versions from the changes at the compacted revision. Returns true when all of them are done.
     private bool Strip(TreeTransaction transaction, VersionReader versions, int changesMax)
     {
         long[] marks = versions.Marks;

@@ -4,26 +4,25 @@ using RaftKv.Storage.Trees;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>
-/// Removes what a compaction made unreadable from a store of format 2, walking the revisions since the last sweep in slices. A version that is
-/// replaced at or before the compacted revision goes; so does a deletion before it. The changes of exactly that revision stay, all of them, for
-/// watches from there.
+/// Removes compacted data from a store of format 2, by walking the revisions since the last sweep in slices. It removes versions that were replaced
+/// at or before the compacted revision, and tombstones before it. All changes at the compacted revision stay, for watches that start there.
 /// </summary>
 /// <remarks>
-/// From the compacted revision down: so the first change of a key that is met is the last one, and everything older of that key, which lies
-/// side by side, goes with it at once. A slice first finds what is to go, then removes it. It may be repeated after a crash: what is gone
-/// is not found again.
+/// The sweep runs backward from the compacted revision. It therefore meets each key's latest change first, and removes the key's older versions,
+/// which are adjacent, in one step. A slice first collects its entries and then removes them. It is safe to repeat after a crash, because removed
+/// entries are not found again.
 /// </remarks>
 internal sealed class HistorySweeper(VersionWriter writer)
 {
     private readonly List<Victims> _victims = [];
-    private readonly List<(long Revision, int Order)> _places = [];     // of all victims, those of one key newest first
+    private readonly List<(long Revision, int Order)> _places = [];     // the versions to remove, newest first for each key
     private readonly HashSet<(long Revision, int Order)> _known = [];
     private byte[] _key = [];
     private byte[] _keys = new byte[4096];
     private int _keysLength;
     private int _room;
 
-    /// <summary>Does one slice. A sweep goes to where history was compacted when it began; what was compacted meanwhile is the next one's.</summary>
+    /// <summary>Runs one slice. A sweep covers the compacted revision from when it began. Later compactions are left to the next sweep.</summary>
     public void Step(TreeTransaction transaction, VersionReader versions, int changesMax)
     {
         _victims.Clear();
@@ -38,7 +37,7 @@ internal sealed class HistorySweeper(VersionWriter writer)
         }
     }
 
-    // Looks at changes below those that were looked at before, until as many as may be were seen or taken.
+    // Continues backward through the changes and collects versions to remove, until the slice is full.
     private void Find(VersionReader versions, int changesMax)
     {
         long[] marks = versions.Marks;
@@ -75,8 +74,8 @@ internal sealed class HistorySweeper(VersionWriter writer)
         marks[MvccMark.SweepSeenOrder] = 0;
     }
 
-    // Takes what a change replaced, and the change itself when it is a deletion that goes; false when not all of it has room. One version
-    // has, in any case; and a deletion is the last to go, or what it deleted would be back.
+    // Collects the versions before a change, and its tombstone if that can be removed. Returns false if they do not all fit in the slice; one version
+    // always fits. The tombstone is removed last, or the deleted version would reappear.
     private bool TryTake(TreeCursor revisions, TreeCursor history, VersionReader versions, long revision, int order)
     {
         bool spares = revision == versions.Marks[MvccMark.SweepTop];
@@ -104,7 +103,7 @@ internal sealed class HistorySweeper(VersionWriter writer)
             history.CopyKey(found);
             (long Revision, int Order) place = HistoryKey.ReadSuffix(found[^HistoryKey.SuffixBytes..]);
             if (!_known.Add(place))
-                return true;    // what is older than a known one is known too
+                return true;    // all older versions are already collected too
             _places.Add(place);
             _room--;
         }
@@ -134,6 +133,6 @@ internal sealed class HistorySweeper(VersionWriter writer)
         return buffer[..grouped.Length].SequenceEqual(grouped);
     }
 
-    // Versions of one key that follow each other in history: where the key is kept, and which of the places are theirs.
+    // Adjacent history entries of one key: the key's location in the buffer, and its range in the list of positions.
     private readonly record struct Victims(int KeyAt, int KeyLength, int First, int Count);
 }

@@ -5,47 +5,43 @@ using RaftKv.Storage.Trees;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>
-/// Moves versions that wait to their leaves, round after round in the order of keys: so a leaf is copied once for all that came since the last
-/// round. Owned by the writer.
+/// Merges waiting versions into their leaves, in repeated rounds over the keys. Each leaf is copied once for all versions that arrived since the last
+/// round. Only the writer uses this class.
 /// </summary>
 /// <remarks>
-/// <para>
-/// Where a round is, only memory knows: after an open it begins anew. When the next one gets to the same place, nothing waits in generations that
-/// were complete then.
-/// </para>
-/// <para>
-/// The names of waiting keys go from one tree to another in the same way. The first one stays small, so that a checkpoint has little of it to write;
-/// in the other each page takes in many at a time.
-/// </para>
+/// <para>The round's position is not persisted, so it restarts when the store is opened. Once a full round has passed since a generation was closed,
+/// that generation has no waiting versions left.</para>
+/// <para>The list of waiting keys is moved from one tree to another in the same way. The first tree stays small, so checkpoints write little of it.
+/// Each page of the second tree receives many keys at once.</para>
 /// </remarks>
 internal sealed class LeafSettler(TreeStore store, WaitingVersions waiting)
 {
-    // About how many versions wait for a leaf on average; the round reaches it when there are twice as many.
+    // The average number of waiting versions per leaf. A leaf has twice as many when the round reaches it.
     private const int WaitingPerLeaf = 3;
 
-    // Each costs who reads its key another page.
+    // At most one in this many keys has a waiting version, because reading such a key costs an extra page.
     private const int WaitingShareMax = 4;
 
     private readonly List<Moved> _moved = [];
     private byte[] _bytes = [];
     private int _length;
-    private readonly Queue<Round> _complete = [];   // where the present generation had become another one
+    private readonly Queue<Round> _complete = [];   // the round's state at each change of generation
     private Round _round = new(0, [], -1, -1);
-    private Round _next;                    // once the present slice is committed
-    private byte[] _position = [];          // of the names
+    private Round _next;                    // the round's state after the current slice commits
+    private byte[] _position = [];          // where MoveNames continues
 
-    // A key in the buffer, and behind it what is put to it.
+    // The location of a key in the buffer. The value to put follows the key.
     private readonly record struct Moved(int Start, int KeyLength, int Length);
 
-    // Its number, where it is, the present generation, and the one before which nothing waits; -1 for none.
+    // A round's number and position, the current generation, and the generation before which no version is waiting (-1 for none).
     private readonly record struct Round(long Number, byte[] Position, long Generation, long Unused)
     {
-        // Whether all keys were passed since another moment.
+        // Whether a full round has passed since another state.
         public bool IsOneFrom(in Round other) => Number > other.Number + 1
             || (Number == other.Number + 1 && Position.AsSpan().SequenceCompareTo(other.Position) >= 0);
     }
 
-    /// <summary>Whether more versions wait than should, or what they have left is to be given back.</summary>
+    /// <summary>Whether too many versions are waiting, or their trees need cleaning up.</summary>
     public bool IsDue(TreeState state) => MustSettle(state.Trees) || HasManyNames(state.Trees);
 
     private bool MustSettle(TreeRoot[] trees)
@@ -58,10 +54,10 @@ internal sealed class LeafSettler(TreeStore store, WaitingVersions waiting)
         return count > countMax || _round.Unused >= 0;
     }
 
-    /// <summary>Does one slice, of so many versions at most.</summary>
+    /// <summary>Runs one slice of at most the given number of versions.</summary>
     public void Step(TreeTransaction transaction, VersionReader versions, int versionsMax)
     {
-        // Not whenever names move, or each leaf would be copied for one or two.
+        // Moving key names alone must not trigger a merge, or each leaf would be copied for only one or two versions.
         bool mustSettle = MustSettle(versions.Trees);
         if (HasManyNames(versions.Trees))
             MoveNames(transaction, versions, versionsMax);
@@ -77,7 +73,7 @@ internal sealed class LeafSettler(TreeStore store, WaitingVersions waiting)
         _next = _next with { Generation = generation };
     }
 
-    /// <summary>Goes on behind the last slice, which was committed. One that was not is done again.</summary>
+    /// <summary>Advances past the last slice, after it has been committed. An uncommitted slice is repeated.</summary>
     public void GoOn()
     {
         if (_next.Generation != _round.Generation)
@@ -143,7 +139,7 @@ internal sealed class LeafSettler(TreeStore store, WaitingVersions waiting)
         _length += length;
     }
 
-    // Begins the change that the caller ends.
+    // Puts the collected entries into a tree. It begins a change, which the caller must end.
     private void Put(TreeTransaction transaction, int tree)
     {
         transaction.BeginChange(usesReserve: false);
@@ -159,7 +155,7 @@ internal sealed class LeafSettler(TreeStore store, WaitingVersions waiting)
     // The successor of the last key.
     private byte[] End() => [.. Key(_moved[^1]), 0];
 
-    // One at a time, so that the writer is not held up for long; false when there is none left.
+    // Drops the oldest unused generation, or returns false if there is none. It drops only one, so that the writer is not blocked for long.
     private bool DropGeneration(TreeTransaction transaction, VersionReader versions)
     {
         versions.Reader.Pin();

@@ -3,8 +3,8 @@ using System.Numerics;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>
-/// Bytes that grow with a batch. Between batches a large array is held weakly: a busy store uses it again, and an idle one loses it at the next
-/// full collection. Allocating one for each batch would cause such a collection every few batches. Owned by the writer.
+/// A buffer that grows with a batch. Between batches, a large array is referenced weakly: a busy store reuses it, and an idle store loses it at the
+/// next full GC. Allocating an array for each batch would cause a full GC every few batches. Only the writer uses this class.
 /// </summary>
 internal sealed class BatchMemory
 {
@@ -15,7 +15,7 @@ internal sealed class BatchMemory
 
     public byte[] Bytes { get; private set; } = [];
 
-    /// <summary>Makes room for more bytes behind those that are used, which stay.</summary>
+    /// <summary>Returns space after the used bytes, and preserves those bytes if the buffer grows.</summary>
     public Span<byte> Reserve(int used, int more)
     {
         if (used + more > Bytes.Length)
@@ -23,7 +23,7 @@ internal sealed class BatchMemory
         return Bytes.AsSpan(used, more);
     }
 
-    /// <summary>The batch is over, and none of its bytes are read any more.</summary>
+    /// <summary>Ends the batch. Its bytes must not be read afterwards.</summary>
     public void Release() => Bytes = _kept;
 
     private void Grow(int used, int length)

@@ -6,7 +6,7 @@ namespace RaftKv.Storage.Mvcc;
 /// <summary>Changes the named blobs of a write transaction.</summary>
 internal sealed class BlobWriter(TreeStore store)
 {
-    // Written before it is read.
+    // Uninitialized, because it is always written before it is read.
     private readonly byte[] _record = GC.AllocateUninitializedArray<byte>(TreeLimits.CellBytesMax(store.PageSizeBytes));
 
     public void PutBlob(TreeTransaction transaction, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value)

@@ -4,18 +4,18 @@ using RaftKv.Storage.Trees;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>
-/// Deletes the keys of a range, some thousand in a pass: first what they leave behind is written, leaf by leaf, then they go from the tree of keys
-/// together, whose leaves need not be copied for that. Owned by the writer.
+/// Deletes a range of keys in passes of a few thousand. A pass writes the tombstones and changes one leaf at a time. It then removes the keys as one
+/// range, which avoids copying their leaves. Only the writer uses this class.
 /// </summary>
 internal sealed class KeyEraser(TreeStore store, VersionWriter writer, WaitingVersions waiting)
 {
     private const int KeysPerPass = 4096;
     private const int BytesPerPass = 1 << 20;
 
-    // A key that has to go by itself takes those of its pass with it, so such a pass is short.
+    // The size of a pass that deletes keys one by one. A single key that cannot be deleted in bulk makes its whole pass slow.
     private const int KeysPerSlowPass = 512;
 
-    // Fewer are quicker to delete one by one.
+    // Fewer keys are faster to delete one by one.
     private const int KeysTogetherMin = 8;
 
     private readonly List<Victim> _victims = [];
@@ -24,8 +24,8 @@ internal sealed class KeyEraser(TreeStore store, VersionWriter writer, WaitingVe
     private byte[] _leaseKey = [];
     private int _length;
 
-    // In the buffer follow each other: the change as it is stored, that is its place, a head, the key and the key's newest version as it is
-    // stored; and the deletion as it is stored in the history, with its key there.
+    // A key to delete, as laid out in the buffer. First comes its change: position, header, key and newest version. Then comes its history entry: the
+    // history key and the tombstone.
     private readonly record struct Victim(int Start, int KeyStart, int KeyLength, int RecordLength, int DeletionLength, bool IsRun, long Lease)
     {
         public int RecordStart => KeyStart + KeyLength;
@@ -33,11 +33,11 @@ internal sealed class KeyEraser(TreeStore store, VersionWriter writer, WaitingVe
         public int End => RecordStart + RecordLength;
     }
 
-    /// <summary>Deletes the first keys of a range, as part of a change; how many, which is none when there is none left.</summary>
+    /// <summary>Deletes the first keys of a range, within the caller's change. Returns how many it deleted, or 0 if none remain.</summary>
     /// <param name="transaction">The transaction.</param>
-    /// <param name="versions">Reads what it has done so far.</param>
+    /// <param name="versions">A reader that includes the transaction's changes.</param>
     /// <param name="interval">The range.</param>
-    /// <param name="keysMax">Most keys to delete; a pass may end before.</param>
+    /// <param name="keysMax">The most keys to delete. A pass may delete fewer.</param>
     /// <param name="revision">Revision of the deletions.</param>
     /// <param name="order">Order of the first one inside the revision.</param>
     public int Erase(TreeTransaction transaction, VersionReader versions, KeyInterval interval, int keysMax, long revision, int order)
@@ -54,7 +54,8 @@ internal sealed class KeyEraser(TreeStore store, VersionWriter writer, WaitingVe
         return _victims.Count;
     }
 
-    // Whether the changes can carry all that is deleted as it is, and the history has no long key of it.
+    // Collects the keys of a pass. Returns true if they can be deleted in bulk: every change can carry its version unmodified, and every history key
+    // fits inline.
     private bool Find(VersionReader versions, KeyInterval interval, int keysMax, long revision, int order)
     {
         _victims.Clear();
@@ -149,13 +150,13 @@ internal sealed class KeyEraser(TreeStore store, VersionWriter writer, WaitingVe
 
     private void RemoveTogether(TreeTransaction transaction)
     {
-        // The end is not included: it is the last key's successor.
+        // The end is exclusive, so use the last key's successor.
         ReadOnlySpan<byte> last = Key(_victims[^1]);
         Span<byte> end = stackalloc byte[last.Length + 1];
         last.CopyTo(end);
         end[^1] = 0;
         waiting.Forget(transaction, Key(_victims[0]), end);
-        // Values that lie in runs belong to the changes now.
+        // Keep the overflow runs, which the changes now own.
         long count = store.Writer.DeleteRange(transaction, MvccTree.Keys, Key(_victims[0]), end, isOpen: false, keepsRuns: true);
         Invariant.Check(count == _victims.Count);
     }

@@ -4,8 +4,8 @@ using RaftKv.Storage.Trees;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>
-/// Changes of a batch that wait to be put into the revisions tree: they follow each other there, so that its last leaf is looked for once for
-/// many. Owned by the writer.
+/// Buffers a batch's changes for the revisions tree. They are adjacent there, so one descent to the last leaf serves many. Only the writer uses this
+/// class.
 /// </summary>
 internal sealed class PendingChanges(TreeStore store)
 {
@@ -18,13 +18,13 @@ internal sealed class PendingChanges(TreeStore store)
     private int _count;
     private int _length;
 
-    // In the buffer its place is followed by what is stored for it.
+    // The location of a change in the buffer: its revision and order, followed by its stored value.
     private readonly record struct Change(int Start, int ValueLength, bool IsRun);
 
-    /// <summary>Forgets what a batch that was dropped has left.</summary>
+    /// <summary>Discards the buffered changes, such as those of a batch that was rolled back.</summary>
     public void Clear() => _count = _length = 0;
 
-    /// <summary>Adds a change in the carrying form, for which <see cref="RevisionEntry.CanCarry"/> has said that there is room.</summary>
+    /// <summary>Adds a change in the carrying form. <see cref="RevisionEntry.CanCarry"/> must be true for it.</summary>
     /// <inheritdoc cref="RevisionEntry.PutCarrying"/>
     public void Add(TreeTransaction transaction, (ChangeKind Kind, bool IsMilestone) change, ReadOnlySpan<byte> key, (long Revision, int Order) place,
         ReadOnlySpan<byte> replaced, bool isRun)
@@ -41,7 +41,7 @@ internal sealed class PendingChanges(TreeStore store)
         _length += HistoryKey.SuffixBytes + length;
     }
 
-    /// <summary>Puts those that wait.</summary>
+    /// <summary>Writes the buffered changes to the revisions tree.</summary>
     public unsafe void Put(TreeTransaction transaction)
     {
         if (_count == 0)

@@ -7,11 +7,11 @@ namespace RaftKv.Storage.Mvcc;
 /// <param name="Lease">The lease to attach the key to; 0 for none.</param>
 /// <param name="Revision">The revision it was given.</param>
 /// <param name="Order">Its order inside the revision.</param>
-/// <param name="Origin">What counts for a key that is not there: see <see cref="VersionOrigin"/>.</param>
+/// <param name="Origin">The metadata to use if the key does not exist. See <see cref="VersionOrigin"/>.</param>
 /// <param name="IsMilestone">Whether the history has a milestone for it; known once its version is put.</param>
 internal readonly record struct PendingPut(int Start, int KeyLength, int ValueLength, long Lease, long Revision, int Order, VersionOrigin Origin,
     bool IsMilestone = false)
 {
-    /// <summary>About what one takes in memory.</summary>
+    /// <summary>The approximate size of an instance in memory.</summary>
     public const int Bytes = 56;
 }

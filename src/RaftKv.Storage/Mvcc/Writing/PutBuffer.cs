@@ -3,8 +3,8 @@ using System.Buffers.Binary;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>
-/// Puts of a batch that wait to be applied, which is done in the order of their keys: neighbours share pages, so that each page is looked
-/// for, read and copied once. Owned by the writer.
+/// Buffers a batch's puts, so that they can be applied in key order. Neighboring keys share pages, so each page is found, read and copied only once.
+/// Only the writer uses this class.
 /// </summary>
 internal sealed class PutBuffer
 {
@@ -17,8 +17,8 @@ internal sealed class PutBuffer
     private PendingPut[] _puts = new PendingPut[16];
     private Place[] _places = [];
     private int _length;
-    private int _shared;       // how many leading bytes all keys share
-    private bool _ascends;     // whether the puts came in the order of their keys
+    private int _shared;       // the length of the prefix that all keys share
+    private bool _ascends;     // whether the puts arrived in key order
 
     public PutBuffer() => _order = Compare;
 
@@ -30,10 +30,10 @@ internal sealed class PutBuffer
 
     public ReadOnlySpan<byte> Value(in PendingPut put) => _memory.Bytes.AsSpan(put.Start + put.KeyLength, put.ValueLength);
 
-    /// <summary>Whether a put is short enough to wait.</summary>
+    /// <summary>Whether a put is small enough to buffer.</summary>
     public static bool MayWait(int keyLength, int valueLength) => (long)keyLength + valueLength <= PutBytesMax;
 
-    /// <summary>Whether one more put may wait with those there are.</summary>
+    /// <summary>Whether the buffer has room for another put.</summary>
     public bool HasRoom(int keyLength, int valueLength)
         => MayWait(keyLength, valueLength) && _length + keyLength + valueLength <= BytesMax;
 
@@ -59,7 +59,9 @@ internal sealed class PutBuffer
         _length += bytes.Length;
     }
 
-    /// <summary>The puts' indexes in the order of keys; those of one key as they came. Good until the next change.</summary>
+    /// <summary>
+    /// Returns the puts' indexes in key order. Puts to the same key stay in arrival order. The result is valid until the buffer changes.
+    /// </summary>
     public ReadOnlySpan<Place> Sort()
     {
         if (_places.Length < Count)
@@ -70,7 +72,7 @@ internal sealed class PutBuffer
         if (_ascends)
             return places;
         places.Sort();
-        // Puts with one head mostly have one key, and are in order already.
+        // Puts with equal heads usually have the same key, and are then already in order.
         for (int start = 0, end; start < places.Length; start = end)
         {
             bool isInOrder = true;
@@ -82,7 +84,7 @@ internal sealed class PutBuffer
         return places;
     }
 
-    /// <summary>Forgets all puts, and memory that only a very large batch needs.</summary>
+    /// <summary>Discards all puts, and releases the memory that only a very large batch needs.</summary>
     public void Clear()
     {
         Count = 0;
@@ -95,7 +97,7 @@ internal sealed class PutBuffer
         }
     }
 
-    // Eight bytes tell most keys apart, so that the sort seldom goes to where the keys are.
+    // Returns a key's first eight bytes as a sortable number. They distinguish most keys, so the sort rarely reads the keys themselves.
     private static ulong Head(ReadOnlySpan<byte> rest)
     {
         if (rest.Length >= sizeof(ulong))
@@ -112,8 +114,8 @@ internal sealed class PutBuffer
         return order != 0 ? order : left.Index - right.Index;
     }
 
-    /// <summary>Where a put stands in the order of keys.</summary>
-    /// <param name="Head">The bytes of its key behind those that all keys share, as a number that sorts like them.</param>
+    /// <summary>A put's entry in the sort.</summary>
+    /// <param name="Head">The key's first bytes after the shared prefix, as a sortable number.</param>
     /// <param name="Index">Its index.</param>
     public readonly record struct Place(ulong Head, int Index) : IComparable<Place>
     {

@@ -1,8 +1,8 @@
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>
-/// Versions that the puts of a batch replace, in the order in which their keys are put. The changes that carry them are written afterwards, in
-/// the order of revisions. Owned by the writer.
+/// Keeps the versions that a batch's puts replace. The puts are applied in key order, but the changes that carry these versions are written
+/// afterwards in revision order. Only the writer uses this class.
 /// </summary>
 internal sealed class ReplacedVersions
 {
@@ -28,13 +28,13 @@ internal sealed class ReplacedVersions
     /// <summary>Whether the version that a put replaced is kept here.</summary>
     public bool IsHere(int put) => _kept[put].State == State.Here;
 
-    /// <summary>Whether the value of the version that a put replaced lies in a run.</summary>
+    /// <summary>Whether the value of the version that a put replaced is in an overflow run.</summary>
     public bool IsRun(int put) => _kept[put].IsRun;
 
     /// <summary>The version that a put replaced, as it is stored; empty when there was none.</summary>
     public ReadOnlySpan<byte> this[int put] => _memory.Bytes.AsSpan(_kept[put].Start, _kept[put].Length);
 
-    /// <summary>Gets ready for the puts of another batch, of which none has replaced anything yet.</summary>
+    /// <summary>Resets the state for a new batch with the given number of puts.</summary>
     public void Begin(int puts)
     {
         _length = 0;
@@ -43,13 +43,13 @@ internal sealed class ReplacedVersions
         _kept.AsSpan(0, puts).Clear();
     }
 
-    /// <summary>All changes of the batch are written.</summary>
+    /// <summary>Releases the buffer after all of the batch's changes are written.</summary>
     public void End() => _memory.Release();
 
-    /// <summary>Whether there is room for another version; a batch of small puts over large values may replace far more than it puts.</summary>
+    /// <summary>Whether there is room for another version. Small puts over large values can replace far more bytes than they write.</summary>
     public bool HasRoom(int bytes) => _length + bytes <= BytesMax;
 
-    /// <summary>Keeps what a put replaced.</summary>
+    /// <summary>Stores the version that a put replaced.</summary>
     public void Keep(int put, in VersionRecord replaced)
     {
         int length = replaced.Write(_memory.Reserve(_length, VersionRecord.HeaderBytesMax + replaced.Value.Length));
@@ -57,6 +57,6 @@ internal sealed class ReplacedVersions
         _length += length;
     }
 
-    /// <summary>Notes that what a put replaced went to the history.</summary>
+    /// <summary>Records that the version that a put replaced was written to the history tree.</summary>
     public void LeaveToHistory(int put) => _kept[put] = new Kept(0, 0, State.InHistory, false);
 }

@@ -3,15 +3,15 @@ using RaftKv.Storage.Trees;
 
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>Changes versions in the trees of a write transaction, keeping the trees in step with each other.</summary>
+/// <summary>Writes versions in a write transaction, and keeps the trees consistent with each other.</summary>
 /// <remarks>
-/// Invariants: the newest version of a live key is in keys; what a change above the compacted revision replaced is with the change in the
-/// revisions tree, or in history; a deletion is in history; a key of keys with a lease has its entry in leases. In format 2 nothing is with a
-/// change, and every version that is kept has its entry in revisions.
+/// A live key's newest version is in the keys tree, unless it is waiting. A version replaced after the compacted revision is stored with its change
+/// in the revisions tree, or in the history tree. Tombstones are in the history tree. Each live key with a lease has an entry in the leases tree. In
+/// format 2, changes carry no versions, and every retained version has an entry in the revisions tree.
 /// </remarks>
 internal sealed class VersionWriter(TreeStore store, WaitingVersions waiting)
 {
-    // Each is written before it is read.
+    // Uninitialized, because these buffers are always written before they are read.
     private readonly byte[] _record = GC.AllocateUninitializedArray<byte>(TreeLimits.CellBytesMax(store.PageSizeBytes));
     private readonly byte[] _old = GC.AllocateUninitializedArray<byte>(TreeLimits.CellBytesMax(store.PageSizeBytes));
     private readonly ReplacedVersions _replaced = new();
@@ -20,13 +20,13 @@ internal sealed class VersionWriter(TreeStore store, WaitingVersions waiting)
     private byte[] _historyEnd = [];
     private byte[] _leaseKey = [];
 
-    /// <summary>Puts of the present batch that <see cref="ApplyPuts"/> has yet to apply.</summary>
+    /// <summary>Puts of the current batch that <see cref="ApplyPuts"/> has yet to apply.</summary>
     public PutBuffer Puts { get; } = new();
 
-    /// <summary>Which versions lose their values when the present batch replaces or deletes them.</summary>
+    /// <summary>Which versions lose their values when the current batch replaces or deletes them.</summary>
     public TransientRules Transient { get; } = new(store.File);
 
-    /// <summary>Puts a value with the next <see cref="ApplyPuts"/>, or at once when it is too large to wait.</summary>
+    /// <summary>Buffers a put until the next <see cref="ApplyPuts"/>, or applies it immediately if it is too large to buffer.</summary>
     public void Put(TreeTransaction transaction, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long lease, long revision, int order,
         in VersionOrigin origin = default)
     {
@@ -43,8 +43,8 @@ internal sealed class VersionWriter(TreeStore store, WaitingVersions waiting)
     }
 
     /// <summary>
-    /// Applies the puts that wait, the versions in the order of their keys and the revisions in theirs. Before anything else is read or
-    /// changed.
+    /// Applies the buffered puts: first the versions in key order, and then the changes in revision order. It must run before any other read or
+    /// change.
     /// </summary>
     public void ApplyPuts(TreeTransaction transaction)
     {
@@ -85,16 +85,16 @@ internal sealed class VersionWriter(TreeStore store, WaitingVersions waiting)
             RevisionEntry.Put(store, transaction, ChangeKind.Put, key, place.Revision, place.Order);
             transaction.EndChange();
         }
-        // What is replaced is written a second time, which takes as long.
+        // Count the replaced version too, because it is written again, which takes as long as a put.
         transaction.WrittenBytes += key.Length + valueLength + replaced.Length;
     }
 
-    // Whether the version is a milestone.
+    // Writes a key's new version. Returns true if that version is a milestone.
     private bool PutVersion(TreeTransaction transaction, int put, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value,
         (long Lease, long Revision, int Order) what, in VersionOrigin origin)
     {
         transaction.BeginChange(usesReserve: false);
-        // What fits the cell in keys must fit the one in history, where it may go when it is superseded.
+        // An inline value must also fit in a cell of the history tree, where it may move when it is superseded.
         int room = Math.Min(TreeLimits.InlineValueBytesMax(store.PageSizeBytes, key.Length),
             TreeLimits.InlineValueBytesMax(store.PageSizeBytes, HistoryKey.Length(key.Length)));
         bool isRun = VersionRecord.HeaderBytesMax + value.Length > room;
@@ -123,7 +123,7 @@ internal sealed class VersionWriter(TreeStore store, WaitingVersions waiting)
         return isMilestone;
     }
 
-    // Finds the newest version, and makes the leaf the transaction's own to put the next one there, unless that is to wait.
+    // Finds a key's newest version. Returns true if the new version should wait outside the leaf. Otherwise it makes the leaf writable for the put.
     private bool Find(TreeTransaction transaction, ReadOnlySpan<byte> key, bool mayWait, out bool exists, out VersionRecord old)
     {
         bool isWaiting = WaitingVersion.TryGet(transaction.Reader, transaction.Trees, key, out ReadOnlySpan<byte> found);
@@ -143,8 +143,8 @@ internal sealed class VersionWriter(TreeStore store, WaitingVersions waiting)
     }
 
     /// <summary>
-    /// Writes what the deletion of a key leaves behind, as part of a change, given its newest version in memory of the caller's. The key itself is
-    /// still to be taken from its tree.
+    /// Writes a deletion's tombstone and change, within the caller's change. The old version must be in the caller's own memory. The caller must
+    /// still remove the key from the keys tree.
     /// </summary>
     public void PutDeletion(TreeTransaction transaction, ReadOnlySpan<byte> key, in VersionRecord old, long revision, int order)
     {
@@ -159,7 +159,7 @@ internal sealed class VersionWriter(TreeStore store, WaitingVersions waiting)
         transaction.WrittenBytes += key.Length + old.Value.Length;
     }
 
-    /// <summary>Removes versions of a key that follow each other from history, and what the revisions tree says of them.</summary>
+    /// <summary>Removes consecutive versions of a key from the history tree, and their entries from the revisions tree.</summary>
     /// <param name="transaction">The transaction.</param>
     /// <param name="key">The key.</param>
     /// <param name="places">Revision and order of each, the newest first.</param>
@@ -182,16 +182,16 @@ internal sealed class VersionWriter(TreeStore store, WaitingVersions waiting)
         transaction.EndChange();
     }
 
-    /// <summary>Removes what the history has of a key before a change that is compacted, and what it has of the change itself.</summary>
+    /// <summary>Removes a key's history entries before a compacted change, and the change's own tombstone or milestone.</summary>
     /// <param name="transaction">The transaction.</param>
     /// <param name="key">The key.</param>
-    /// <param name="place">Place of the change.</param>
-    /// <param name="kind">What it did: a deletion goes too.</param>
+    /// <param name="place">The change's revision and order.</param>
+    /// <param name="kind">The change's kind. A deletion's tombstone is removed too.</param>
     /// <param name="isMilestone">Whether it left a milestone.</param>
     public void ForgetOlder(TreeTransaction transaction, ReadOnlySpan<byte> key, (long Revision, int Order) place, ChangeKind kind, bool isMilestone)
     {
         transaction.BeginChange(usesReserve: true);
-        // Unless the version itself has gone there since, because the change that replaced it had no room.
+        // Check that the entry is still a milestone. The version itself overwrites it if the next change had no room to carry that version.
         bool goes = kind == ChangeKind.Delete
             || (isMilestone && IsMilestone(transaction, KeyInHistory(ref _historyKey, key, place.Revision, place.Order)));
         ReadOnlySpan<byte> from = KeyInHistory(ref _historyKey, key, 0, 0);
@@ -201,7 +201,7 @@ internal sealed class VersionWriter(TreeStore store, WaitingVersions waiting)
         transaction.EndChange();
     }
 
-    /// <summary>Removes the changes before a place, or all of them, with what they carry.</summary>
+    /// <summary>Removes the changes before a position, or all changes, with the versions that they carry.</summary>
     public void CutChanges(TreeTransaction transaction, ReadOnlySpan<byte> place, bool isOpen)
     {
         transaction.BeginChange(usesReserve: true);
@@ -209,14 +209,14 @@ internal sealed class VersionWriter(TreeStore store, WaitingVersions waiting)
         transaction.EndChange();
     }
 
-    /// <summary>Takes from a change the version that it carries.</summary>
+    /// <summary>Removes the carried version from a change.</summary>
     public void StripChange(TreeTransaction transaction, (ChangeKind Kind, bool IsMilestone) change, ReadOnlySpan<byte> key,
         (long Revision, int Order) place)
     {
         transaction.BeginChange(usesReserve: true);
         Span<byte> at = stackalloc byte[HistoryKey.SuffixBytes];
         HistoryKey.WriteSuffix(at, place.Revision, place.Order);
-        // Taken out first, so that pages which become small are merged.
+        // Delete and reinsert the entry, so that underfull pages are merged.
         store.Writer.Delete(transaction, MvccTree.Revisions, at);
         if (store.Writer.LastRun.Length > 0)
             transaction.FreeRun(store.Writer.LastRun);
@@ -239,7 +239,7 @@ internal sealed class VersionWriter(TreeStore store, WaitingVersions waiting)
         => TreeReader.TryGet(transaction.Reader, transaction.Trees[MvccTree.History].Root, historyKey, out ReadOnlySpan<byte> value, out _)
             && value.IsEmpty;
 
-    // Looked at first: to delete from a tree is to copy its pages.
+    // Whether a range of the history tree has entries. Checking first avoids the page copies that a delete would make.
     private static bool HasAny(TreeTransaction transaction, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to)
     {
         var history = new TreeCursor(transaction.Reader, transaction.Trees[MvccTree.History].Root);
@@ -250,14 +250,14 @@ internal sealed class VersionWriter(TreeStore store, WaitingVersions waiting)
         return found.SequenceCompareTo(to) < 0;
     }
 
-    // The version out of its page, which changes before the version goes elsewhere.
+    // Copies a version out of its page, because the page changes before the version is stored elsewhere.
     private VersionRecord KeepOld(scoped in VersionRecord old)
     {
         old.Value.CopyTo(_old);
         return old with { Value = _old.AsSpan(0, old.Value.Length) };
     }
 
-    // The version goes to the change that replaces it, or to history, as it is: run reference and all.
+    // Moves a replaced version, with its run reference, to the change that replaces it or to the history tree.
     private void Supersede(TreeTransaction transaction, int put, ReadOnlySpan<byte> key, VersionRecord old)
     {
         if (Transient.Match(key, old))

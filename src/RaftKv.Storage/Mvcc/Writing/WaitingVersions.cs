@@ -5,53 +5,52 @@ using RaftKv.Storage.Trees;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>
-/// Newest versions that are kept apart for a while, so that several puts share one copy of a leaf. One tree says of which keys, another has
-/// the versions. Owned by the writer.
+/// Buffers keys' newest versions outside their leaves, so that several puts share one copy of a leaf. One tree lists the keys, and another stores the
+/// versions. Only the writer uses this class.
 /// </summary>
 /// <remarks>
-/// <para>
-/// What comes between about two checkpoints is a generation and lies together, in the order of keys. Its pages are made in memory, written about
-/// once, and go as a whole when <see cref="LeafSettler"/> has passed all keys since.
-/// </para>
-/// <para>
-/// What the leaf of such a key holds was replaced, and is with the change that did: nobody reads it there. Neither version lies in a run of pages,
-/// which would have two owners.
-/// </para>
+/// <para>The versions written between roughly two checkpoints form a generation, which is stored contiguously in key order. Its pages are built in
+/// memory and written about once. They are dropped together after <see cref="LeafSettler"/> has completed a full round.</para>
+/// <para>The version in such a key's leaf is stale and is never read. The change that replaced it has a copy. Neither the stale nor the waiting
+/// version may use an overflow run, because the run would have two owners.</para>
 /// </remarks>
 internal sealed class WaitingVersions(TreeStore store, MvccOptions options)
 {
-    // As the history has it, which is longer than here: so a version that fits the cell there fits it here.
+    // The limit on a key's length as encoded for the history tree. That form is longer than the key used here, so a version that fits a history cell
+    // also fits here.
     private const int KeyBytesMax = 256;
 
-    // A generation takes at least this part of the cache: many small ones would make settling read many pages.
+    // A generation is at least the cache size divided by this. Many small generations would make merging read many pages.
     private const int GenerationShareMin = 16;
 
     private const double EntriesSmoothing = 1.0 / 64;
 
-    // A key takes about forty bytes in the tree that names it; all of it is written with every checkpoint.
+    // The cache size required per entry of the WaitingKeys tree. An entry takes about 40 bytes, and every checkpoint writes the whole tree.
     private const int CacheBytesPerLateKey = 384;
 
     private readonly long _leafBytesMax = options.SettledBytesMax ?? options.DirtyBytesMax;
     private double _entriesPerLeaf;
-    private long _began;                // transaction that began the present generation
-    private long _bytes = long.MaxValue;    // of the present generation; what an earlier run left is closed
+    private long _began;                // the transaction that began the current generation
+    private long _bytes = long.MaxValue;    // the current generation's size; starts full, so that the previous run's generation is closed
 
-    /// <summary>How many keys <see cref="MvccTree.WaitingKeys"/> may name: its pages are changed all the time and have to stay in memory.</summary>
+    /// <summary>The most entries in <see cref="MvccTree.WaitingKeys"/>. Its pages change constantly, so they must stay in memory.</summary>
     public long LateKeysMax { get; set; } = options.CacheBytes / CacheBytesPerLateKey;
 
-    /// <summary>About how many leaves the keys have, as far as is known; 0 when nothing is.</summary>
+    /// <summary>Estimates the number of leaves for a number of keys. Returns 0 until a leaf has been sampled.</summary>
     public long Leaves(long keys) => _entriesPerLeaf == 0 ? 0 : (long)(keys / _entriesPerLeaf);
 
-    /// <summary>Whether all leaves may be in memory together, so that none has to wait.</summary>
+    /// <summary>Whether all leaves fit in memory, so that no version needs to wait.</summary>
     public bool FitsMemory(long keys) => _entriesPerLeaf > 0 && Leaves(keys) * store.PageSizeBytes <= _leafBytesMax;
 
-    /// <summary>Learns how many entries a leaf has.</summary>
+    /// <summary>Adds a sample to the moving average of entries per leaf.</summary>
     public void NoteLeaf(int entries) => _entriesPerLeaf += _entriesPerLeaf == 0 ? entries : (entries - _entriesPerLeaf) * EntriesSmoothing;
 
-    /// <summary>Whether a short version may wait that replaces one in a leaf: not when the next checkpoint writes the leaf anyway.</summary>
+    /// <summary>
+    /// Whether an inline version that replaces a leaf's version should wait. It should not if the next checkpoint will write the leaf anyway.
+    /// </summary>
     /// <param name="transaction">The transaction, within a change.</param>
-    /// <param name="key">The key, whose newest version does not wait.</param>
-    /// <param name="replaced">Its version in the leaf.</param>
+    /// <param name="key">A key that has no waiting version.</param>
+    /// <param name="replaced">The key's version in the leaf.</param>
     public bool MayTake(TreeTransaction transaction, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> replaced)
     {
         replaced = default;
@@ -71,7 +70,7 @@ internal sealed class WaitingVersions(TreeStore store, MvccOptions options)
         return true;
     }
 
-    /// <summary>Has a version wait, as the newest of its key.</summary>
+    /// <summary>Stores a key's newest version as a waiting version.</summary>
     public void Put(TreeTransaction transaction, ReadOnlySpan<byte> key, ReadOnlySpan<byte> version)
     {
         Span<byte> place = stackalloc byte[WaitingVersion.GenerationBytes + key.Length];
@@ -82,23 +81,24 @@ internal sealed class WaitingVersions(TreeStore store, MvccOptions options)
         _bytes += place.Length + version.Length;
     }
 
-    /// <summary>Forgets that newest versions wait, of all keys from one up to another: they are in their leaves, or the keys go.</summary>
+    /// <summary>Removes a range of keys from the lists of waiting keys, because their versions were merged or the keys are being deleted.</summary>
     public void Forget(TreeTransaction transaction, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to)
     {
         Forget(transaction, MvccTree.WaitingKeys, from, to);
         Forget(transaction, MvccTree.EarlyWaitingKeys, from, to);
     }
 
-    /// <summary>Does the same for one of the trees that name them.</summary>
+    /// <summary>Removes a range of keys from one of the two lists of waiting keys.</summary>
     public void Forget(TreeTransaction transaction, int tree, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to)
     {
         PagePointer root = transaction.Trees[tree].Root;
-        // Looked at first: to delete from a tree is to copy its pages.
+        // Check first, because even an empty delete copies pages.
         if (!root.IsNone && TreeReader.Rank(transaction.Reader, root, to) > TreeReader.Rank(transaction.Reader, root, from))
             store.Writer.DeleteRange(transaction, tree, from, to, isOpen: false);
     }
 
-    // Once a checkpoint has the pages of a generation they would be copied to be changed.
+    // Returns the generation for a new version. It starts a new generation after a checkpoint, if the current one is large enough, because changing
+    // checkpointed pages would copy them.
     private uint Generation(TreeTransaction transaction)
     {
         ref long generation = ref transaction.Marks[MvccMark.Generation];

@@ -1,30 +1,30 @@
 namespace RaftKv.Storage.Pages;
 
 /// <summary>
-/// Pages whose only copy is in memory: how many there are, and in which order they were made, so that the writer can spill the oldest when
-/// they become too many (<see cref="PageSpiller"/>). The count is guarded by the cache's lock, the order is the writer's.
+/// Tracks the pages whose only copy is in memory, in creation order, so that the writer can spill the oldest when there are too many
+/// (<see cref="PageSpiller"/>). The cache's lock guards the count. Only the writer uses the order.
 /// </summary>
 internal sealed unsafe class DirtyPages(Lock cacheLock, PageTable table, FrameSupply frames, int pageSizeBytes)
 {
-    // The part of the most there may be at which writing ahead begins. More would have pages written that a checkpoint was about to write.
+    // Background writes start when the headroom is the limit divided by this. Starting earlier would write pages that a checkpoint is about to write.
     private const int SlackShare = 32;
 
-    private Queue<uint> _unwritten = new();     // made or changed since the last freeze, oldest first; writer only
-    private Queue<uint> _leftOver = new();      // made or changed before it
-    private readonly Queue<uint> _notWritten = new();    // that somebody else was to write; guarded by the cache's lock
+    private Queue<uint> _unwritten = new();     // dirtied since the last freeze, oldest first; writer only
+    private Queue<uint> _leftOver = new();      // dirtied before the last freeze
+    private readonly Queue<uint> _notWritten = new();    // returned unwritten by the background thread; guarded by the cache's lock
     private int _toSift;
     private long _count;
 
-    /// <summary>Bytes of these pages.</summary>
+    /// <summary>The size of the dirty pages.</summary>
     public long Bytes => Volatile.Read(ref _count) * pageSizeBytes;
 
-    /// <summary>Whether they take more than three quarters of what the budget has for pages.</summary>
+    /// <summary>Whether dirty pages use more than three quarters of the page budget.</summary>
     public bool AreTooMany => Volatile.Read(ref _count) > frames.DirtyPagesMax;
 
-    /// <summary>Whether there will soon be too many: the time to write some beside the writer.</summary>
+    /// <summary>Whether dirty pages are close to their limit, so that background writes should start.</summary>
     public bool AreMany => Volatile.Read(ref _count) > frames.DirtyPagesMax - frames.DirtyPagesMax / SlackShare;
 
-    /// <summary>Leaves pages to <see cref="PageAhead"/>. Writer only, between two changes.</summary>
+    /// <summary>Hands pages to <see cref="PageAhead"/> for writing. Writer only, between two changes.</summary>
     public void Leave(List<uint> pages)
     {
         lock (cacheLock)
@@ -34,21 +34,23 @@ internal sealed unsafe class DirtyPages(Lock cacheLock, PageTable table, FrameSu
         }
     }
 
-    /// <summary>Whether a page was left to be written, and the writer has not changed it since.</summary>
+    /// <summary>Whether a page is queued for a background write, and has not been changed since.</summary>
     public bool IsOnItsWay(uint page)
     {
         lock (cacheLock)
             return table.Find(page)->Dirty == PageEntry.OnItsWay;
     }
 
-    /// <summary>Takes a page back that is to be changed, whether it was written meanwhile or not. Writer only, under the cache's lock.</summary>
+    /// <summary>
+    /// Marks a handed-off page as dirty again before it is changed, whether or not it was written. Writer only, under the cache's lock.
+    /// </summary>
     public void Recall(uint page)
     {
         table.Find(page)->Dirty = PageEntry.OnlyHere;
         _unwritten.Enqueue(page);
     }
 
-    /// <summary>Takes those back that were left to be written and were not.</summary>
+    /// <summary>Marks handed-off pages as dirty again if they were not written.</summary>
     public void TakeBack(List<uint> pages)
     {
         lock (cacheLock)
@@ -66,7 +68,7 @@ internal sealed unsafe class DirtyPages(Lock cacheLock, PageTable table, FrameSu
 
     /// <summary>Counts a page that has become dirty. Under the cache's lock.</summary>
     /// <param name="page">The page.</param>
-    /// <param name="isChange">Whether the writer made or is about to change it, rather than a checkpoint to seal it.</param>
+    /// <param name="isChange">True if the writer created or will change the page. False if a checkpoint is sealing it.</param>
     public void Add(uint page, bool isChange)
     {
         _count++;
@@ -74,11 +76,11 @@ internal sealed unsafe class DirtyPages(Lock cacheLock, PageTable table, FrameSu
             _unwritten.Enqueue(page);
     }
 
-    /// <summary>Counts a page less. Under the cache's lock.</summary>
+    /// <summary>Decrements the count of dirty pages. Under the cache's lock.</summary>
     public void Remove() => _count--;
 
-    /// <summary>Leaves the dirty pages there are to the checkpoint that begins. Writer only.</summary>
-    /// <remarks>What was replaced before it began, and only an open view can reach, is not in it and waits to be spilled after it.</remarks>
+    /// <summary>Assigns the current dirty pages to the checkpoint that is starting. Writer only.</summary>
+    /// <remarks>The checkpoint skips replaced pages that only an open reader can reach. They are spilled after it.</remarks>
     public void LeaveToCheckpoint()
     {
         if (_leftOver.Count == 0)
@@ -88,7 +90,9 @@ internal sealed unsafe class DirtyPages(Lock cacheLock, PageTable table, FrameSu
         _toSift = _leftOver.Count;
     }
 
-    /// <summary>Forgets which pages the last checkpoint has written, some at a time; whether there are more. Between two transactions.</summary>
+    /// <summary>
+    /// Removes the pages that the last checkpoint wrote from the queue, a few at a time. Returns true if more remain. Call it between transactions.
+    /// </summary>
     public bool SiftLeftOver(int pages)
     {
         lock (cacheLock)
@@ -102,10 +106,10 @@ internal sealed unsafe class DirtyPages(Lock cacheLock, PageTable table, FrameSu
         return _toSift > 0;
     }
 
-    /// <summary>Lists dirty pages that were not used since they were last passed over, oldest first. Writer only, within an access.</summary>
+    /// <summary>Takes the dirty pages that were not used since the last scan (second chance), oldest first. Writer only, within an access.</summary>
     /// <param name="pages">Receives them.</param>
     /// <param name="pagesMax">The most to list.</param>
-    /// <param name="checkpointing">Newest transaction of the checkpoint that is being written; 0 when none is.</param>
+    /// <param name="checkpointing">The newest transaction in the running checkpoint, or 0 if none is running.</param>
     public void TakeSpillable(List<uint> pages, int pagesMax, long checkpointing)
     {
         lock (cacheLock)
@@ -118,7 +122,7 @@ internal sealed unsafe class DirtyPages(Lock cacheLock, PageTable table, FrameSu
         TakeSpillable(_unwritten, pages, pagesMax, checkpointing);
     }
 
-    /// <summary>Lists those of some pages that are dirty and in no checkpoint that is being written. Writer only, within an access.</summary>
+    /// <summary>Selects the given pages that are dirty and not part of a running checkpoint. Writer only, within an access.</summary>
     public void ListDirty(List<uint> pages, List<uint> dirty, long checkpointing)
     {
         foreach (uint page in pages)

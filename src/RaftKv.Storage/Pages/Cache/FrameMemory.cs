@@ -3,11 +3,11 @@ using System.Runtime.InteropServices;
 namespace RaftKv.Storage.Pages;
 
 /// <summary>
-/// Slabs of native memory for frames, aligned so that the system may back each by one huge page: fewer TLB misses.
+/// Allocates slabs of native memory for frames. Slabs are aligned so that the system can back each with one huge page, which reduces TLB misses.
 /// </summary>
 internal static unsafe partial class FrameMemory
 {
-    /// <summary>Bytes of a slab and its alignment: a huge page of the common platforms.</summary>
+    /// <summary>The size and alignment of a slab, which is the huge page size of the common platforms.</summary>
     public const int SlabBytes = 2 << 20;
 
     private const int SystemPageBytes = 4096;
@@ -16,18 +16,18 @@ internal static unsafe partial class FrameMemory
 
     public static byte* AllocateSlab(int bytes) => (byte*)NativeMemory.AlignedAlloc((nuint)bytes, SlabBytes);
 
-    /// <summary>Lets the system gather a slab that is filled into a huge page in the background.</summary>
-    /// <remarks>Advice only: where it is refused the slab works as it is.</remarks>
+    /// <summary>Advises the system to collapse a full slab into a huge page in the background.</summary>
+    /// <remarks>This is only a hint. The slab works either way.</remarks>
     public static void AdviseHuge(byte* slab)
     {
         if (OperatingSystem.IsLinux())
             _ = Advise(slab, SlabBytes, MadviseHugePage);
     }
 
-    /// <summary>Has the system back a slab by memory with one call, where touching it would take a fault for each page of the system.</summary>
+    /// <summary>Prefaults a slab with one system call, instead of one page fault for each system page.</summary>
     /// <remarks>
-    /// By small pages: a huge one would have the caller wait for two cleared megabytes that on a virtual machine the host has yet to find. Advice
-    /// only: where it is refused the faults come one by one. Beside the use, on another thread, it cost loads a quarter of their rate.
+    /// It uses small pages, because a huge page makes the caller wait for 2 MiB of zeroed memory, which a virtual machine's host must first find.
+    /// This is only a hint: if it fails, the faults occur one by one. Prefaulting concurrently on another thread reduced the load rate by a quarter.
     /// </remarks>
     public static void Back(byte* slab, int bytes)
     {
@@ -35,10 +35,10 @@ internal static unsafe partial class FrameMemory
             _ = Advise(slab, (nuint)bytes, MadvisePopulateWrite);
     }
 
-    /// <summary>Writes to every page of the system that new memory covers.</summary>
+    /// <summary>Writes to every system page of new memory.</summary>
     /// <remarks>
-    /// A copy into it reads the destination first (a check of the runtime), which would map a shared page of zeros, and the write behind it
-    /// would have to take that away from every processor again.
+    /// The runtime's copy reads its destination first, as a check. That read would map the shared zero page, and the following write would then have
+    /// to unmap it on every processor.
     /// </remarks>
     public static void Touch(byte* memory, int bytes)
     {

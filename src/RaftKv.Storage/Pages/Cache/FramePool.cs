@@ -1,12 +1,12 @@
 namespace RaftKv.Storage.Pages;
 
 /// <summary>
-/// The native memory of the page cache under one budget: frames for pages, some of which the table of entries is made of. What was taken
-/// out of use may still be read by operations that found it before; it is used again once every such operation is over.
+/// Manages the page cache's native memory within one budget. Frames hold pages, or pieces of the page table. An unlinked frame is reused only after
+/// every access that might still read it has ended (epoch-based reclamation).
 /// </summary>
 /// <remarks>
-/// Some frames are a reserve for the oldest access under way, which is the one that can wait for nobody. They come back to it with whatever is
-/// freed next. Guarded by the cache's lock.
+/// Some frames are reserved for the oldest running access, because it has no older access to wait for. Freed frames refill the reserve first. Guarded
+/// by the cache's lock.
 /// </remarks>
 internal sealed unsafe class FramePool : IDisposable
 {
@@ -39,22 +39,22 @@ internal sealed unsafe class FramePool : IDisposable
 
     private readonly record struct Retired(long Memory, long Epoch, bool IsPiece);
 
-    /// <summary>Frames without the reserve.</summary>
+    /// <summary>The number of frames, excluding the reserve.</summary>
     public long Budget { get; }
 
-    /// <summary>Of these, those that can hold pages, as it stands.</summary>
+    /// <summary>The number of frames in <see cref="Budget"/> that are currently available for pages.</summary>
     public long PagesMax => Math.Max(Budget - Volatile.Read(ref _tableFrames), Budget / 4);
 
-    /// <summary>Frames that can be taken now or soon and leave the reserve as it is.</summary>
+    /// <summary>The frames that are free or retired, excluding the reserve.</summary>
     public long Spare => Ready + _retired.Count;
 
-    /// <summary>Frames that can be taken now and leave the reserve as it is; below 0 while it is in use.</summary>
+    /// <summary>The frames that can be taken now, excluding the reserve. Negative while the reserve is in use.</summary>
     public long Ready => _free.Count + Budget - _frames;
 
     /// <summary>Bytes of native memory in use.</summary>
     public long Bytes => _slabs.BackedBytes + _table.RootBytes;
 
-    /// <summary>Takes a frame, of whatever content, if need be from the reserve; false when there is none.</summary>
+    /// <summary>Takes an uninitialized frame, from the reserve if necessary. Returns false if there is none.</summary>
     public bool TryTake(out long frame)
     {
         if (_free.TryPop(out frame))
@@ -66,7 +66,7 @@ internal sealed unsafe class FramePool : IDisposable
         return true;
     }
 
-    /// <summary>Gives the table what it may need for one more entry, and keeps; false when there is no frame.</summary>
+    /// <summary>Gives the page table enough memory for one more entry. The table keeps that memory. Returns false if there is no frame.</summary>
     public bool TryFeedTable()
     {
         while (!_table.HasPieces)
@@ -79,16 +79,16 @@ internal sealed unsafe class FramePool : IDisposable
         return true;
     }
 
-    /// <summary>Takes back a frame that nobody can look into.</summary>
+    /// <summary>Frees a frame that no reader can access.</summary>
     public void Free(long frame) => _free.Push(frame);
 
-    /// <summary>Takes back a frame that was just unlinked.</summary>
+    /// <summary>Queues a frame that was just unlinked, to be freed after the current accesses end.</summary>
     public void Retire(long frame) => _retired.Enqueue(new Retired(frame, _readers.Epoch, false));
 
-    /// <summary>Takes back a piece of the table that was just unlinked.</summary>
+    /// <summary>Queues a piece of the page table that was just unlinked, to be reused after the current accesses end.</summary>
     public void RetirePiece(long piece) => _retired.Enqueue(new Retired(piece, _readers.Epoch, true));
 
-    /// <summary>Frees what was unlinked before every access under way began, and is in nobody's hand.</summary>
+    /// <summary>Frees the retired memory that was unlinked before every running access began, unless an idle reader holds it.</summary>
     public void FreeRetired()
     {
         if (_retired.Count == 0)
@@ -96,7 +96,7 @@ internal sealed unsafe class FramePool : IDisposable
         if (_retired.Peek().Epoch == _readers.Epoch)
             _readers.Advance();
         long oldest = _readers.OldestAccess();
-        _readers.ListHeld(_held);       // after the accesses: who ends one has said before what it holds on to
+        _readers.ListHeld(_held);       // read this second: a reader publishes its held frame before it ends its access
         for (int i = _retired.Count; i > 0 && _retired.Peek().Epoch < oldest; i--)
         {
             Retired retired = _retired.Dequeue();

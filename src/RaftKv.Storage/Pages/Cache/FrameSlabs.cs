@@ -1,8 +1,8 @@
 namespace RaftKv.Storage.Pages;
 
 /// <summary>
-/// Where new frames come from: memory taken from the system a slab at a time, up to a number of frames and never more. From the second slab
-/// on each is backed by memory as a whole, for a small store should not take what it may never need. Guarded by the cache's lock.
+/// Allocates new frames from the system, one slab at a time, up to a fixed number. Every slab but the first is prefaulted, so a small store commits
+/// only the memory that it uses. Guarded by the cache's lock.
 /// </summary>
 internal sealed unsafe class FrameSlabs(int frameBytes, long framesMax) : IDisposable
 {
@@ -11,10 +11,10 @@ internal sealed unsafe class FrameSlabs(int frameBytes, long framesMax) : IDispo
     private int _slabBytes;
     private int _used;
 
-    /// <summary>Bytes that the system has backed by memory.</summary>
+    /// <summary>The bytes of committed memory.</summary>
     public long BackedBytes { get; private set; }
 
-    /// <summary>A frame that was never used. Not more often than there are frames.</summary>
+    /// <summary>Returns a frame that was never used. The caller must not exceed the maximum number of frames.</summary>
     public long Take()
     {
         if (_used == _slabBytes)

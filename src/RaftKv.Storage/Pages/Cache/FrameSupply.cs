@@ -1,12 +1,12 @@
 namespace RaftKv.Storage.Pages;
 
 /// <summary>
-/// Frames for whoever needs one, from the budget of <see cref="FramePool"/>. What the budget has no new frame for is evicted from clean
-/// pages that were not used for a while (second chance). Guarded by the cache's lock, but for <see cref="Take"/>, which takes it.
+/// Supplies frames from the <see cref="FramePool"/>. When the budget is used up, it evicts clean pages that were not used recently (second chance).
+/// Callers hold the cache's lock, except for <see cref="Take"/>, which acquires it.
 /// </summary>
 /// <remarks>
-/// A frame that was unlinked may still be read by operations that found it before, so some are unlinked ahead of need. Dirty frames are never
-/// evicted. So the budget, entries included, is never exceeded: an access waits for older ones, and the oldest has a reserve.
+/// Running accesses may still read an unlinked frame, so some frames are evicted in advance. Dirty frames are never evicted. The budget, which
+/// includes the page table, is never exceeded: an access waits for older accesses, and the oldest can use a reserve.
 /// </remarks>
 internal sealed unsafe class FrameSupply : IDisposable
 {
@@ -37,16 +37,16 @@ internal sealed unsafe class FrameSupply : IDisposable
         _spareMin = (int)Math.Min(2 * EvictionBatch, _frames.Budget / 8);
     }
 
-    /// <summary>Dirty pages beyond this number leave too little to what is read: three quarters of what the budget has for pages.</summary>
+    /// <summary>The limit on dirty pages, three quarters of the page budget. More would leave too little room for reads.</summary>
     public long DirtyPagesMax => _frames.PagesMax - _frames.PagesMax / 4 - _spareMin;
 
     /// <summary>Bytes of native memory in use.</summary>
     public long Bytes => _frames.Bytes;
 
-    /// <summary>A frame, of whatever content; waits for older accesses when all are in their hands.</summary>
+    /// <summary>Takes an uninitialized frame. If none is available, waits for older accesses to end.</summary>
     /// <remarks>
-    /// What was unlinked may still be in the hand of an older access, whose end is waited for. The oldest access never waits and may use the
-    /// reserve, so there is always one that goes on; a thread may be stuck in a read or in its caller's code, so there is a limit.
+    /// The oldest access never waits and may use the reserve, so one access can always make progress. The wait has a time limit, because that
+    /// access's thread may be stuck in a read or in its caller's code.
     /// </remarks>
     public long Take(ReaderSlot reader)
     {
@@ -58,14 +58,14 @@ internal sealed unsafe class FrameSupply : IDisposable
                 if (TryTake(reader, out long frame))
                     return frame;
             }
-            // Measured and not counted: the shortest sleep lasts 15.6 ms on Windows.
+            // Measure the time instead of counting sleeps, because the shortest sleep on Windows takes 15.6 ms.
             since ??= TimeProvider.System.GetTimestamp();
             if (TimeProvider.System.GetElapsedTime(since.Value) >= WaitMax)
                 throw NoMemory("was held by operations that take more than half a minute");
         }
     }
 
-    /// <summary>A frame if nobody has to be waited for.</summary>
+    /// <summary>Takes a frame if that is possible without waiting.</summary>
     public bool TryTake(ReaderSlot reader, out long frame)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
@@ -78,13 +78,15 @@ internal sealed unsafe class FrameSupply : IDisposable
         return _frames.TryTake(out frame) ? true : throw NoMemory(InHand);
     }
 
-    /// <summary>Takes back a frame that nobody can look into.</summary>
+    /// <summary>Frees a frame that no reader can access.</summary>
     public void Free(long frame) => _frames.Free(frame);
 
-    /// <summary>Takes back a frame that was just unlinked.</summary>
+    /// <summary>Queues a frame that was just unlinked, to be freed after the current accesses end.</summary>
     public void Retire(long frame) => _frames.Retire(frame);
 
-    /// <summary>The entry of a page that is to have a frame, which is given back when there is no memory for the entry.</summary>
+    /// <summary>
+    /// Returns the page table entry for a page that is about to get a frame. If there is no memory for the entry, frees the frame and throws.
+    /// </summary>
     public PageEntry* Entry(uint page, long frame)
     {
         if (_frames.TryFeedTable())
@@ -96,16 +98,16 @@ internal sealed unsafe class FrameSupply : IDisposable
     private StorageBusyException NoMemory(string why)
         => new($"{_fileName}: the whole page cache of {_frames.Bytes} bytes {why}; request less data at once, or raise CacheBytes.");
 
-    // Unlinks frames ahead of need: what is unlinked now can be used once the accesses of this moment are over.
+    // Evicts frames in advance, because an evicted frame is reusable only after the current accesses end.
     private void MakeSpare()
     {
         if (_frames.Ready >= _spareMin)
             return;
-        // When nothing can be evicted the hand would go round for every frame: then it is asked again a while later.
+        // If nothing is evictable, back off. Otherwise the clock hand would make a full turn for every frame.
         if (_frames.Spare < 2 * _spareMin && --_withoutEviction < 0)
         {
             _withoutEviction = Evict() > 0 ? 0 : EvictionBatch;
-            _readers.Advance();     // so that accesses which begin from now on keep nothing of it
+            _readers.Advance();     // so that new accesses do not delay the reuse of these frames
         }
         _frames.FreeRetired();
     }
@@ -130,7 +132,7 @@ internal sealed unsafe class FrameSupply : IDisposable
         return evicted;
     }
 
-    // Whether something is still to be known of these pages.
+    // Evicts pages from one leaf of the page table. Returns true if any of the leaf's entries is still needed.
     private bool EvictFrom(PageEntry* entries, ref int evicted)
     {
         bool isUsed = false;

@@ -3,8 +3,8 @@ using System.Runtime.CompilerServices;
 namespace RaftKv.Storage.Pages;
 
 /// <summary>
-/// Node pages in native memory under one budget. A hit takes no lock: three array steps. A miss reads the page (<see cref="PageLoader"/>) into a
-/// frame (<see cref="FrameSupply"/>) and links that in.
+/// Caches tree pages in native memory, within one budget. A hit takes three array lookups and no lock. A miss reads the page
+/// (<see cref="PageLoader"/>) into a frame (<see cref="FrameSupply"/>) and links that frame into the page table.
 /// </summary>
 internal sealed unsafe class PageCache : IDisposable
 {
@@ -34,7 +34,7 @@ internal sealed unsafe class PageCache : IDisposable
     /// <summary>Checksums that pointers do not carry yet.</summary>
     public PageSeals Seals { get; }
 
-    /// <summary>Native memory in use for pages and for what is known of them.</summary>
+    /// <summary>The native memory in use for pages and the page table.</summary>
     public long AllocatedBytes
     {
         get
@@ -44,7 +44,7 @@ internal sealed unsafe class PageCache : IDisposable
         }
     }
 
-    /// <summary>Asks the processor for the head of a page that will be read soon, when it is in memory.</summary>
+    /// <summary>Prefetches the start of a cached page into the CPU cache.</summary>
     public void Prefetch(PagePointer pointer)
     {
         PageEntry* entry = Table.Find(pointer.Page);
@@ -54,7 +54,7 @@ internal sealed unsafe class PageCache : IDisposable
         new NodePage((byte*)frame).PrefetchHead();
     }
 
-    /// <summary>The page's bytes when they are in memory, else null; they stay in place until the caller's access ends.</summary>
+    /// <summary>Returns a page's bytes, or null if it is not cached. They are valid until the caller's access ends.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public byte* Find(uint page)
     {
@@ -67,16 +67,16 @@ internal sealed unsafe class PageCache : IDisposable
         return (byte*)frame;
     }
 
-    /// <summary>Reads a page that is not in memory, for everybody. Within an access.</summary>
+    /// <summary>Reads a page into the cache. Within an access.</summary>
     public byte* Load(PagePointer pointer, ReaderSlot reader) => Link(pointer.Page, Read(pointer, reader));
 
     /// <summary>
-    /// Reads a page that is not in memory into a frame which nobody else sees: for <see cref="Adopt"/>, <see cref="Link"/> or
-    /// <see cref="Drop"/>. Within an access.
+    /// Reads an uncached page into a private frame, which the caller passes to <see cref="Adopt"/>, <see cref="Link"/> or <see cref="Drop"/>. Within
+    /// an access.
     /// </summary>
     public byte* Read(PagePointer pointer, ReaderSlot reader) => _loader.Read(pointer, reader);
 
-    /// <summary>Shows a page that was read, unless somebody else read it meanwhile; where it is.</summary>
+    /// <summary>Publishes a frame that was read, unless another thread cached the page first. Returns the cached frame.</summary>
     public byte* Link(uint page, byte* frame)
     {
         lock (_lock)
@@ -93,21 +93,21 @@ internal sealed unsafe class PageCache : IDisposable
         }
     }
 
-    /// <summary>Gives a frame back that was read for nothing.</summary>
+    /// <summary>Frees a private frame that is not needed.</summary>
     public void Drop(byte* frame)
     {
         lock (_lock)
             _frames.Free((long)frame);
     }
 
-    /// <summary>Makes a frame that holds what another page was when it was read that of a page to be made. Writer only.</summary>
+    /// <summary>Uses a private frame, which holds a copy of another page, for a new page. Writer only.</summary>
     public void Adopt(uint page, byte* frame)
     {
         lock (_lock)
             Create(page, (long)frame);
     }
 
-    /// <summary>A frame for a page that is about to be made; it counts as dirty. Writer only.</summary>
+    /// <summary>Allocates a frame for a new page, and marks it dirty. Writer only.</summary>
     public byte* Create(uint page, ReaderSlot writer)
     {
         lock (_lock)
@@ -130,10 +130,12 @@ internal sealed unsafe class PageCache : IDisposable
         return (byte*)frame;
     }
 
-    /// <summary>Keeps a spilled page in memory; false when its frame was evicted meanwhile. Within an access.</summary>
+    /// <summary>
+    /// Marks a spilled page as dirty, so that it stays in memory. Returns false if its frame was evicted in the meantime. Within an access.
+    /// </summary>
     /// <param name="page">The page.</param>
-    /// <param name="frame">Where it was found.</param>
-    /// <param name="isChange">Whether the writer is about to change it, rather than a checkpoint to seal it.</param>
+    /// <param name="frame">The frame in which the caller found the page.</param>
+    /// <param name="isChange">True if the writer will change the page. False if a checkpoint is sealing it.</param>
     public bool TryHold(uint page, byte* frame, bool isChange)
     {
         PageEntry* known = Table.Find(page);
@@ -155,10 +157,10 @@ internal sealed unsafe class PageCache : IDisposable
         }
     }
 
-    /// <summary>Where a dirty page is.</summary>
+    /// <summary>Returns a dirty page's frame.</summary>
     public byte* FrameOf(uint page) => (byte*)Table.Find(page)->Frame;
 
-    /// <summary>Forgets pages that no reader can reach; their frames are free at once.</summary>
+    /// <summary>Drops pages that no reader can reach, and frees their frames immediately.</summary>
     public void Forget(List<uint> pages)
     {
         lock (_lock)
@@ -180,10 +182,12 @@ internal sealed unsafe class PageCache : IDisposable
         *entry = default;
     }
 
-    /// <summary>Gives back the frames of pages that no reader can reach and that stay in the file, but for what has yet to be written.</summary>
+    /// <summary>
+    /// Frees the frames of pages that no reader can reach but that remain in the file. Pages that still need writing keep their frames.
+    /// </summary>
     /// <remarks>
-    /// A checkpoint under way may still walk over them, but looks into none that is written whole. Without this every page that is replaced for
-    /// the first time since a checkpoint would take a new frame, until the next checkpoint ends.
+    /// A running checkpoint may still reach these pages, but does not read those that are fully written. Without this, each page's first replacement
+    /// after a checkpoint would use an extra frame until the next checkpoint ends.
     /// </remarks>
     public void Unload(List<uint> pages)
     {

@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace RaftKv.Storage.Pages;
 
-/// <summary>What memory knows of one page number. Single bytes, because different threads own them.</summary>
+/// <summary>The in-memory state of one page number. The flags are separate bytes, because different threads write them.</summary>
 [StructLayout(LayoutKind.Sequential, Size = 16)]
 internal struct PageEntry
 {
@@ -16,20 +16,18 @@ internal struct PageEntry
     public uint Checksum;
 
     /// <summary>
-    /// Not 0 once this process has written the page's present content, so that <see cref="Checksum"/> speaks for it; see
-    /// <see cref="PageSeals.Age"/>.
+    /// Nonzero once this process has written the page's current content, which makes <see cref="Checksum"/> valid. See <see cref="PageSeals.Age"/>.
     /// </summary>
     public byte Written;
 
     /// <summary>
-    /// <see cref="OnlyHere"/> while the only copy is in memory, <see cref="OnItsWay"/> while that is being written beside the writer; such a frame
-    /// is never evicted.
+    /// <see cref="OnlyHere"/> while the only copy is in memory, and <see cref="OnItsWay"/> during a background write. A dirty frame is never evicted.
     /// </summary>
     public byte Dirty;
 
     /// <summary>1 while the file has the page without the checksums of its children, which a checkpoint has yet to add.</summary>
     public byte Unsealed;
 
-    /// <summary>1 after a use; the clock clears it and evicts at 0.</summary>
+    /// <summary>Set to 1 on each use. The clock algorithm clears it, and evicts pages where it is 0.</summary>
     public byte Referenced;
 }

@@ -1,9 +1,9 @@
 namespace RaftKv.Storage.Pages;
 
-/// <summary>Reads pages into frames, and lets none through that is not what its pointer speaks of: checksum, number and shape.</summary>
+/// <summary>Reads pages into frames, and verifies each page's checksum, number and structure.</summary>
 internal sealed unsafe class PageLoader(Lock cacheLock, PageFile file, PageTable table, FrameSupply frames, PageSeals seals)
 {
-    /// <summary>Reads a page into a frame that nobody else sees. Within an access.</summary>
+    /// <summary>Reads a page into a private frame. Within an access.</summary>
     public byte* Read(PagePointer pointer, ReaderSlot reader)
     {
         while (true)
@@ -14,7 +14,7 @@ internal sealed unsafe class PageLoader(Lock cacheLock, PageFile file, PageTable
             byte* frame = TryRead(pointer.Page, checksum, reader);
             if (frame != null)
                 return frame;
-            // A checkpoint seals a spilled page in its frame and in its place: there it is now, or has a new checksum.
+            // A checkpoint may have resealed this spilled page during the read. The page is then cached or has a new checksum, so retry.
             if (!WasWrittenSince(pointer, checksum))
                 throw file.WrongChecksum(pointer.Page);
         }

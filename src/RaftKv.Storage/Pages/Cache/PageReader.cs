@@ -2,7 +2,10 @@ using System.Runtime.CompilerServices;
 
 namespace RaftKv.Storage.Pages;
 
-/// <summary>One reader's hand on the cache. Bytes found between <see cref="Pin"/> and <see cref="Unpin"/> stay where they are.</summary>
+/// <summary>
+/// One reader's handle on the cache. An access lasts from <see cref="Pin"/> to <see cref="Unpin"/>, and pages found during it stay at their
+/// addresses.
+/// </summary>
 /// <remarks>Not thread-safe: one reader, one thread at a time.</remarks>
 internal sealed unsafe class PageReader(PageCache cache, ReaderRegistry registry, ReaderSlot slot)
 {
@@ -14,20 +17,20 @@ internal sealed unsafe class PageReader(PageCache cache, ReaderRegistry registry
 
     public PageFile File { get; } = cache.File;
 
-    /// <summary>Changes whenever addresses found before may no longer be used.</summary>
+    /// <summary>Changes whenever previously found addresses become invalid.</summary>
     public int Version { get; private set; }
 
-    /// <summary>Begins an access, ending the one before.</summary>
+    /// <summary>Begins an access, and ends the previous access.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Pin()
     {
         ObjectDisposedException.ThrowIf(_hasEnded, this);
         Version++;
-        Interlocked.Exchange(ref slot.Access, registry.Epoch);   // a fence: announced before any entry is read
+        Interlocked.Exchange(ref slot.Access, registry.Epoch);   // a full fence, so the access is visible before any entry is read
     }
 
-    /// <summary>Ends an access but keeps one page where it is, until the next access ends; what was found there before may still be used.</summary>
-    /// <remarks>So a reader may stand on a page for as long as it likes and keeps no other from being evicted.</remarks>
+    /// <summary>Ends an access, but keeps one page pinned until the next access ends. Addresses within that page stay valid.</summary>
+    /// <remarks>A cursor can therefore stay on a page indefinitely, without blocking the eviction of other pages.</remarks>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Rest(NodePage page)
     {
@@ -43,10 +46,10 @@ internal sealed unsafe class PageReader(PageCache cache, ReaderRegistry registry
         Volatile.Write(ref slot.Access, ReaderSlot.Idle);
     }
 
-    /// <summary>Begins anew for another owner of the slot.</summary>
+    /// <summary>Resets the reader for the slot's next owner.</summary>
     public void Begin() => _hasEnded = false;
 
-    /// <summary>Gives the slot back, which may be another reader's at once: so there is no access any more, and what was found is void.</summary>
+    /// <summary>Releases the slot, which another reader may take immediately. This ends any access and invalidates all addresses.</summary>
     public void End()
     {
         _hasEnded = true;
@@ -57,12 +60,12 @@ internal sealed unsafe class PageReader(PageCache cache, ReaderRegistry registry
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public NodePage Get(PagePointer pointer)
     {
-        Invariant.Check(slot.Access != ReaderSlot.Idle);    // or the page's memory could become another's
+        Invariant.Check(slot.Access != ReaderSlot.Idle);    // otherwise the frame could be reused
         byte* found = cache.Find(pointer.Page);
         return new NodePage(found != null ? found : Load(pointer));
     }
 
-    // An access that ends in an exception should not keep others from memory until its owner is disposed.
+    // Loads a page. On failure it ends the access, which would otherwise block frame reuse until the owner is disposed.
     private byte* Load(PagePointer pointer)
     {
         try

@@ -1,14 +1,15 @@
 namespace RaftKv.Storage.Pages;
 
 /// <summary>
-/// Checksums of pages that were written after the pointers to them were: kept with what is known of the page until every pointer carries them.
+/// Keeps the checksums of pages that were written after the pointers to them were created, until every such pointer has the checksum. Filling in a
+/// page's child checksums is called sealing.
 /// </summary>
 internal sealed unsafe class PageSeals(Lock cacheLock, PageTable table, FrameSupply frames, DirtyPages dirty, int pageSizeBytes)
 {
     private const byte WrittenNow = 1;
     private const byte WrittenBefore = 2;
 
-    /// <summary>The checksum a pointer speaks of, also when its child was written after the pointer was. Within an access.</summary>
+    /// <summary>Returns the checksum for a pointer, even if its page was written after the pointer was created. Within an access.</summary>
     public uint ChecksumOf(PagePointer pointer)
     {
         if (pointer.Checksum != 0)
@@ -24,11 +25,11 @@ internal sealed unsafe class PageSeals(Lock cacheLock, PageTable table, FrameSup
         return entry != null && (Volatile.Read(ref entry->Dirty) != 0 || Volatile.Read(ref entry->Unsealed) != 0);
     }
 
-    /// <summary>Records that the page's present bytes are in the file, but for the checksums of children that have yet to be written.</summary>
+    /// <summary>Records that a page's current bytes are in the file, possibly without the checksums of its unwritten children.</summary>
     public void MarkSpilled(uint page, uint checksum)
         => Mark(page, checksum, isSealed: new NodePage((byte*)table.Find(page)->Frame).IsLeaf);
 
-    /// <summary>Does the same for a page that was written beside the writer, unless it was changed meanwhile.</summary>
+    /// <summary>Like <see cref="MarkSpilled"/>, for a background write. It does nothing if the page was changed in the meantime.</summary>
     public void MarkAhead(uint page, uint checksum)
     {
         lock (cacheLock)
@@ -38,7 +39,7 @@ internal sealed unsafe class PageSeals(Lock cacheLock, PageTable table, FrameSup
         }
     }
 
-    /// <summary>Records that the page's present bytes are in the file.</summary>
+    /// <summary>Records that the page's current bytes are in the file.</summary>
     public void MarkWritten(uint page, uint checksum) => Mark(page, checksum, isSealed: true);
 
     private void Mark(uint page, uint checksum, bool isSealed)
@@ -46,7 +47,7 @@ internal sealed unsafe class PageSeals(Lock cacheLock, PageTable table, FrameSup
         lock (cacheLock)
         {
             PageEntry* entry = table.Find(page);
-            // NeedsWriting and ChecksumOf read these without the lock, so each flag is released after what it vouches for.
+            // NeedsWriting and ChecksumOf read these fields without the lock, so write each flag after the data that it guards.
             entry->Checksum = checksum;
             Volatile.Write(ref entry->Unsealed, (byte)(isSealed ? 0 : 1));
             Volatile.Write(ref entry->Written, WrittenNow);
@@ -58,12 +59,12 @@ internal sealed unsafe class PageSeals(Lock cacheLock, PageTable table, FrameSup
     }
 
     /// <summary>
-    /// Puts a page with its children's checksums in the place of the one without, for whoever looks for it from now on. So once a checkpoint
-    /// is over no page that it reaches needs the checksums kept here.
+    /// Replaces a cached page with a copy that has its children's checksums. After a checkpoint, none of its pages therefore depends on the checksums
+    /// kept here.
     /// </summary>
     /// <param name="page">The page, which is dirty.</param>
     /// <param name="with">Its bytes with the checksums.</param>
-    /// <param name="reader">Whose access this is.</param>
+    /// <param name="reader">The reader whose access this call runs in.</param>
     public void Reseal(uint page, NodePage with, ReaderSlot reader)
     {
         long frame = frames.Take(reader);
@@ -77,8 +78,8 @@ internal sealed unsafe class PageSeals(Lock cacheLock, PageTable table, FrameSup
     }
 
     /// <summary>
-    /// Puts into a page that nobody else sees yet the checksums of children that were written before the last checkpoint ended, while the
-    /// next one is written; see <see cref="Age"/>.
+    /// Fills in the checksums of children that were written before the last checkpoint ended, in a page that is still private. It is needed while the
+    /// next checkpoint is running; see <see cref="Age"/>.
     /// </summary>
     public void Seal(NodePage page)
     {
@@ -96,7 +97,7 @@ internal sealed unsafe class PageSeals(Lock cacheLock, PageTable table, FrameSup
         }
     }
 
-    /// <summary>Does the same for pages that a transaction made, as far as they are in memory. Writer only, within an access.</summary>
+    /// <summary>Seals the given new pages of a transaction, if they are in memory. Writer only, within an access.</summary>
     public void Seal(List<uint> made)
     {
         foreach (uint page in made)
@@ -108,21 +109,19 @@ internal sealed unsafe class PageSeals(Lock cacheLock, PageTable table, FrameSup
     }
 
     /// <summary>
-    /// Forgets checksums that nothing depends on any more, some leaves of entries at a time. Between two transactions, after a checkpoint.
+    /// Discards checksums that are no longer needed, a few page table leaves at a time. Call it between transactions, after a checkpoint.
     /// </summary>
-    /// <param name="leaf">Where to begin; receives where to go on.</param>
+    /// <param name="leaf">The first leaf to process. Receives the leaf to continue from.</param>
     /// <param name="leaves">How many leaves to look at.</param>
-    /// <param name="forgets">Whether no view is open that is older than the checkpoint.</param>
-    /// <param name="roots">Roots of the checkpoint, whose pointers are in no page and stay as they are.</param>
-    /// <returns>Whether there are more.</returns>
+    /// <param name="forgets">Whether checksums may be discarded, which requires that no open reader is older than the checkpoint.</param>
+    /// <param name="roots">The checkpoint's root pages. Their pointers are not stored in a page, and are never sealed.</param>
+    /// <returns>Whether more leaves remain.</returns>
     /// <remarks>
-    /// <para>
-    /// A checksum of a page may be forgotten when no pointer to it says 0. Say that it was written before checkpoint n ended. Whatever is
-    /// committed before checkpoint n + 1 begins is in that, which puts the checksum into every page that it reaches (<see cref="Reseal"/>), or
-    /// was replaced before and is reached by older views alone. Whatever is committed while checkpoint n + 1 is written may be a copy of what
-    /// has no checksum yet; it finds the page so marked and takes the checksum itself (<see cref="Seal(NodePage)"/>).
-    /// </para>
-    /// <para>A page that was spilled without its children's checksums will be written once more and has to wait for that.</para>
+    /// <para>A page's checksum can be discarded once no pointer to the page has checksum 0. Suppose the page was written before checkpoint n ended. A
+    /// parent committed before checkpoint n + 1 begins is either sealed by that checkpoint (<see cref="Reseal"/>), or was already replaced and is
+    /// reachable only by older readers. A parent committed during checkpoint n + 1 may be a copy of an unsealed page, so the commit seals it
+    /// (<see cref="Seal(NodePage)"/>).</para>
+    /// <para>A page that was spilled without its children's checksums will be written again, so its checksum is kept until then.</para>
     /// </remarks>
     public bool Age(ref uint leaf, uint leaves, bool forgets, ReadOnlySpan<uint> roots)
     {

@@ -4,26 +4,22 @@ using System.Runtime.InteropServices;
 namespace RaftKv.Storage.Pages;
 
 /// <summary>
-/// Page number to <see cref="PageEntry"/> by three array steps, in native memory that never moves, so that readers look up without a lock.
-/// Only pages that there is something to know of have entries: the table is as large as the cache, not as the file.
+/// Maps a page number to its <see cref="PageEntry"/> with a three-level radix tree. The native memory never moves, so readers need no lock. Only
+/// pages with in-memory state have entries, so the table grows with the cache and not with the file.
 /// </summary>
 /// <remarks>
-/// <para>
-/// A pointer inside a page that is only in memory carries checksum 0 for a child that had not been written when it was copied.
-/// When the child is written its checksum is kept here, and whoever writes or loads through such a pointer takes it from here;
-/// so a published page is never changed, and pages may be written in any order that puts children before parents.
-/// </para>
-/// <para>
-/// Changed under the cache's lock alone. Entries come and go by leaves of neighbours; a leaf that was taken out may still be looked into by
-/// readers that found it before, so its owner keeps its memory as it is until their accesses are over.
-/// </para>
+/// <para>A pointer in a dirty page has checksum 0 if its child had not been written when the page was copied. When the child is written, its checksum
+/// is kept here, and reads and writes through that pointer look it up. A published page therefore never changes, and pages can be written in any
+/// order that puts children before parents.</para>
+/// <para>Changes require the cache's lock. Entries are added and removed in leaves of consecutive pages. Readers may still access a removed leaf, so
+/// its memory must stay unchanged until their accesses end.</para>
 /// </remarks>
 internal sealed unsafe class PageTable : IDisposable
 {
-    /// <summary>Bytes of the pieces of memory that the table is made of.</summary>
+    /// <summary>The size of one node of the table.</summary>
     public const int PieceBytes = LeafPages * 16;
 
-    /// <summary>Pages whose entries lie in one leaf.</summary>
+    /// <summary>The number of entries in one leaf.</summary>
     public const int LeafPages = 1 << LeafShift;
 
     private const int LeafShift = 5;
@@ -41,13 +37,13 @@ internal sealed unsafe class PageTable : IDisposable
     /// <summary>Leaves below this number may exist.</summary>
     public uint LeafEnd { get; private set; }
 
-    /// <summary>Bytes of native memory beside the pieces.</summary>
+    /// <summary>The native memory of the root arrays, in addition to the pieces.</summary>
     public long RootBytes { get; private set; }
 
-    /// <summary>Whether <see cref="Add"/> has the memory that it may need.</summary>
+    /// <summary>Whether enough memory is available for one <see cref="Add"/>.</summary>
     public bool HasPieces => _pieces.Count >= 2;
 
-    /// <summary>The entry of a page; null when nothing is known of it.</summary>
+    /// <summary>Returns a page's entry, or null if its leaf does not exist.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public PageEntry* Find(uint page)
     {
@@ -55,32 +51,34 @@ internal sealed unsafe class PageTable : IDisposable
         return leaf == null ? null : leaf + (page & (LeafPages - 1));
     }
 
-    /// <summary>The entries of neighbours, by the number of their leaf; null when nothing is known of any.</summary>
+    /// <summary>Returns a leaf's entries, or null if the leaf does not exist.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public PageEntry* Leaf(uint leaf)
     {
-        // The length is announced after the array that has it.
+        // Read the length first, because it is published after the root array.
         if (leaf >> BranchShift >= Volatile.Read(ref _rootLength))
             return null;
         PageEntry** branch = _root[leaf >> BranchShift];
         return branch == null ? null : branch[leaf & BranchMask];
     }
 
-    /// <summary>Leaves from one on of which none exists, up to the end of their branch: whoever walks may pass them by at once.</summary>
+    /// <summary>
+    /// Returns how many leaves a scan can skip from a missing leaf: the rest of the branch if the branch is missing too, and otherwise 1.
+    /// </summary>
     public uint AbsentFrom(uint leaf)
         => leaf >> BranchShift < _rootLength && _root[leaf >> BranchShift] != null ? 1 : BranchMask + 1 - (leaf & BranchMask);
 
-    /// <summary>Takes in memory that the table may use from now on.</summary>
+    /// <summary>Adds memory for the table's nodes.</summary>
     public void AddPieces(byte* memory, int bytes)
     {
         for (int at = 0; at + PieceBytes <= bytes; at += PieceBytes)
             _pieces.Push((long)(memory + at));
     }
 
-    /// <summary>Takes back the memory of a leaf that nobody looks into any more.</summary>
+    /// <summary>Reuses the memory of a leaf that no reader can access any more.</summary>
     public void ReturnPiece(long piece) => _pieces.Push(piece);
 
-    /// <summary>The entry of a page, made when there is none; see <see cref="HasPieces"/>.</summary>
+    /// <summary>Returns a page's entry, and creates it if necessary. <see cref="HasPieces"/> must be true.</summary>
     public PageEntry* Add(uint page)
     {
         uint leaf = page >> LeafShift;
@@ -98,7 +96,7 @@ internal sealed unsafe class PageTable : IDisposable
         return entries + (page & (LeafPages - 1));
     }
 
-    /// <summary>Takes a leaf out of which nothing is to be known; returns its memory.</summary>
+    /// <summary>Unlinks a leaf whose entries are all unused, and returns its memory.</summary>
     public long Remove(uint leaf)
     {
         ref PageEntry* entries = ref _root[leaf >> BranchShift][leaf & BranchMask];
@@ -111,7 +109,7 @@ internal sealed unsafe class PageTable : IDisposable
     {
         var piece = (void*)_pieces.Pop();
         NativeMemory.Clear(piece, PieceBytes);
-        Thread.MemoryBarrier();     // a reader that finds the piece finds it empty
+        Thread.MemoryBarrier();     // a reader must see the piece cleared before it sees the link
         return piece;
     }
 

@@ -1,8 +1,8 @@
 namespace RaftKv.Storage.Pages;
 
 /// <summary>
-/// Who reads what: two ages. A snapshot keeps page numbers from being reused, for as long as a transaction lives; an access keeps
-/// frames from being reused, for one operation. Readers announce with a store and a fence; nobody waits for anybody.
+/// Tracks the running readers at two levels. A snapshot prevents the reuse of page numbers for a whole transaction. An access prevents the reuse of
+/// frames for one operation. Readers register with a store and a fence, and never block.
 /// </summary>
 internal sealed class ReaderRegistry
 {
@@ -10,7 +10,7 @@ internal sealed class ReaderRegistry
     private ReaderSlot[] _slots = NewSlots(0, 16);
     private long _epoch = 1;
 
-    /// <summary>The present epoch; it advances after frames were unlinked.</summary>
+    /// <summary>The current epoch; it advances after frames were unlinked.</summary>
     public long Epoch => Volatile.Read(ref _epoch);
 
     public void Advance() => Interlocked.Increment(ref _epoch);
@@ -67,7 +67,7 @@ internal sealed class ReaderRegistry
         return newest < 0 ? ReaderSlot.Idle : newest;
     }
 
-    /// <summary>Whether a snapshot is held that is as new as one transaction and older than another.</summary>
+    /// <summary>Whether any reader's snapshot is at or after one transaction and before another.</summary>
     public bool HasSnapshotBetween(long first, long end)
     {
         Interlocked.MemoryBarrier();
@@ -90,7 +90,9 @@ internal sealed class ReaderRegistry
         return oldest;
     }
 
-    /// <summary>Whether no access under way is older than one's own: then none can be waited for that does not wait itself.</summary>
+    /// <summary>
+    /// Whether a reader's access is the oldest running access. That access must not wait, because all others may be waiting for it.
+    /// </summary>
     public bool IsOldestAccess(ReaderSlot own)
     {
         long since = Volatile.Read(ref own.Access);
@@ -103,7 +105,7 @@ internal sealed class ReaderRegistry
         return true;
     }
 
-    /// <summary>Lists the frames that idle readers hold on to.</summary>
+    /// <summary>Lists the frames that idle readers keep pinned.</summary>
     public void ListHeld(List<long> frames)
     {
         frames.Clear();

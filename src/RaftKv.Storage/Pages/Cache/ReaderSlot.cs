@@ -2,31 +2,29 @@ using System.Runtime.InteropServices;
 
 namespace RaftKv.Storage.Pages;
 
-/// <summary>One reader's announcements, alone on its cache lines.</summary>
+/// <summary>One reader's registration, padded to avoid false sharing.</summary>
 [StructLayout(LayoutKind.Explicit, Size = 192)]
 internal sealed class ReaderSlot(int number)
 {
     public const long Idle = long.MaxValue;
 
     /// <summary>
-    /// Transaction whose root the reader holds; pages freed later are not reused while it stands. <see cref="Idle"/>: none.
+    /// The transaction that the reader sees, or <see cref="Idle"/>. Pages freed by later transactions are not reused while it is set.
     /// </summary>
     [FieldOffset(64)] public long Snapshot = Idle;
 
-    /// <summary>
-    /// Epoch at which the reader began to touch frames; frames unlinked since are not reused. <see cref="Idle"/>: touches none.
-    /// </summary>
+    /// <summary>The epoch in which the reader's access began, or <see cref="Idle"/>. Frames unlinked since then are not reused.</summary>
     [FieldOffset(72)] public long Access = Idle;
 
-    /// <summary>The one frame that the reader goes on looking into while it is idle; 0: none.</summary>
+    /// <summary>The frame that the reader keeps pinned while it is idle, or 0 for none.</summary>
     [FieldOffset(80)] public long Held;
 
-    /// <summary>Tells accesses apart that began in one epoch.</summary>
+    /// <summary>Breaks ties between accesses that began in the same epoch.</summary>
     [FieldOffset(92)] public readonly int Number = number;
 
     /// <summary>1 while some reader owns the slot.</summary>
     [FieldOffset(88)] public int Taken;
 
-    /// <summary>The reader of those who own the slot for one look; null until there was one.</summary>
+    /// <summary>A reusable reader for single lookups through this slot. It is created on first use.</summary>
     [FieldOffset(96)] public PageReader? Looking;
 }

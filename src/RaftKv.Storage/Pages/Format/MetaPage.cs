@@ -2,11 +2,9 @@ using System.Buffers.Binary;
 
 namespace RaftKv.Storage.Pages;
 
-/// <summary>
-/// One of the two roots of trust at the head of the file: where the trees, the free list and the owner's numbers are as of one checkpoint.
-/// </summary>
+/// <summary>One of the two meta pages at the start of the file. It records one checkpoint's tree roots, free list and marks.</summary>
 /// <remarks>
-/// Checkpoint n writes slot n mod 2 after everything it points at is durable, so that a crash at any moment leaves the other one whole.
+/// Checkpoint n writes slot n mod 2 after all pages that it references are durable. A crash therefore always leaves the other slot intact.
 /// </remarks>
 internal sealed class MetaPage
 {
@@ -21,10 +19,10 @@ internal sealed class MetaPage
     public const int VersionMax = 4;
     public const int VersionMin = 1;
 
-    /// <summary>What is written unless the owner needs more: every release reads it.</summary>
+    /// <summary>The default format version, which every release can read.</summary>
     private const int VersionWritten = 2;
 
-    /// <summary>The mark by which the layer above says that its trees need a later version; 0 when they do not.</summary>
+    /// <summary>The index of the mark in which the layer above requests a later format version. The mark is 0 if none is needed.</summary>
     public const int VersionMark = MarkCount - 2;
 
     /// <summary>The mark that counts the pages of large values; the others belong to the layer above.</summary>
@@ -37,10 +35,10 @@ internal sealed class MetaPage
 
     public required int PageSizeBytes { get; init; }
 
-    /// <summary>Number of the checkpoint, from 1; the larger of two valid metas counts.</summary>
+    /// <summary>The checkpoint's number, from 1. Of two valid meta pages, the higher number is current.</summary>
     public required long Sequence { get; init; }
 
-    /// <summary>Number of the newest transaction inside.</summary>
+    /// <summary>The newest transaction that the checkpoint includes.</summary>
     public required long Transaction { get; init; }
 
     /// <summary>Pages at or beyond this number were never used.</summary>
@@ -51,7 +49,7 @@ internal sealed class MetaPage
     /// <summary>Roots of the trees, with the number of entries in each.</summary>
     public required TreeRoot[] Trees { get; init; }
 
-    /// <summary>Numbers of the layer above, opaque here.</summary>
+    /// <summary>The marks: numbers that the layer above stores with each checkpoint.</summary>
     public required long[] Marks { get; init; }
 
     /// <summary>The format version that a file with these marks has.</summary>
@@ -81,8 +79,8 @@ internal sealed class MetaPage
         BinaryPrimitives.WriteUInt32LittleEndian(destination[ChecksumAt..], PageChecksum.Of(destination[..ChecksumAt]));
     }
 
-    /// <summary>Decodes a meta; null when the bytes are not one (torn, foreign, or never written).</summary>
-    /// <exception cref="StorageCorruptException">A whole meta of a format this version does not know.</exception>
+    /// <summary>Decodes a meta page. Returns null if the bytes are torn, foreign or never written.</summary>
+    /// <exception cref="StorageCorruptException">The meta page is intact, but has an unknown format version.</exception>
     public static MetaPage? TryRead(ReadOnlySpan<byte> source, string file, long offset)
     {
         source = source[..Bytes];

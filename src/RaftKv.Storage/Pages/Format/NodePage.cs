@@ -5,17 +5,17 @@ using System.Runtime.Intrinsics.X86;
 namespace RaftKv.Storage.Pages;
 
 /// <summary>
-/// A leaf or branch as bytes: header, sorted slots growing up, cells growing down from the end. The prefix all keys share is stored once;
-/// a slot carries the next four bytes of its key, so that a search seldom leaves the slots.
+/// A slotted page for a leaf or a branch: a header, sorted slots that grow forward, and cells that grow backward from the end. The keys' common
+/// prefix is stored once. Each slot has the next four bytes of its key, so a search rarely reads the cells.
 /// </summary>
 /// <remarks>
-/// Header (32 bytes, little endian): 0 number u32; 4 kind u8; 5 level u8; 6 slot count u16; 8 lowest cell byte u16; 10 lost cell bytes u16;
-/// 12 prefix length u16; 14 prefix offset u16; 16 transaction i64; 24 zero. Slot (8 bytes): 0 next four key bytes after the prefix as a
-/// big-endian number, zero padded, u32; 4 cell offset u16; 6 length of the key after the prefix u16 (top bit: only the beginning of the
-/// key, a reference to the run with the rest follows it). Leaf cell: value length u16 (top bit: the value is a reference to a run), key
-/// rest, value. Branch cell: child page u32, child checksum u32, entries below the child i64 (top bit: no run is referred to there), key
-/// rest. The first slot of a branch has no key: it stands for everything below the second. The number of entries in a child makes counting
-/// a range one descent, and dropping one without runs needs no look into its leaves.
+/// Header (32 bytes, little endian): 0 number u32; 4 kind u8; 5 level u8; 6 slot count u16; 8 lowest cell byte u16; 10 fragmented cell bytes u16; 12
+/// prefix length u16; 14 prefix offset u16; 16 transaction i64; 24 zero. Slot (8 bytes): 0 next four key bytes after the prefix as a big-endian
+/// number, zero padded, u32; 4 cell offset u16; 6 length of the key after the prefix u16 (top bit: the cell has only the start of the key, followed
+/// by a reference to the run with the rest). Leaf cell: value length u16 (top bit: the value is a reference to a run), key rest, value. Branch cell:
+/// child page u32, child checksum u32, entries below the child i64 (top bit: the subtree has no overflow runs), key rest. The first slot of a branch
+/// has no key: it covers all keys below the second slot's key. The entry counts let a range be counted in one descent, and let a subtree without
+/// overflow runs be dropped without reading its leaves.
 /// </remarks>
 internal readonly unsafe struct NodePage(byte* at)
 {
@@ -26,7 +26,7 @@ internal readonly unsafe struct NodePage(byte* at)
     public const int RunFlag = 0x8000;
     public const int LongFlag = 0x8000;
 
-    /// <summary>Least bytes of a long key that are behind the prefix, so that the slot's number tells it from others.</summary>
+    /// <summary>The minimum inline bytes of a long key after the prefix, so that the slot's four key bytes are all available.</summary>
     public const int LongRestBytesMin = 4;
 
     private const long RunFreeFlag = long.MinValue;
@@ -70,23 +70,23 @@ internal readonly unsafe struct NodePage(byte* at)
     /// <summary>Whether the cell has only the beginning of its key.</summary>
     public bool IsLong(int index) => (*(ushort*)(Slot(index) + 6) & LongFlag) != 0;
 
-    /// <summary>The rest of a long key.</summary>
+    /// <summary>Returns the overflow run that holds the rest of a long key.</summary>
     public RunReference KeyRun(int index) => RunReference.FromEnd(new ReadOnlySpan<byte>(at, KeyEnd(index)));
 
-    /// <summary>Changes where the rest of a long key lies.</summary>
+    /// <summary>Updates the reference to a long key's overflow run.</summary>
     public void SetKeyRun(int index, RunReference run)
         => run.Write(new Span<byte>(at + KeyEnd(index) - RunReference.Bytes, RunReference.Bytes));
 
     private int KeyEnd(int index) => CellOffset(index) + CellHeaderBytes + StoredLength(index);
 
-    // The rest of the key in the cell, with the reference to its run.
+    // Returns the key's size in the cell, including any run reference.
     private int StoredLength(int index)
     {
         int length = *(ushort*)(Slot(index) + 6);
         return length < LongFlag ? length : (length & ~LongFlag) + RunReference.Bytes;
     }
 
-    /// <summary>The key after the prefix, as far as it is in the cell.</summary>
+    /// <summary>Returns the inline part of the key after the prefix.</summary>
     public ReadOnlySpan<byte> Rest(int index) => new(at + CellOffset(index) + CellHeaderBytes, RestLength(index));
 
     public int KeyLength(int index) => PrefixLength + RestLength(index) + (IsLong(index) ? (int)KeyRun(index).Length : 0);
@@ -116,7 +116,7 @@ internal readonly unsafe struct NodePage(byte* at)
         return new ReadOnlySpan<byte>(at + cell + LeafCellBytes + StoredLength(index), *(ushort*)(at + cell) & ~RunFlag);
     }
 
-    /// <summary>Changes where the run of a value lies.</summary>
+    /// <summary>Updates the reference to a value's overflow run.</summary>
     public void SetRun(int index, RunReference run)
     {
         int end = CellOffset(index) + CellLength(index);
@@ -136,7 +136,7 @@ internal readonly unsafe struct NodePage(byte* at)
         cell[1] = child.Checksum;
     }
 
-    /// <summary>Whether some cell of this page refers to a run itself.</summary>
+    /// <summary>Whether a cell's own key or value uses an overflow run.</summary>
     public bool HasRun(int index) => IsLong(index) || (IsLeaf && (ValueInfo(index) & RunFlag) != 0);
 
     private ref long Summary(int index) => ref *(long*)(at + CellOffset(index) + 8);
@@ -144,12 +144,12 @@ internal readonly unsafe struct NodePage(byte* at)
     /// <summary>Entries in the leaves below a child.</summary>
     public long ChildCount(int index) => Summary(index) & ~RunFreeFlag;
 
-    /// <summary>Whether it is known that no cell of a child, or below it, refers to a run.</summary>
+    /// <summary>Whether a child's subtree is known to have no overflow runs.</summary>
     public bool IsRunFree(int index) => (Summary(index) & RunFreeFlag) != 0;
 
     public void SetChildCount(int index, long count) => Summary(index) = (Summary(index) & RunFreeFlag) | count;
 
-    /// <summary>Notes that something below a child refers to a run.</summary>
+    /// <summary>Records that a child's subtree has an overflow run.</summary>
     public void SetHasRuns(int index) => Summary(index) &= ~RunFreeFlag;
 
     public void SetSummary(int index, long summary) => Summary(index) = summary;
@@ -157,7 +157,7 @@ internal readonly unsafe struct NodePage(byte* at)
     /// <summary>Entries in the leaves below this page, or in it when it is a leaf.</summary>
     public long EntryCount() => Summarize() & ~RunFreeFlag;
 
-    /// <summary>What a branch says of this page: the entries in the leaves below, or in it, and whether all are without runs.</summary>
+    /// <summary>Computes the summary that this page's parent stores: the subtree's entry count, and whether it is free of overflow runs.</summary>
     public long Summarize()
     {
         if (IsLeaf)
@@ -185,13 +185,13 @@ internal readonly unsafe struct NodePage(byte* at)
     public int CellLength(int index)
         => IsLeaf ? LeafCellBytes + StoredLength(index) + (ValueInfo(index) & ~RunFlag) : BranchCellBytes + StoredLength(index);
 
-    /// <summary>Bytes in use, lost ones not counted.</summary>
+    /// <summary>The bytes in use, excluding those of removed cells.</summary>
     public int UsedBytes(int pageSizeBytes) => HeaderBytes + Count * SlotBytes + (pageSizeBytes - CellsStart - LostBytes);
 
     /// <summary>The first slot whose key is not below <paramref name="key"/>; in a branch never slot 0.</summary>
     /// <param name="key">The key.</param>
-    /// <param name="file">Where the rest of long keys is, read when their beginnings do not decide.</param>
-    /// <param name="found">Whether the slot has that very key.</param>
+    /// <param name="file">The file, which is read if the inline part of a long key does not decide a comparison.</param>
+    /// <param name="found">Whether the slot's key equals the given key.</param>
     public int LowerBound(ReadOnlySpan<byte> key, PageFile file, out bool found)
     {
         int low = IsLeaf ? 0 : 1;
@@ -241,7 +241,7 @@ internal readonly unsafe struct NodePage(byte* at)
         return order != 0 ? order : (key.Length < prefixLength ? -1 : 0);
     }
 
-    // The stored key against the wanted one, both after the prefix.
+    // Compares a stored key with the search key, both without the prefix.
     private int OrderOfRest(int index, ReadOnlySpan<byte> key, PageFile file)
         => IsLong(index) ? OrderOfLong(index, key, file) : Rest(index).SequenceCompareTo(key);
 
@@ -269,7 +269,7 @@ internal readonly unsafe struct NodePage(byte* at)
         return head;
     }
 
-    /// <summary>Asks the processor for the header and the first slots.</summary>
+    /// <summary>Prefetches the header and the first slots into the CPU cache.</summary>
     public void PrefetchHead()
     {
         if (!Sse.IsSupported)
@@ -280,11 +280,10 @@ internal readonly unsafe struct NodePage(byte* at)
     }
 
     /// <summary>
-    /// Asks the processor for the beginnings of cells that will be read one after the other: they lie anywhere in the page, so that nothing
-    /// but the slots tells where, and each would be waited for in turn.
+    /// Prefetches the cells of consecutive slots. Cells are scattered across the page, so the CPU cannot predict them and would stall on each.
     /// </summary>
     /// <param name="from">The first slot.</param>
-    /// <param name="to">The slot behind the last one.</param>
+    /// <param name="to">The exclusive end slot.</param>
     public void PrefetchCells(int from, int to)
     {
         if (!Sse.IsSupported)
@@ -300,7 +299,7 @@ internal readonly unsafe struct NodePage(byte* at)
         ClearGap();
     }
 
-    /// <summary>Makes an empty page with whatever was there in its gap; see <see cref="ClearGap"/>.</summary>
+    /// <summary>Initializes an empty page without clearing its free space; see <see cref="ClearGap"/>.</summary>
     public void Begin(uint number, PageKind kind, int level, long transaction, int pageSizeBytes)
     {
         new Span<byte>(at, HeaderBytes).Clear();
@@ -312,10 +311,10 @@ internal readonly unsafe struct NodePage(byte* at)
         PrefixOffset = 0;
     }
 
-    /// <summary>Leaves nothing of what was there before between the slots and the cells.</summary>
+    /// <summary>Zeroes the free space between the slots and the cells.</summary>
     public void ClearGap() => new Span<byte>(at + HeaderBytes + Count * SlotBytes, Gap).Clear();
 
-    /// <summary>Opens a slot and a cell; the caller has seen that <see cref="Gap"/> suffices, and fills the cell.</summary>
+    /// <summary>Inserts a slot and allocates its cell. The caller must check <see cref="Gap"/> first, and fill the cell afterwards.</summary>
     public byte* Insert(int index, ReadOnlySpan<byte> rest, bool isLong, int cellLength)
     {
         int cell = CellsStart - cellLength;
@@ -337,7 +336,7 @@ internal readonly unsafe struct NodePage(byte* at)
         *(ushort*)(slot + 6) = (ushort)(rest.Length | (isLong ? LongFlag : 0));
     }
 
-    /// <summary>Closes a slot; its cell is lost until the page is rebuilt.</summary>
+    /// <summary>Removes a slot. Its cell's space is unusable until the page is rebuilt.</summary>
     public void Remove(int index)
     {
         LostBytes += CellLength(index);
@@ -352,7 +351,7 @@ internal readonly unsafe struct NodePage(byte* at)
         }
     }
 
-    /// <summary>Checks that every offset stays inside the page; what is wrong, or null.</summary>
+    /// <summary>Checks that every offset lies inside the page. Returns a description of the defect, or null.</summary>
     public string? Validate(uint number, int pageSizeBytes)
     {
         if (Number != number)

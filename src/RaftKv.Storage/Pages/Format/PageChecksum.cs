@@ -3,13 +3,13 @@ namespace RaftKv.Storage.Pages;
 /// <summary>CRC-32C as the checksum of pages, metas and value runs.</summary>
 internal static class PageChecksum
 {
-    /// <summary>The checksum of some bytes as pointers keep it: never 0, which means "not written yet" there.</summary>
+    /// <summary>Computes a checksum for a pointer. It is never 0, which in a pointer means "not written yet".</summary>
     public static uint Of(ReadOnlySpan<byte> bytes) => Sealed(Append(uint.MaxValue, bytes));
 
-    /// <summary>Goes on with a running value that began as all ones.</summary>
+    /// <summary>Adds bytes to a running checksum, whose initial value is all ones.</summary>
     public static uint Append(uint running, ReadOnlySpan<byte> bytes) => ~Crc32C.Compute(~running, bytes);
 
-    /// <summary>Ends a running value.</summary>
+    /// <summary>Finalizes a running checksum.</summary>
     public static uint Sealed(uint running)
     {
         uint crc = ~running;

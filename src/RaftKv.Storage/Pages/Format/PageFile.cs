@@ -2,7 +2,7 @@ using RaftKv.Storage.Disk;
 
 namespace RaftKv.Storage.Pages;
 
-/// <summary>Pages at their places in one file. Every read is checked against the checksum its pointer carries.</summary>
+/// <summary>Reads and writes the pages of one file. Reads are verified against the checksum in the page's pointer.</summary>
 internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : IDisposable
 {
     /// <summary>Bytes at the head of the file that belong to the two metas.</summary>
@@ -11,12 +11,12 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
     public const int PageSizeMin = 1024;
     public const int PageSizeMax = 32768;
 
-    // Up to here a copy costs less than a second call of the system.
+    // The largest value that is copied for padding. Up to this size, the copy is cheaper than a second system call.
     private const int PaddedBytesMax = 64 << 10;
 
     private readonly Lock _writing = new();
 
-    // Keeps the file from becoming shorter during a read, which may wait for the disk and so must not hold up writers.
+    // Prevents truncation during a read. It is separate from the write lock, because a read may wait for the disk.
     private readonly Lock _shrinking = new();
     private byte[] _padded = [];
     private StorageCorruptException? _damage;
@@ -35,15 +35,17 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
 
     public long OffsetOf(uint page) => (long)page * pageSizeBytes;
 
-    /// <summary>Reads whole pages beginning at <paramref name="page"/> and checks them as one piece.</summary>
-    /// <exception cref="StorageCorruptException">The bytes are not those the pointer speaks of; nothing may be taken from them.</exception>
+    /// <summary>Reads consecutive pages starting at <paramref name="page"/>, and verifies them with one checksum.</summary>
+    /// <exception cref="StorageCorruptException">The checksum does not match. The destination's content must not be used.</exception>
     public void Read(uint page, uint checksum, Span<byte> destination)
     {
         ReadUnchecked(OffsetOf(page), destination);
         Check(page, checksum, destination);
     }
 
-    /// <summary>Reads bytes that a pointer leads to, so a file that ends before them is damaged. The caller checks them.</summary>
+    /// <summary>
+    /// Reads referenced bytes without verifying them, which the caller must do. A file that ends before them is reported as damaged.
+    /// </summary>
     public void ReadUnchecked(long offset, Span<byte> destination)
     {
         try
@@ -57,10 +59,10 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
         }
     }
 
-    /// <summary>Whether bytes have a checksum.</summary>
+    /// <summary>Whether bytes match a checksum.</summary>
     public static bool Matches(uint checksum, ReadOnlySpan<byte> bytes) => PageChecksum.Of(bytes) == checksum;
 
-    /// <summary>Checks what was read at a page.</summary>
+    /// <summary>Verifies the bytes that were read from a page.</summary>
     /// <inheritdoc cref="Read" path="/exception"/>
     public void Check(uint page, uint checksum, ReadOnlySpan<byte> bytes)
     {
@@ -75,7 +77,7 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
         return (int)run.Length;
     }
 
-    /// <summary>Reads bytes as they are, zeros behind the end of the file.</summary>
+    /// <summary>Reads bytes without verifying them. Bytes past the end of the file read as zero.</summary>
     public void ReadOrZero(long offset, Span<byte> destination)
     {
         lock (_shrinking)
@@ -87,14 +89,16 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
         }
     }
 
-    /// <summary>Writes pages. The writer's large values and a checkpoint may come together; they take turns.</summary>
+    /// <summary>Writes pages. A lock serializes the writer's large values with a concurrent checkpoint.</summary>
     public void Write(uint page, ReadOnlySpan<byte> bytes)
     {
         lock (_writing)
             file.Write(OffsetOf(page), bytes);
     }
 
-    /// <summary>Writes a run, with zeros to the end of its last page: to change a part of a block, the system would first read it.</summary>
+    /// <summary>
+    /// Writes an overflow run, padded with zeros to a whole page. A partial block write would make the system read the block first.
+    /// </summary>
     public void WriteRun(uint page, ReadOnlySpan<byte> value)
     {
         int whole = value.Length / pageSizeBytes * pageSizeBytes;
@@ -113,11 +117,11 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
         }
     }
 
-    /// <summary>Whole pages that the file has bytes for.</summary>
+    /// <summary>The file's length in whole pages.</summary>
     public long AllocatedPages => file.Length / pageSizeBytes;
 
-    /// <summary>Makes the file at least as long as some pages are, reserving the space where the platform can.</summary>
-    /// <exception cref="StorageFullException">There is no room; the file is as it was.</exception>
+    /// <summary>Extends the file to at least a number of pages, and reserves the space if the platform supports it.</summary>
+    /// <exception cref="StorageFullException">There is no space. The file is unchanged.</exception>
     public void Grow(uint pageCount)
     {
         lock (_writing)
@@ -127,8 +131,8 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
         }
     }
 
-    /// <summary>Makes the file shorter, at most by some bytes, when it does not end behind the given number of pages.</summary>
-    /// <returns>Whether it is still longer.</returns>
+    /// <summary>Truncates the file toward a number of pages, by at most a number of bytes.</summary>
+    /// <returns>Whether the file is still longer than the target.</returns>
     public bool CutTo(uint pageCount, long bytesMax)
     {
         lock (_shrinking)
@@ -140,7 +144,7 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
         }
     }
 
-    /// <summary>Has pages that were written begin their way to the device; see <see cref="IStorageFile.BeginWriteBack"/>.</summary>
+    /// <summary>Starts writeback of a range of pages; see <see cref="IStorageFile.BeginWriteBack"/>.</summary>
     public void BeginWriteBack(uint first, uint last) => file.BeginWriteBack(OffsetOf(first), OffsetOf(last + 1) - OffsetOf(first));
 
     public void Flush() => file.Flush();

@@ -1,6 +1,6 @@
 namespace RaftKv.Storage.Pages;
 
-/// <summary>What a page holds; byte 4 of every page but the pages of a value run, which are bare bytes.</summary>
+/// <summary>The kind of a page, stored in its byte 4. The pages of an overflow run have no header.</summary>
 internal enum PageKind : byte
 {
     None = 0,

@@ -3,8 +3,8 @@ using System.Buffers;
 namespace RaftKv.Storage.Pages;
 
 /// <summary>
-/// Reads short runs that lie behind each other with one call of the system, which costs several times as much as a copy of one of them. What was
-/// put in the order of its keys lies like that.
+/// Reads adjacent short overflow runs with one system call, because a call costs several times as much as copying a run. Values that were put in key
+/// order are adjacent.
 /// </summary>
 internal sealed class RunReader(PageFile file)
 {
@@ -13,7 +13,7 @@ internal sealed class RunReader(PageFile file)
 
     private readonly List<(RunReference Run, Memory<byte> Destination)> _waiting = [];
 
-    /// <summary>Has a run read and checked, by <see cref="Finish"/> at the latest.</summary>
+    /// <summary>Queues a run. It is read and verified no later than <see cref="Finish"/>.</summary>
     public void Add(RunReference run, Memory<byte> destination)
     {
         if (_waiting is [.., var (last, _)]
@@ -25,7 +25,7 @@ internal sealed class RunReader(PageFile file)
         _waiting.Add((run, destination));
     }
 
-    /// <summary>Reads the runs that wait.</summary>
+    /// <summary>Reads the queued runs.</summary>
     /// <exception cref="StorageCorruptException">As with <see cref="PageFile.Read"/>.</exception>
     public void Finish()
     {

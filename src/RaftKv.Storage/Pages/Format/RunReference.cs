@@ -2,13 +2,13 @@ using System.Buffers.Binary;
 
 namespace RaftKv.Storage.Pages;
 
-/// <summary>Where a large value lies: pages that follow each other, bare bytes, under one checksum.</summary>
+/// <summary>A reference to an overflow run: consecutive pages without headers that hold a large value or key, under one checksum.</summary>
 /// <param name="Page">The first page.</param>
 /// <param name="Checksum">CRC-32C of the value's bytes.</param>
 /// <param name="Length">Length of the value in bytes.</param>
 internal readonly record struct RunReference(uint Page, uint Checksum, long Length)
 {
-    /// <summary>Bytes of a reference; it is the end of the cell's value.</summary>
+    /// <summary>The size of a reference, which is stored at the end of the cell's value.</summary>
     public const int Bytes = 16;
 
     /// <summary>No key is longer than this.</summary>
@@ -23,7 +23,7 @@ internal readonly record struct RunReference(uint Page, uint Checksum, long Leng
         BinaryPrimitives.WriteInt64LittleEndian(destination[8..], Length);
     }
 
-    /// <summary>Takes the reference off the end of a cell's value.</summary>
+    /// <summary>Decodes the reference at the end of a cell's value.</summary>
     public static RunReference FromEnd(ReadOnlySpan<byte> value)
     {
         ReadOnlySpan<byte> source = value[^Bytes..];

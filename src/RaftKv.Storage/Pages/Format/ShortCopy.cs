@@ -3,10 +3,10 @@ using System.Runtime.Intrinsics;
 
 namespace RaftKv.Storage.Pages;
 
-/// <summary>Copies the few bytes of a key or a small value, where the call of the usual way costs more than the copy.</summary>
+/// <summary>Copies short keys and values, for which a call to the general copy routine would cost more than the copy.</summary>
 internal static unsafe class ShortCopy
 {
-    /// <summary>Copies bytes to a place that they do not overlap, and touches no others.</summary>
+    /// <summary>Copies bytes between ranges that do not overlap. It accesses no memory outside them.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static void Copy(byte* from, byte* to, int length)
     {

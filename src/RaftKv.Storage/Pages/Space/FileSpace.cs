@@ -1,17 +1,17 @@
 namespace RaftKv.Storage.Pages;
 
 /// <summary>
-/// Space that the device has given to the file ahead of its use. A change that cannot be written later is refused when it is made; and some
-/// space is kept for deletions and checkpoints, so that a full disk can be cleared. Owned by the writer, under its lock.
+/// Preallocates file space, so that a change that could not be written later is rejected immediately. It also keeps a reserve for deletions and
+/// checkpoints, so that a full disk can be cleared. Only the writer uses this class, under its lock.
 /// </summary>
 /// <remarks>
-/// Without a reserve nothing is asked of the device ahead, and a checkpoint may find it full. Where the file system does not reserve space
-/// for a length, or for what is overwritten, it may in any case.
+/// Without a reserve, nothing is preallocated, and a checkpoint may find the disk full. That can also happen on file systems that do not reserve
+/// space for a file's length or for overwrites.
 /// </remarks>
 internal sealed class FileSpace(PageFile file, FreeList freeList, long reserveBytes)
 {
     private const int GrowthDivisor = 16;
-    private const long ReservePagesMin = 32;    // some paths
+    private const long ReservePagesMin = 32;    // enough for a few root-to-leaf paths
     private const long GrowthBytesMax = 16 << 20;
     private const long HeadroomBytesMax = 32 << 20;
 
@@ -19,12 +19,12 @@ internal sealed class FileSpace(PageFile file, FreeList freeList, long reserveBy
 
     private bool _keepsHeadroom;
 
-    /// <summary>Pages behind which the file may end now.</summary>
+    /// <summary>The number of pages that the file may be truncated to.</summary>
     public uint PagesKept => _reservePagesMax == 0
         ? freeList.PageCount
         : (uint)(freeList.PageCount + Math.Max(0, ReservePages + (_keepsHeadroom ? HeadroomPages : 0) + Growth - freeList.FreeCount));
 
-    // Twice the pages there are is more than two checkpoints' worth of copies, so a small store keeps little.
+    // The size of the reserve. Twice the page count covers the copies of two checkpoints, so a small store reserves little.
     private long ReservePages => Math.Min(_reservePagesMax, ReservePagesMin + 2L * freeList.PageCount);
 
     private long HeadroomPages => Math.Min(HeadroomBytesMax / file.PageSizeBytes, ReservePagesMin + freeList.PageCount / 2);
@@ -33,13 +33,13 @@ internal sealed class FileSpace(PageFile file, FreeList freeList, long reserveBy
 
     private long Growth => Math.Min(Math.Max(16, freeList.PageCount / GrowthDivisor), GrowthBytesMax / file.PageSizeBytes);
 
-    /// <summary>For how many pages the file should have room soon, when half of what it has ahead of need is used up; else 0.</summary>
+    /// <summary>The page count that the file should grow to, once half of the preallocated space is used. Otherwise 0.</summary>
     public uint PagesWanted => _reservePagesMax > 0 && Available < ReservePages + Growth / 2
         ? (uint)(file.AllocatedPages + ReservePages + Growth - Available)
         : 0;
 
-    /// <summary>Sees to it that pages can be taken and written.</summary>
-    /// <param name="pages">How many.</param>
+    /// <summary>Ensures that there is space to allocate and write a number of pages.</summary>
+    /// <param name="pages">The number of pages.</param>
     /// <param name="fromReserve">Whether the reserve may be used.</param>
     /// <exception cref="StorageFullException">There is no room for them.</exception>
     public void Ensure(uint pages, bool fromReserve)
@@ -54,8 +54,8 @@ internal sealed class FileSpace(PageFile file, FreeList freeList, long reserveBy
                 $"{file.Name}: the device has no room for {pages} more pages, in addition to the space reserved for deletions.");
     }
 
-    /// <summary>Sees to it that there is room, beside the reserve, for changes that were promised to somebody and are yet to be made.</summary>
-    /// <returns>Whether there is.</returns>
+    /// <summary>Preallocates space, in addition to the reserve, for changes that were accepted but not applied yet.</summary>
+    /// <returns>Whether the space is available.</returns>
     public bool KeepHeadroom()
     {
         _keepsHeadroom = true;
@@ -63,7 +63,7 @@ internal sealed class FileSpace(PageFile file, FreeList freeList, long reserveBy
         return missing <= 0 || TryGrow(file.AllocatedPages + missing + Growth) || TryGrow(file.AllocatedPages + missing);
     }
 
-    /// <summary>Takes pages that follow each other, and that can be written.</summary>
+    /// <summary>Allocates consecutive pages, and ensures that the file has space for them.</summary>
     /// <exception cref="StorageFullException">There is no room for them; none was taken.</exception>
     public uint TakeRun(uint length, bool fromReserve)
     {
@@ -73,7 +73,7 @@ internal sealed class FileSpace(PageFile file, FreeList freeList, long reserveBy
             return first;
         for (uint page = first; page < first + length; page++)
             freeList.PutBack(page);
-        // No page may be free that cannot be written.
+        // Every free page must have space in the file.
         freeList.TrimTail();
         throw new StorageFullException($"{file.Name}: the device has no room for {length} consecutive pages.");
     }

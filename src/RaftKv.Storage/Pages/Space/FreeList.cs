@@ -3,24 +3,24 @@ using System.Diagnostics.CodeAnalysis;
 namespace RaftKv.Storage.Pages;
 
 /// <summary>
-/// Which page numbers may be written next, and which will be once nobody can reach them any more. Owned by the writer, under its lock.
+/// Tracks the free pages, and the freed pages that are waiting to become reusable. Only the writer uses this class, under its lock.
 /// </summary>
 /// <remarks>
-/// Invariants: every page from the first one up to the count is reachable from the working root, free, or waiting, and exactly one of
-/// them. Every freed page waits for the readers that began before it was freed; one that a checkpoint contains then waits, out of memory,
-/// for the next durable checkpoint, and for a backup of the last one. Pages that were made and freed while a reader went on do not wait for that
-/// one, or a store would grow by all that is put during a backup.
+/// Every page is exactly one of: reachable from the working root, free, or waiting. A freed page waits for the readers that began before it was
+/// freed. If a checkpoint contains the page, it is then evicted from memory, and also waits for the next durable checkpoint and for any backup of the
+/// last checkpoint. A young page, which was created and freed during a reader's lifetime, does not wait for that reader. Otherwise a store would grow
+/// by everything that is put during a backup.
 /// </remarks>
 internal sealed class FreeList
 {
-    /// <summary>A reader that has gone on for so many transactions will go on for more.</summary>
+    /// <summary>The age in transactions at which a reader counts as long-running.</summary>
     public const int YoungTransactions = 64;
 
     private readonly PageBitmap _free;
     private readonly Queue<FreedPages> _afterReaders = new();
     private readonly Queue<FreedPages> _afterCheckpoint = new();
     private readonly Queue<(FreedPages Pages, long Made)> _young = new();
-    private readonly List<uint> _held = [];      // nobody can reach them, but they are being written
+    private readonly List<uint> _held = [];      // unreachable pages with a write in flight
 
     public FreeList(uint firstPage, PageBitmap free)
     {
@@ -49,17 +49,17 @@ internal sealed class FreeList
         return page != 0 ? page : Extend(1);
     }
 
-    /// <summary>Takes pages that follow each other.</summary>
+    /// <summary>Allocates consecutive pages.</summary>
     public uint TakeRun(uint length)
     {
         uint page = length == 1 ? _free.TakeOne() : _free.TakeRun(length, PageCount);
         return page != 0 ? page : Extend(length);
     }
 
-    /// <summary>Takes free pages that follow each other and end before a page; 0 when there are none. The file never grows.</summary>
+    /// <summary>Allocates consecutive free pages that end before a page, or returns 0 if there are none. It never grows the file.</summary>
     public uint TakeRunBefore(uint length, uint before) => _free.TakeRun(length, before);
 
-    /// <summary>Forgets the free pages at the end.</summary>
+    /// <summary>Removes the free pages at the end from the page count.</summary>
     public void TrimTail()
     {
         uint count = PageCount;
@@ -72,7 +72,7 @@ internal sealed class FreeList
     /// <summary>Gives back pages that were never published.</summary>
     public void PutBack(uint page) => _free.Set(page);
 
-    /// <summary>Hands in what transaction <paramref name="transaction"/> freed, when it is published.</summary>
+    /// <summary>Queues the pages that <paramref name="transaction"/> freed. Called when it commits.</summary>
     public void AddFreed(long transaction, List<uint> pages, bool inCheckpoint)
     {
         if (pages.Count == 0)
@@ -81,10 +81,8 @@ internal sealed class FreeList
         _afterReaders.Enqueue(new FreedPages(transaction, pages.ToArray(), inCheckpoint));
     }
 
-    /// <summary>
-    /// Hands in what a transaction freed although it is younger than the readers that go on for long. No checkpoint contains it.
-    /// </summary>
-    /// <param name="transaction">The transaction, when it is published.</param>
+    /// <summary>Queues freed pages that are younger than all long-running readers, and that no checkpoint contains.</summary>
+    /// <param name="transaction">The committed transaction that freed the pages.</param>
     /// <param name="pages">The pages.</param>
     /// <param name="made">The transaction that made the oldest of them.</param>
     public void AddYoung(long transaction, List<uint> pages, long made)
@@ -95,34 +93,34 @@ internal sealed class FreeList
         _young.Enqueue((new FreedPages(transaction, pages.ToArray(), isInCheckpoint: false), made));
     }
 
-    /// <summary>Makes young pages free that no reader can reach.</summary>
+    /// <summary>Frees the young pages that no reader can reach.</summary>
     /// <param name="current">The newest transaction.</param>
-    /// <param name="readers">Who reads what.</param>
-    /// <param name="isHeld">Whether a page is being written: it waits until that is over.</param>
+    /// <param name="readers">The running readers.</param>
+    /// <param name="isHeld">Whether a page has a write in flight. Such a page is freed after the write.</param>
     /// <param name="released">Receives the pages that are free now.</param>
     public void ReclaimYoung(long current, ReaderRegistry readers, Func<uint, bool> isHeld, List<uint> released)
     {
         while (_young.TryPeek(out (FreedPages Pages, long Made) young))
         {
-            // A check of the store announces itself one transaction older than its root.
+            // A store check registers as one transaction older than its root.
             if (!readers.HasSnapshotBetween(young.Made - 1, young.Pages.Transaction))
                 Release(young.Pages, isHeld, released);
             else if (young.Pages.Transaction > current - YoungTransactions)
                 return;
             else
-                _afterReaders.Enqueue(young.Pages);     // that reader goes on for long too
+                _afterReaders.Enqueue(young.Pages);     // the blocking reader has become long-running too
             _young.Dequeue();
         }
     }
 
-    /// <summary>Makes free what no reader from <paramref name="oldestSnapshot"/> on and no checkpoint can reach.</summary>
+    /// <summary>Frees the pages that neither a checkpoint nor a reader at or after <paramref name="oldestSnapshot"/> can reach.</summary>
     /// <param name="oldestSnapshot">Transaction of the oldest root in use.</param>
     /// <param name="durableTransaction">Transaction of the last durable checkpoint.</param>
-    /// <param name="pagesMax">Pages after which to leave the rest to the next call, for each of the two waits.</param>
+    /// <param name="pagesMax">The approximate limit on the pages to process from each of the two queues.</param>
     /// <param name="released">Receives the pages that are free now.</param>
-    /// <param name="isHeld">Whether a page is being written: it waits until that is over.</param>
-    /// <param name="unread">Receives the pages that wait for a checkpoint alone from now on: nobody needs them in memory.</param>
-    /// <returns>Whether there is a rest.</returns>
+    /// <param name="isHeld">Whether a page has a write in flight. Such a page is freed after the write.</param>
+    /// <param name="unread">Receives the pages that now wait only for a checkpoint, and can be evicted from memory.</param>
+    /// <returns>Whether more pages may remain.</returns>
     public bool Reclaim(long oldestSnapshot, long durableTransaction, int pagesMax, Func<uint, bool> isHeld, List<uint> released, List<uint> unread)
     {
         if (_held.Count > 0)
@@ -147,7 +145,7 @@ internal sealed class FreeList
         return more || left <= 0;
     }
 
-    /// <summary>What a checkpoint of the present root may call free: everything that root does not reach.</summary>
+    /// <summary>Returns the free pages for a checkpoint of the current root, which are all pages that the root does not reach.</summary>
     public PageBitmap FreeInCheckpoint()
     {
         PageBitmap free = _free.Copy();

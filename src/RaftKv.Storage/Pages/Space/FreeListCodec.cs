@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 
 namespace RaftKv.Storage.Pages;
 
-/// <summary>The free list as bytes: lengths of alternating runs of used and free pages, and the chain of pages that carries them.</summary>
+/// <summary>Encodes the free list as the lengths of alternating runs of used and free pages, and stores it in a chain of pages.</summary>
 /// <remarks>
 /// A chain page: number (4), kind (1), 3 zero, next page (4), next checksum (4), payload length (4), 4 zero, payload. Chains are written
 /// from the last page to the first, because each carries the checksum of the next.
@@ -12,7 +12,7 @@ internal static class FreeListCodec
     public const int HeaderBytes = 24;
     private const byte Kind = (byte)PageKind.FreeList;
 
-    /// <summary>Encodes run lengths from page 0 on, first the used ones, as variable-length numbers.</summary>
+    /// <summary>Encodes the run lengths as varints, starting at page 0 with a run of used pages.</summary>
     public static byte[] Encode(PageBitmap free)
     {
         var bytes = new List<byte>();
@@ -48,7 +48,7 @@ internal static class FreeListCodec
         return page == pageCount ? free : null;
     }
 
-    /// <summary>Reads the free pages as of a checkpoint; a file that is new has no list and nothing free.</summary>
+    /// <summary>Reads a checkpoint's free pages. A new file has no free list and no free pages.</summary>
     /// <exception cref="StorageCorruptException">The list is damaged.</exception>
     public static PageBitmap Read(PageFile file, MetaPage meta, List<uint> pages)
     {
@@ -58,9 +58,7 @@ internal static class FreeListCodec
         return TryDecode(list, meta.PageCount) ?? throw file.Corrupt(meta.FreeList.Page, "the free list does not describe the file");
     }
 
-    /// <summary>
-    /// Writes the chain into <paramref name="pages"/> and returns the pointer to its head; none when there is nothing to say.
-    /// </summary>
+    /// <summary>Writes the chain into <paramref name="pages"/>, and returns the pointer to its head, or none if the chain is empty.</summary>
     public static PagePointer WriteChain(PageFile file, ReadOnlySpan<byte> payload, ReadOnlySpan<uint> pages)
     {
         int room = file.PageSizeBytes - HeaderBytes;

@@ -3,17 +3,17 @@ using System.Numerics;
 namespace RaftKv.Storage.Pages;
 
 /// <summary>
-/// One bit per page number; set means free. The lowest free page is taken first: so what was made and left behind between two checkpoints is
-/// filled again, and what a checkpoint writes lies together.
+/// A bitmap with one bit per page, where set means free. Allocation takes the lowest free page. Pages created and freed between two checkpoints are
+/// therefore reused, and a checkpoint's writes are close together.
 /// </summary>
 internal sealed class PageBitmap
 {
     private const uint RunLengthsKnown = 64;
 
     private ulong[] _words;
-    private uint _lowest;      // no page below is set
-    private uint[]? _lowestRuns;                // by length: as of the last search, no such run of set pages begins below
-    private uint _lowestSet = uint.MaxValue;    // since that search
+    private uint _lowest;      // no lower page is set
+    private uint[]? _lowestRuns;                // for each run length, where the last search ended
+    private uint _lowestSet = uint.MaxValue;    // the lowest page set since the last search
 
     public PageBitmap(uint pageCount)
     {
@@ -28,7 +28,7 @@ internal sealed class PageBitmap
         Count = other.Count;
     }
 
-    /// <summary>Page numbers below this are covered.</summary>
+    /// <summary>The number of pages that the bitmap covers.</summary>
     public uint PageCount { get; private set; }
 
     /// <summary>How many bits are set.</summary>
@@ -70,7 +70,7 @@ internal sealed class PageBitmap
         Count--;
     }
 
-    /// <summary>Where the run ends that a page begins: the first page behind it that is not as it is, or the page count.</summary>
+    /// <summary>Returns the first later page whose bit differs from a page's bit, or the page count if there is none.</summary>
     public uint EndOfRun(uint page)
     {
         ulong same = this[page] ? ulong.MaxValue : 0;
@@ -99,9 +99,7 @@ internal sealed class PageBitmap
         throw new InvariantViolationException("the bitmap's count and its bits agree");
     }
 
-    /// <summary>
-    /// Takes the lowest <paramref name="length"/> set pages that follow each other and end before a page; 0 when there are none.
-    /// </summary>
+    /// <summary>Takes the lowest <paramref name="length"/> consecutive set pages that end before a page. Returns 0 if there are none.</summary>
     public uint TakeRun(uint length, uint before)
     {
         if (Count < length)
@@ -115,7 +113,7 @@ internal sealed class PageBitmap
         return start;
     }
 
-    // Goes on where the last search for that length ended, or each large value would cost a walk over all gaps of the file.
+    // Resumes the last search for this length. Otherwise each large value would scan all gaps in the file.
     private uint FindRun(uint length, uint end)
     {
         _lowestRuns ??= new uint[RunLengthsKnown + 1];

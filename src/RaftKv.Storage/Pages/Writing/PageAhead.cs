@@ -3,13 +3,12 @@ using System.Runtime.ExceptionServices;
 namespace RaftKv.Storage.Pages;
 
 /// <summary>
-/// Writes pages on a thread of its own, one piece at a time, so that the writer does not wait for the device, which may be busy for a tenth of a
-/// second. Pieces are begun by the writer; whoever needs one to be over waits for it.
+/// Writes pages on a background thread, one batch at a time. The writer therefore does not wait for the device, which can be busy for 100 ms. The
+/// writer starts each batch, and any thread can wait for it.
 /// </summary>
 /// <remarks>
-/// Pages that are on their way are not used again for something else (<see cref="Holds"/>). The writer may change them meanwhile: then what was
-/// written has no meaning, and the page is dirty as before. So is every page that could not be written: whoever needs it to be tries again, and is
-/// told why not.
+/// A page with a write in flight is not reused (<see cref="Holds"/>). The writer may still change the page, which makes the write meaningless and
+/// leaves the page dirty. A page also stays dirty if its write fails. The error is reported when a foreground write retries it.
 /// </remarks>
 internal sealed unsafe class PageAhead : IDisposable
 {
@@ -17,13 +16,13 @@ internal sealed unsafe class PageAhead : IDisposable
     private readonly PageFile _file;
     private readonly PageCache _cache;
     private readonly PageStaging _staging;
-    private readonly List<uint> _pages = [];     // changed by the writer alone, while none is on its way
+    private readonly List<uint> _pages = [];     // changed only by the writer, while no batch is in flight
     private Thread? _thread;
     private uint _pagesWanted;
     private (uint First, uint Last)? _writtenBack;
     private long _done;
     private bool _hasFailed;
-    private ExceptionDispatchInfo? _defect;     // not the disk's: the writer is told, as this thread has nobody to tell
+    private ExceptionDispatchInfo? _defect;     // an unexpected error, rethrown to the writer because this thread has no caller
     private bool _isClosed;
 
     public PageAhead(PageFile file, PageCache cache)
@@ -33,19 +32,19 @@ internal sealed unsafe class PageAhead : IDisposable
         _staging = new PageStaging(file, cache.Seals.MarkAhead);
     }
 
-    /// <summary>How many pieces were begun. Writer only.</summary>
+    /// <summary>The number of batches started. Writer only.</summary>
     public long Begun { get; private set; }
 
-    /// <summary>Whether a piece is on its way.</summary>
+    /// <summary>Whether a batch is in flight.</summary>
     public bool IsBusy => Volatile.Read(ref _done) < Begun;
 
-    /// <summary>Whether a page is on its way. Writer only.</summary>
+    /// <summary>Whether a page is in the batch in flight. Writer only.</summary>
     public bool Holds(uint page) => IsBusy && _pages.BinarySearch(page) >= 0;
 
-    /// <summary>Begins to write pages, while no others are on their way. Writer only, between two changes.</summary>
+    /// <summary>Starts a batch. No other batch may be in flight. Writer only, between two changes.</summary>
     /// <param name="pages">Dirty pages, in order.</param>
-    /// <param name="pagesWanted">How many pages the file is to have room for before; 0 for as many as it has.</param>
-    /// <param name="writtenBack">Places whose bytes are to begin their way to the device; never while a checkpoint is written.</param>
+    /// <param name="pagesWanted">The page count to grow the file to first, or 0 to keep its size.</param>
+    /// <param name="writtenBack">A range of pages to start writeback for. It must be null while a checkpoint is running.</param>
     public void Begin(List<uint> pages, uint pagesWanted = 0, (uint First, uint Last)? writtenBack = null)
     {
         Invariant.Check(!IsBusy);
@@ -65,10 +64,10 @@ internal sealed unsafe class PageAhead : IDisposable
         _thread.Start();
     }
 
-    /// <summary>Whether the last piece could not be written.</summary>
+    /// <summary>Whether the last batch failed.</summary>
     public bool HasFailed => Volatile.Read(ref _hasFailed);
 
-    /// <summary>Waits until a piece is over, and those before it.</summary>
+    /// <summary>Waits until a batch and all earlier batches have finished.</summary>
     public void Wait(long piece)
     {
         lock (_turn)
@@ -129,7 +128,7 @@ internal sealed unsafe class PageAhead : IDisposable
         {
             NodePage copy = _staging.Stage(page);
             Buffer.MemoryCopy(_cache.FrameOf(page), copy.At, _cache.PageSizeBytes, _cache.PageSizeBytes);
-            // Else the writer was changing it, and the copy may be half of each.
+            // Skip the seal if the writer changed the page, because the copy may then be torn.
             if (_cache.Dirty.IsOnItsWay(page))
                 _cache.Seals.Seal(copy);
         }

@@ -1,34 +1,34 @@
 namespace RaftKv.Storage.Pages;
 
 /// <summary>
-/// Keeps a large transaction within the cache's budget: pages that it made are written to their places before any checkpoint, where no
-/// durable root reaches them, and may be evicted. Writer only, between two changes, within an access.
+/// Keeps a large transaction within the cache budget, by writing its new pages before a checkpoint so that they can be evicted. This is safe because
+/// no durable root reaches them. Writer only, between two changes, within an access.
 /// </summary>
 internal sealed unsafe class PageSpiller : IDisposable
 {
     private const int PagesMax = 256;
 
-    // A flush of the log may have to wait for one such piece.
+    // The size of one writeback of overflow runs. It is small, because a log flush may have to wait for it.
     private const int RunBytesWrittenBackTogether = 256 << 10;
 
     private readonly PageFile _file;
     private readonly PageCache _cache;
     private readonly PageAhead? _ahead;
-    private long _pagesRefused;      // of the file, when it was to become longer ahead of need and could not
+    private long _pagesRefused;      // the file's page count at the last attempt to grow it in the background
     private readonly PageStaging _staging;
     private readonly List<uint> _pages = [];
     private readonly List<uint> _full = [];
     private readonly List<uint> _piece = [];
     private List<(uint First, uint Last)> _onTheirWay = [];
 
-    // Of the large values that only the system's cache has: where they lie, and how many pages they take.
+    // The page range of the overflow runs that are only in the system's cache. The next field counts their pages.
     private (uint First, uint Last) _runs;
     private long _runPages;
 
     /// <summary>Makes a spiller.</summary>
     /// <param name="file">The file.</param>
     /// <param name="cache">The cache.</param>
-    /// <param name="ahead">Writes the pages beside the writer, as long as memory suffices; null to write them here.</param>
+    /// <param name="ahead">The background writer, which is used while memory suffices. Null to write synchronously.</param>
     public PageSpiller(PageFile file, PageCache cache, PageAhead? ahead)
     {
         _file = file;
@@ -38,13 +38,13 @@ internal sealed unsafe class PageSpiller : IDisposable
     }
 
     /// <summary>
-    /// Notes a page that was filled in order and is left behind: nothing is likely to change it again, so it is written soon, once, and takes
-    /// neither memory from pages that change nor time from the next checkpoint.
+    /// Queues a page that was filled sequentially and is unlikely to change. Writing it early frees memory for other pages, and shortens the next
+    /// checkpoint.
     /// </summary>
     public void AddFull(uint page) => _full.Add(page);
 
-    /// <summary>Writes some pages when too many have their only copy in memory, and full ones when there is a good piece of them.</summary>
-    /// <param name="checkpointing">Newest transaction of the checkpoint that is being written, whose pages it writes itself.</param>
+    /// <summary>Writes some pages if too many are dirty, and writes full pages once enough of them are queued.</summary>
+    /// <param name="checkpointing">The newest transaction in the running checkpoint, which writes its own pages. 0 if none is running.</param>
     public void MakeRoom(long checkpointing)
     {
         if (_ahead is { IsBusy: true })
@@ -53,7 +53,7 @@ internal sealed unsafe class PageSpiller : IDisposable
                 return;
             Settle();
         }
-        // While a checkpoint is written the device is busy with that, and whoever writes to the file waits for it.
+        // Full pages can wait during a checkpoint, because the device is busy and writes to the file would block.
         if (_full.Count >= PagesMax && checkpointing == 0)
             WriteFull();
         if (_ahead is null ? !_cache.Dirty.AreTooMany : _ahead.IsBusy || !_cache.Dirty.AreMany)
@@ -61,27 +61,27 @@ internal sealed unsafe class PageSpiller : IDisposable
         _pages.Clear();
         _cache.Dirty.TakeSpillable(_pages, PagesMax, checkpointing);
         SortPages();
-        // What could not be written beside the writer is written here when it has to be, so that the writer hears why not.
+        // After a failed background write, write synchronously once that is necessary, so that the writer gets the error.
         if (_ahead is null || (_ahead.HasFailed && _cache.Dirty.AreTooMany))
             Write();
         else if (_pages.Count > 0)
             _ahead.Begin(_pages);
     }
 
-    /// <summary>How many pieces were begun to be written beside the writer. Writer only.</summary>
+    /// <summary>The number of background batches started. Writer only.</summary>
     public long Begun => _ahead?.Begun ?? 0;
 
-    /// <summary>Whether a page is being written beside the writer. Writer only.</summary>
+    /// <summary>Whether a page has a background write in flight. Writer only.</summary>
     public bool Holds(uint page) => _ahead is not null && _ahead.Holds(page);
 
-    /// <summary>Waits until some of these pieces are over.</summary>
+    /// <summary>Waits until the given number of background batches have finished.</summary>
     public void WaitFor(long begun) => _ahead?.Wait(begun);
 
-    /// <summary>Waits until nothing is written beside the writer. Writer only.</summary>
+    /// <summary>Waits until no background write is in flight. Writer only.</summary>
     public void Settle() => WaitFor(Begun);
 
-    /// <summary>Has the file become longer beside the writer, before it has to be. Writer only.</summary>
-    /// <param name="pages">How many pages it is to have room for; 0 when it has enough.</param>
+    /// <summary>Grows the file in the background before the space is needed. Writer only.</summary>
+    /// <param name="pages">The target page count, or 0 if the file is large enough.</param>
     public void GrowAhead(uint pages)
     {
         long there = _file.AllocatedPages;
@@ -101,13 +101,13 @@ internal sealed unsafe class PageSpiller : IDisposable
     }
 
     /// <summary>
-    /// Sends large values on their way to the device, beside the writer and a little at a time. Left to the checkpoint's flush they would all go at
-    /// once, and every flush of the log would wait behind them. Writer only.
+    /// Starts background writeback of large values, a little at a time. Otherwise the checkpoint's flush would write them all at once, and block
+    /// every log flush. Writer only.
     /// </summary>
     /// <param name="checkpointing">As for <see cref="MakeRoom"/>.</param>
     /// <remarks>
-    /// The system reports a failed write once, to whoever asks first, so this must not run beside a checkpoint's flush. It does not begin while one
-    /// is written, and a checkpoint first waits for what was begun.
+    /// The kernel reports a failed write only once, so this must not run concurrently with a checkpoint's flush. It does not start during a
+    /// checkpoint, and a checkpoint first waits for any writeback that has started.
     /// </remarks>
     public void WriteBackRuns(long checkpointing)
     {
@@ -119,8 +119,8 @@ internal sealed unsafe class PageSpiller : IDisposable
     }
 
     /// <summary>
-    /// The places of full pages that were written since the last call. Only the system has them: the next checkpoint sees to it that they reach the
-    /// device, as the writer waits for none.
+    /// Takes the ranges of the full pages written since the last call. They may be only in the system's cache. The next checkpoint writes them back,
+    /// so that the writer never waits for the device.
     /// </summary>
     public IReadOnlyList<(uint First, uint Last)> TakeWritten()
     {
@@ -146,7 +146,7 @@ internal sealed unsafe class PageSpiller : IDisposable
         }
         catch (StorageFullException)
         {
-            // They are dirty as before: a checkpoint needs the room, and says so.
+            // The pages stay dirty. The checkpoint that must write them reports the full disk.
             _staging.Drop();
             return;
         }
@@ -154,7 +154,7 @@ internal sealed unsafe class PageSpiller : IDisposable
             _onTheirWay.Add((_pages[0], _pages[^1]));
     }
 
-    // A number that was given back and taken again is listed twice.
+    // Sorts the pages and removes duplicates. A page that was freed and reallocated is listed twice.
     private void SortPages()
     {
         _pages.Sort();

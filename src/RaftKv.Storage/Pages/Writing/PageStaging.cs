@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace RaftKv.Storage.Pages;
 
-/// <summary>Gathers pages that follow each other into one write.</summary>
+/// <summary>Combines consecutive pages into one write.</summary>
 internal sealed unsafe class PageStaging(PageFile file, Action<uint, uint>? written = null) : IDisposable
 {
     private const int StagingBytes = 1 << 20;
@@ -11,7 +11,9 @@ internal sealed unsafe class PageStaging(PageFile file, Action<uint, uint>? writ
     private uint _first;
     private int _count;
 
-    /// <summary>Room for a page, to be filled before the next call. What does not join it is written first.</summary>
+    /// <summary>
+    /// Returns the buffer for a page, which must be filled before the next call. Staged pages that it does not follow are written first.
+    /// </summary>
     public NodePage Stage(uint page)
     {
         if (_count > 0 && (page != _first + _count || (_count + 1) * file.PageSizeBytes > StagingBytes))
@@ -21,7 +23,7 @@ internal sealed unsafe class PageStaging(PageFile file, Action<uint, uint>? writ
         return new NodePage(_staging + (long)_count++ * file.PageSizeBytes);
     }
 
-    /// <summary>Writes what waits, and tells the owner each page with its checksum.</summary>
+    /// <summary>Writes the staged pages, and reports each page and its checksum to the callback.</summary>
     public void Write()
     {
         int count = _count;
@@ -34,7 +36,7 @@ internal sealed unsafe class PageStaging(PageFile file, Action<uint, uint>? writ
             written?.Invoke(_first + (uint)i, PageChecksum.Of(bytes.Slice(i * file.PageSizeBytes, file.PageSizeBytes)));
     }
 
-    /// <summary>Forgets what waits: the last page may not have been filled.</summary>
+    /// <summary>Discards the staged pages, of which the last may be incomplete.</summary>
     public void Drop() => _count = 0;
 
     public void Dispose() => NativeMemory.AlignedFree(_staging);

@@ -3,14 +3,14 @@ using RaftKv.Storage.Pages;
 namespace RaftKv.Storage.Trees;
 
 /// <summary>
-/// Writes what is dirty below a root: level by level from the leaves up, in page order, neighbours in one write. Pages are copied before
-/// they are sealed with their children's checksums, because readers are using the originals.
+/// Writes a root's dirty pages level by level from the leaves up, in page order, and combines adjacent pages into one write. Each page is copied
+/// before its children's checksums are filled in, because readers are using the original.
 /// </summary>
-/// <remarks>Branches that were spilled are read back one by one, and sealed in their places.</remarks>
+/// <remarks>Spilled branches are read back one by one, and rewritten in place.</remarks>
 internal sealed unsafe class CheckpointWriter : IDisposable
 {
-    // Written pages go to the device in pieces of this size, one of them under way while the next is gathered. All at once they would stand
-    // before the log's flush, with every writer behind it: the longest waits were twice as long.
+    // The size of each writeback. One is in flight while the next is collected. Writing everything back at once would block the log's flush and all
+    // writers, which doubled the worst latency.
     private const int BytesWrittenBackTogether = 2 << 20;
 
     private readonly PageFile _file;
@@ -18,7 +18,7 @@ internal sealed unsafe class CheckpointWriter : IDisposable
     private readonly PageReader _reader;
     private readonly PageStaging _staging;
     private readonly List<List<uint>> _levels = [];
-    private readonly List<PagePointer> _children = [];     // of the branches on the way down, one behind the other
+    private readonly List<PagePointer> _children = [];     // a stack of the children of the branches on the current path
 
     public CheckpointWriter(PageFile file, PageCache cache, PageReader reader)
     {
@@ -28,12 +28,12 @@ internal sealed unsafe class CheckpointWriter : IDisposable
         _staging = new PageStaging(file, cache.Seals.MarkWritten);
     }
 
-    /// <summary>Makes a state durable: its pages first, then the meta page that names them.</summary>
+    /// <summary>Makes a state durable: its pages first, then the meta page that references them.</summary>
     /// <param name="frozen">The state.</param>
     /// <param name="sequence">The checkpoint's number.</param>
     public MetaPage Write(FrozenState frozen, long sequence)
     {
-        // In pieces, each after the one before, so that the log's flushes get through between them.
+        // Write back one range at a time, so that log flushes can run in between.
         foreach ((uint first, uint last) in frozen.Written)
             _file.BeginWriteBack(first, last);
         TreeRoot[] trees = WriteTrees(frozen.State);
@@ -74,7 +74,7 @@ internal sealed unsafe class CheckpointWriter : IDisposable
         }
         finally
         {
-            _staging.Drop();    // after an exception, or the next checkpoint would write it
+            _staging.Drop();    // after an exception, the next checkpoint must not write these pages
             _reader.Unpin();
         }
     }
@@ -82,7 +82,7 @@ internal sealed unsafe class CheckpointWriter : IDisposable
     private PagePointer Seal(PagePointer pointer)
         => pointer.IsNone ? pointer : pointer with { Checksum = _cache.Seals.ChecksumOf(pointer) };
 
-    // A page with nothing to write was written after everything below it, so the walk stops there. Level -1: not known yet.
+    // Collects the pages to write. A clean page was written after its whole subtree, so the walk stops there. Level -1 means unknown.
     private void Collect(PagePointer pointer, int level)
     {
         if (pointer.IsNone || !_cache.Seals.NeedsWriting(pointer.Page))
@@ -144,7 +144,7 @@ internal sealed unsafe class CheckpointWriter : IDisposable
         }
         if (!isSealed)
             _cache.Seals.Reseal(page, copy, _reader.Slot);
-        // What comes next may be a write: no access lasts as long as that.
+        // Unpin, because a disk write may follow, and an access must not last that long.
         _reader.Unpin();
     }
 

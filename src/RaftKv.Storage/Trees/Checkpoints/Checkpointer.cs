@@ -2,18 +2,20 @@ using RaftKv.Storage.Pages;
 
 namespace RaftKv.Storage.Trees;
 
-/// <summary>Makes published roots durable beside the writer, one checkpoint at a time, and gives back the space that each one frees.</summary>
+/// <summary>
+/// Makes committed roots durable, one checkpoint at a time and concurrently with the writer. It then releases the space that the checkpoint freed.
+/// </summary>
 /// <remarks>
-/// Published pages are never changed, so a checkpoint is one more reader: it walks what is dirty below its root and writes it.
-/// A failed flush leaves the disk unknown: the store then refuses writes and checkpoints until it is opened again.
+/// Published pages never change, so a checkpoint is just another reader, which writes the dirty pages under its root. After a failed flush the disk's
+/// state is unknown, so the store rejects writes and checkpoints until it is reopened.
 /// </remarks>
 internal sealed class Checkpointer(StorePages store, WriterGate writing, TreeShrinker shrinker, MetaPage meta, List<uint> freeListPages) : IDisposable
 {
-    // What a checkpoint does while it keeps the writer out is done in slices of well under a millisecond, between which the writer goes first.
+    // Work that blocks the writer is split into slices of well under a millisecond. A waiting writer runs between slices.
     private const long BytesCutPerSlice = 1 << 20;
     private const int LeavesAgedPerSlice = 512;
 
-    // Less than this part of a file that is written to is not cut off.
+    // While the store is being written, the file is truncated only if the excess is more than the kept size divided by this.
     private const int CutShareMin = 8;
 
     private const int PaceMillisecondsMax = 20;
@@ -23,21 +25,21 @@ internal sealed class Checkpointer(StorePages store, WriterGate writing, TreeShr
         new(store.File, store.Cache, new PageReader(store.Cache, store.Readers, store.Readers.Acquire()));
     private MetaPage _meta = meta;
     private List<uint> _freeListPages = freeListPages;
-    private ReplayWork _inCheckpoint;      // what the checkpoint that is being written will save from being replayed
+    private ReplayWork _inCheckpoint;      // the replay work that the running checkpoint will save
     private long _pagesReplaced;           // since the newest checkpoint
-    private long _replacedInCheckpoint;    // those before the checkpoint that is being written
+    private long _replacedInCheckpoint;    // the pages replaced before the running checkpoint began
     private long _bytesToPace;
 
     /// <summary>The newest durable checkpoint.</summary>
     public MetaPage Durable => Volatile.Read(ref _meta);
 
-    /// <summary>What a crash would make necessary to replay.</summary>
+    /// <summary>The work that recovery would have to replay after a crash.</summary>
     public ReplayWork SinceDurable { get; private set; }
 
     /// <summary>The pages that hold the free list of the newest durable checkpoint.</summary>
     public IReadOnlyList<uint> FreeListPages => _freeListPages;
 
-    /// <summary>Waits for the running checkpoint and the writer, and keeps both out until <see cref="Resume"/>.</summary>
+    /// <summary>Waits for the running checkpoint and the writer, and blocks both until <see cref="Resume"/>.</summary>
     public void Suspend()
     {
         _checkpointing.Wait();
@@ -59,13 +61,12 @@ internal sealed class Checkpointer(StorePages store, WriterGate writing, TreeShr
     }
 
     /// <summary>
-    /// Holds a writer up that leaves a checkpoint behind. When what came since it began would already make a long replay, each batch waits as
-    /// long as it takes to write as much again at one <paramref name="bytesMax"/> a second, until the checkpoint is done. Not between
-    /// the beginning and the end of a transaction.
+    /// Throttles a writer that outpaces the running checkpoint. Once the writes since the checkpoint began would need a long replay, batches are
+    /// limited to <paramref name="bytesMax"/> per second until it finishes. Do not call it inside a transaction.
     /// </summary>
     /// <param name="bytesMax">
-    /// At what size a checkpoint becomes due, as <see cref="ReplayWork.InBytes"/>; half as much again may be there without a wait, or puts over
-    /// existing keys would wait most of the time.
+    /// The size at which a checkpoint is due, as <see cref="ReplayWork.InBytes"/>. Throttling starts at 1.5 times this size, or overwrites would be
+    /// throttled most of the time.
     /// </param>
     public void Pace(long bytesMax)
     {
@@ -87,7 +88,7 @@ internal sealed class Checkpointer(StorePages store, WriterGate writing, TreeShr
         {
             if (store.Failure is null && !store.IsClosed && store.Current.Transaction == store.DurableTransaction)
             {
-                GiveBackSpace(isWrittenTo: false);    // readers may have been in the way when the checkpoint was made
+                GiveBackSpace(isWrittenTo: false);    // readers may have blocked this at the last checkpoint
                 return;
             }
             FrozenState frozen = Freeze();
@@ -111,7 +112,7 @@ internal sealed class Checkpointer(StorePages store, WriterGate writing, TreeShr
 
     public void Dispose() => _checkpointWriter.Dispose();
 
-    // Between two transactions: fixes the root and the free pages as of it, and takes the pages the new free list goes to.
+    // Captures the root and its free pages between two transactions, and allocates the pages for the new free list.
     private FrozenState Freeze()
     {
         writing.Enter();
@@ -121,7 +122,7 @@ internal sealed class Checkpointer(StorePages store, WriterGate writing, TreeShr
             PageBitmap free = store.FreeList.FreeInCheckpoint();
             foreach (uint page in _freeListPages)
                 free.Set(page);
-            // Taking a page changes the runs; two numbers of five bytes for each page taken is more than it can add.
+            // Allocating a page can split a run of the free list, which adds at most two five-byte numbers.
             int room = store.PageSizeBytes - FreeListCodec.HeaderBytes;
             int listBytes = FreeListCodec.Encode(free).Length;
             int count = (listBytes + 10 + room - 11) / (room - 10);
@@ -163,7 +164,7 @@ internal sealed class Checkpointer(StorePages store, WriterGate writing, TreeShr
 
     private void Write(FrozenState frozen)
     {
-        store.Spiller.WaitFor(frozen.Ahead);     // or the same pages would be written twice, and see PageSpiller.WriteBackRuns
+        store.Spiller.WaitFor(frozen.Ahead);     // avoids writing the same pages twice; also see PageSpiller.WriteBackRuns
         Volatile.Write(ref _meta, _checkpointWriter.Write(frozen, _meta.Sequence + 1));
     }
 
@@ -182,8 +183,8 @@ internal sealed class Checkpointer(StorePages store, WriterGate writing, TreeShr
     {
         writing.InSlices(store.Reclaim);
         writing.InSlices(TrimTail);
-        // No durable root reaches the free pages at the end, so the file may end before them. While it is written to, the next puts would ask for a
-        // little of that again, and the writer would wait for the device both times.
+        // No durable root reaches the free pages at the end, so the file can be truncated. Under load, keep a small excess. The next puts would grow
+        // the file again, and the writer would wait for the device both times.
         writing.InSlices(() => store.File.AllocatedPages > store.Space.PagesKept + (isWrittenTo ? store.Space.PagesKept / CutShareMin : 0)
             && store.File.CutTo(store.Space.PagesKept, BytesCutPerSlice));
     }
@@ -195,7 +196,7 @@ internal sealed class Checkpointer(StorePages store, WriterGate writing, TreeShr
         _pagesReplaced -= _replacedInCheckpoint;
         SinceDurable -= _inCheckpoint;
         _inCheckpoint = default;
-        // The pages of the old list wait one checkpoint more: a backup may be reading the one that they belong to.
+        // The old free list's pages wait for one more checkpoint, because a backup may be reading the checkpoint that they belong to.
         store.FreeList.AddFreed(frozen.State.Transaction + 1, _freeListPages, inCheckpoint: true);
         _freeListPages = frozen.FreeListPages;
         return false;

@@ -129,7 +129,7 @@ public sealed class BTreeCursor
         return page;
     }
 
-    // The access that found an entry, or none, is over.
+    // Ends the access of a move, and keeps the current entry's page pinned.
     private bool Rest(bool found)
     {
         if (found)

@@ -3,7 +3,7 @@ using RaftKv.Storage.Pages;
 
 namespace RaftKv.Storage.Trees;
 
-/// <summary>A place in one tree, moving both ways. Holds page numbers, not addresses, so that a long scan pins nothing for long.</summary>
+/// <summary>A bidirectional cursor over one tree. It stores page numbers instead of addresses, so a long scan does not keep pages pinned.</summary>
 /// <remarks>
 /// Spans are valid until the reader's next <see cref="PageReader.Pin"/> or <see cref="PageReader.Unpin"/>, or until this cursor moves.
 /// Several cursors may share a reader; each finds its leaf again when the reader's version has changed.
@@ -20,12 +20,12 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
     private int _depth;
     private int _index;
     private int _count;
-    private bool _isLost;      // an exception ended its last move
+    private bool _isLost;      // the last move threw an exception
 
-    /// <summary>Whether what was found at the present entry may still be used.</summary>
+    /// <summary>Whether the addresses found for the current entry are still valid.</summary>
     public bool IsCurrent => _version == reader.Version;
 
-    /// <summary>Whether the cursor stands on an entry.</summary>
+    /// <summary>Whether the cursor is positioned on an entry.</summary>
     public bool IsValid { get; private set; }
 
     public int KeyLength => Leaf().KeyLength(_index);
@@ -36,7 +36,7 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
 
     public int CopyKey(Span<byte> destination) => Leaf().CopyKey(_index, reader.File, destination);
 
-    /// <summary>The present entry's page, and its slot there.</summary>
+    /// <summary>The current entry's page, and its slot there.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public NodePage Entry(out int index)
     {
@@ -94,7 +94,7 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
         Last,
     }
 
-    // From here on it stands nowhere until it has arrived.
+    // Invalidates the position until the move completes.
     private void Leave()
     {
         IsValid = false;
@@ -124,7 +124,7 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
         return true;
     }
 
-    // Goes from the page at a depth down to a leaf, by key or along an edge.
+    // Descends from the page at a depth to a leaf, by key or along the first or last edge.
     private void Fall(int depth, ReadOnlySpan<byte> key, Edge edge)
     {
         NodePage page = reader.Get(_pages[depth]);
@@ -179,7 +179,7 @@ internal sealed class TreeCursor(PageReader reader, PagePointer root)
         return RunOut();
     }
 
-    /// <summary>Gets ready for the entries behind the present one.</summary>
+    /// <summary>Prefetches the entries after the current entry.</summary>
     public void ExpectNext()
     {
         if (!IsValid || !IsCurrent)

@@ -10,7 +10,7 @@ internal static class TreeReader
     /// <param name="root">Root of the tree.</param>
     /// <param name="key">The key.</param>
     /// <param name="value">The value; when <paramref name="isRun"/>, it ends with a <see cref="RunReference"/>.</param>
-    /// <param name="isRun">Whether part of the value lies in a run.</param>
+    /// <param name="isRun">Whether part of the value is in an overflow run.</param>
     public static bool TryGet(PageReader reader, PagePointer root, scoped ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value, out bool isRun)
     {
         value = default;
@@ -26,7 +26,7 @@ internal static class TreeReader
         return true;
     }
 
-    /// <summary>The leaf whose range holds a key, in a tree that has pages.</summary>
+    /// <summary>Returns the leaf whose range contains a key. The tree must not be empty.</summary>
     public static NodePage Leaf(PageReader reader, PagePointer root, ReadOnlySpan<byte> key)
     {
         NodePage page = reader.Get(root);
@@ -35,7 +35,7 @@ internal static class TreeReader
         return page;
     }
 
-    /// <summary>Goes one level down; levels must fall by one, so that damaged pointers cannot lead in circles.</summary>
+    /// <summary>Descends one level. It checks that the level decreases by one, so that damaged pointers cannot cause a cycle.</summary>
     public static NodePage Step(PageReader reader, NodePage page, int index)
     {
         NodePage child = reader.Get(page.Child(index));

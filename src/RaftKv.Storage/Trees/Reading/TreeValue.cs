@@ -2,7 +2,7 @@ using RaftKv.Storage.Pages;
 
 namespace RaftKv.Storage.Trees;
 
-/// <summary>A cell's value that is either the bytes or the reference to their run.</summary>
+/// <summary>Reads a cell's value, which is either inline or in an overflow run.</summary>
 internal static class TreeValue
 {
     public static int Length(ReadOnlySpan<byte> value, bool isRun)

@@ -1,8 +1,8 @@
 namespace RaftKv.Storage.Trees;
 
-/// <summary>What putting some transactions again takes, as a crash makes necessary for those that no checkpoint contains.</summary>
+/// <summary>The cost of replaying transactions after a crash, which is necessary for those that no checkpoint contains.</summary>
 /// <param name="Bytes">Bytes of keys and values put.</param>
-/// <param name="Pages">Pages that were replaced, or only read for a put, of those that a checkpoint contains: they have to be read again.</param>
+/// <param name="Pages">The checkpointed pages that puts replaced or read. A replay must read them again.</param>
 internal readonly record struct ReplayWork(long Bytes, long Pages)
 {
     // Measured: reading, checking and copying a page takes about as long as putting a quarter of its bytes in order.
@@ -12,6 +12,6 @@ internal readonly record struct ReplayWork(long Bytes, long Pages)
 
     public static ReplayWork operator -(ReplayWork left, ReplayWork right) => new(left.Bytes - right.Bytes, left.Pages - right.Pages);
 
-    /// <summary>The whole of it in bytes put.</summary>
+    /// <summary>Returns the total cost, in equivalent bytes of puts.</summary>
     public long InBytes(int pageSizeBytes) => Bytes + Pages * pageSizeBytes / PageShare;
 }

@@ -1,13 +1,13 @@
 namespace RaftKv.Storage.Trees;
 
-/// <summary>Numbers of the pages that one transaction touches; the next one uses the same lists, so that a batch leaves little garbage.</summary>
+/// <summary>The lists of pages that a transaction touches. The next transaction reuses them, to reduce garbage.</summary>
 internal sealed class TransactionPages
 {
     private const int CapacityKept = 64 << 10;
 
     public List<uint> Made { get; } = [];
 
-    /// <summary>Branches made whose pointers may be older than the newest checkpoint.</summary>
+    /// <summary>New branches whose child pointers may predate the newest checkpoint.</summary>
     public List<uint> Unsealed { get; } = [];
 
     public List<uint> FreedDurable { get; } = [];
@@ -16,7 +16,7 @@ internal sealed class TransactionPages
 
     public List<uint> FreedYoung { get; } = [];
 
-    /// <summary>Empties the lists, and gives memory back that only a very large transaction needs.</summary>
+    /// <summary>Clears the lists, and releases the memory that only a very large transaction needs.</summary>
     public void Clear()
     {
         Clear(Made);

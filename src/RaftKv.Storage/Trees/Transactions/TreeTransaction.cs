@@ -3,41 +3,41 @@ using RaftKv.Storage.Pages;
 namespace RaftKv.Storage.Trees;
 
 /// <summary>
-/// What one transaction has changed so far: its roots, the pages it made and those it left behind. Nobody else sees any of it before
-/// <see cref="TreeStore.Commit"/>; dropping it gives its pages back.
+/// One write transaction's changes: its roots, and the pages that it created and freed. They are invisible until <see cref="TreeStore.Commit"/>. A
+/// rollback frees the created pages.
 /// </summary>
 /// <param name="store">The store.</param>
-/// <param name="basis">What it starts from.</param>
-/// <param name="pages">Lists that no other transaction uses any more.</param>
+/// <param name="basis">The state that the transaction starts from.</param>
+/// <param name="pages">Reusable lists that no other transaction is using.</param>
 internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, TransactionPages pages)
 {
-    private long _oldPages;     // replaced or read for a put, of those that the newest checkpoint contains
+    private long _oldPages;     // checkpointed pages that were replaced, or read for a put
     private bool _usesReserve;
     private bool _isHalfDone;
 
-    /// <summary>Number of the transaction; pages carry the number of the one that made them.</summary>
+    /// <summary>The transaction's number. Each page records the number of the transaction that created it.</summary>
     public long Number { get; } = basis.Transaction + 1;
 
     public TreeRoot[] Trees { get; } = (TreeRoot[])basis.Trees.Clone();
 
-    /// <summary>Numbers of the layer above.</summary>
+    /// <summary>The marks: numbers that the layer above stores with each checkpoint.</summary>
     public long[] Marks { get; } = (long[])basis.Marks.Clone();
 
     public List<uint> Made => pages.Made;
 
     /// <summary>
-    /// Branches made whose pointers may be older than the newest checkpoint: built, or copied from such a page. A copy of a younger one has
-    /// pointers that were sealed when that was published, or to pages that no checkpoint has written.
+    /// New branches whose child pointers may predate the newest checkpoint, because they were rebuilt or copied from a checkpointed page. Copies of
+    /// younger branches need no sealing: their pointers were sealed at an earlier commit, or lead to pages that no checkpoint has written.
     /// </summary>
     public List<uint> Unsealed => pages.Unsealed;
 
-    /// <summary>Pages left behind that some checkpoint may contain.</summary>
+    /// <summary>Freed pages that a checkpoint may contain.</summary>
     public List<uint> FreedDurable => pages.FreedDurable;
 
-    /// <summary>Pages left behind that only readers may hold.</summary>
+    /// <summary>Freed pages that only readers can still reach.</summary>
     public List<uint> FreedVolatile => pages.FreedVolatile;
 
-    /// <summary>Pages left behind that are younger than every reader that goes on for long, and in no checkpoint.</summary>
+    /// <summary>Freed pages that are younger than every long-running reader, and are in no checkpoint.</summary>
     public List<uint> FreedYoung => pages.FreedYoung;
 
     /// <summary>The transaction that made the oldest of <see cref="FreedYoung"/>.</summary>
@@ -55,18 +55,18 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
     /// <summary>Bytes of keys and values put, for the checkpoint schedule.</summary>
     public long WrittenBytes { get; set; }
 
-    /// <summary>Pages that it replaced, or only read for a put, of those that a checkpoint contains.</summary>
+    /// <summary>The number of checkpointed pages that the transaction replaced, or read for a put.</summary>
     public long OldPages => _oldPages;
 
-    /// <summary>Whether it gives space back, which a replay leaves for later.</summary>
+    /// <summary>Whether this is a maintenance transaction that frees space. A replay does not repeat it.</summary>
     public bool CanWait { get; set; }
 
-    /// <summary>What replaying it would take.</summary>
+    /// <summary>The cost of replaying the transaction.</summary>
     public ReplayWork Work => CanWait ? default : new ReplayWork(WrittenBytes, _oldPages);
 
-    /// <summary>Begins a change: pages found from now on stay where they are until <see cref="EndChange"/>.</summary>
-    /// <param name="usesReserve">Whether it may use the space that is kept for making room.</param>
-    /// <exception cref="InvalidOperationException">A change before failed: see <see cref="ThrowIfHalfDone"/>.</exception>
+    /// <summary>Begins a change. Pages found during it stay at their addresses until <see cref="EndChange"/>.</summary>
+    /// <param name="usesReserve">Whether the change may use the space reserved for deletions.</param>
+    /// <exception cref="InvalidOperationException">An earlier change failed. See <see cref="ThrowIfHalfDone"/>.</exception>
     public void BeginChange(bool usesReserve)
     {
         ThrowIfHalfDone();
@@ -75,15 +75,15 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
         Reader.Pin();
     }
 
-    /// <summary>Ends a change that was made as a whole. One that an exception ended instead stays half done.</summary>
+    /// <summary>Ends a successful change. A change that threw an exception stays marked as half done.</summary>
     public void EndChange()
     {
         Reader.Unpin();
         _isHalfDone = false;
     }
 
-    /// <summary>Refuses what may only follow whole changes; after half of one the trees may not hold together, so nobody may see them.</summary>
-    /// <exception cref="InvalidOperationException">A change failed: the transaction can only be dropped.</exception>
+    /// <summary>Throws if a change failed partway. The trees may then be inconsistent, so they must not be read or committed.</summary>
+    /// <exception cref="InvalidOperationException">A change failed, so the transaction can only be rolled back.</exception>
     public void ThrowIfHalfDone()
     {
         if (_isHalfDone)
@@ -104,7 +104,7 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
         return page;
     }
 
-    /// <summary>The page if this transaction made it, else a new one in its place, whose content the caller writes anew.</summary>
+    /// <summary>Returns the page if this transaction created it. Otherwise returns a new page that replaces it, which the caller must fill.</summary>
     public PagePointer Replace(PagePointer pointer)
     {
         NodePage page = Reader.Get(pointer);
@@ -118,8 +118,10 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
         return replacement;
     }
 
-    /// <summary>The page if this transaction made it, else a copy that takes its place.</summary>
-    /// <remarks>A page that is not in memory is read to where its copy will be: nobody but old readers asks for the original again.</remarks>
+    /// <summary>
+    /// Makes a page writable (copy-on-write). Returns the page itself if this transaction created it, and otherwise a copy that replaces it.
+    /// </summary>
+    /// <remarks>An uncached page is read directly into the copy's frame, because only old readers will need the original.</remarks>
     public NodePage Own(ref PagePointer pointer)
     {
         byte* found = store.Cache.Find(pointer.Page);
@@ -163,7 +165,7 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
         return read;
     }
 
-    // A page of this transaction that was spilled comes back to memory before it is changed.
+    // Marks one of this transaction's pages as dirty before it is changed, and reloads it if it was spilled.
     private NodePage Hold(PagePointer pointer)
     {
         NodePage page;
@@ -173,13 +175,13 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
         return page;
     }
 
-    /// <summary>Lets spilled pages make room; between two changes, as pages in hand must not be written half changed.</summary>
+    /// <summary>Spills pages if necessary. Call it only between changes, so that no half-changed page is written.</summary>
     public void MakeRoom() => store.MakeRoom();
 
     /// <summary>Notes a leaf that was filled in order; see <see cref="StorePages.LeaveFull"/>.</summary>
     public void LeaveFull(uint leaf) => store.LeaveFull(leaf);
 
-    /// <summary>Leaves a page behind.</summary>
+    /// <summary>Frees a page.</summary>
     /// <param name="page">Its number.</param>
     /// <param name="made">The transaction that made it.</param>
     public void Free(uint page, long made)
@@ -195,10 +197,10 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
         _oldPages += isInCheckpoint ? 1 : 0;
     }
 
-    /// <summary>Notes that a put has read a page and left it as it is: to make the put again it has to be read again.</summary>
+    /// <summary>Records that a put read a page without changing it. A replay must read that page again.</summary>
     public void NotePageRead() => _oldPages++;
 
-    /// <summary>Leaves a page behind whose age is not known without reading it: it waits for a checkpoint, needed or not.</summary>
+    /// <summary>Frees a page without reading it. Its age is unknown, so it always waits for a checkpoint.</summary>
     public void FreeUnread(uint page) => FreedDurable.Add(page);
 
     /// <summary>Writes a large value to pages of its own. Nothing points to them yet, so a crash or a rollback loses nothing.</summary>
@@ -208,7 +210,7 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
         return WriteRun(run with { Page = store.Space.TakeRun(run.PageCount(store.PageSizeBytes), _usesReserve) }, value);
     }
 
-    /// <summary>Writes a value to another place before a page, if there is room; whether there was.</summary>
+    /// <summary>Moves an overflow run to free space before a page. Returns false if there is no such space.</summary>
     public bool TryMoveRun(ref RunReference run, uint before)
     {
         uint first = store.FreeList.TakeRunBefore(run.PageCount(store.PageSizeBytes), before);
@@ -241,7 +243,7 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
         store.Spiller.AddRun(first, pages);
     }
 
-    /// <summary>Leaves the run of a long key behind.</summary>
+    /// <summary>Frees a long key's overflow run.</summary>
     public void FreeKeyRun(NodePage page, int index)
     {
         if (page.IsLong(index))

@@ -3,8 +3,7 @@ using System.Diagnostics.CodeAnalysis;
 namespace RaftKv.Storage.Trees;
 
 /// <summary>
-/// Lets one at a time change a store: its writer, with a transaction, or whoever has to keep the writer out for a moment. Work in slices lets
-/// whoever waits go first.
+/// The store's write lock. It is held by a write transaction, or briefly by work that must exclude the writer. Sliced work yields to waiting threads.
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "A semaphore without a wait handle holds nothing.")]
 internal sealed class WriterGate
@@ -13,7 +12,7 @@ internal sealed class WriterGate
     private int _waiting;
     private int _turns;
 
-    /// <summary>Waits for a turn; <see cref="Leave"/> ends it.</summary>
+    /// <summary>Acquires the lock. <see cref="Leave"/> releases it.</summary>
     public void Enter()
     {
         Interlocked.Increment(ref _waiting);
@@ -24,8 +23,8 @@ internal sealed class WriterGate
 
     public void Leave() => _free.Release();
 
-    /// <summary>Keeps the writer out for one slice after another, as long as they leave something to do.</summary>
-    /// <param name="slice">Does a little, and says whether there is more.</param>
+    /// <summary>Runs slices until the work is done. It holds the lock during each slice, and yields between them.</summary>
+    /// <param name="slice">Does a small amount of work, and returns whether more remains.</param>
     public void InSlices(Func<bool> slice)
     {
         for (bool more = true; more;)
@@ -43,7 +42,9 @@ internal sealed class WriterGate
         }
     }
 
-    /// <summary>Waits until one of those who wait has its turn, so that who comes again and again does not keep them out.</summary>
+    /// <summary>
+    /// Waits until a waiting thread, if there is one, has acquired the lock. This keeps a caller that locks repeatedly from starving the others.
+    /// </summary>
     public void LetWaiterPass()
     {
         int turns = Volatile.Read(ref _turns);

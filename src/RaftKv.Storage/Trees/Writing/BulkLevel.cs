@@ -3,10 +3,10 @@ using RaftKv.Storage.Pages;
 
 namespace RaftKv.Storage.Trees;
 
-/// <summary>The page of one level that a bulk load is filling: its entries, with the bytes they point to.</summary>
+/// <summary>The page that a bulk load is filling on one level: its entries and their bytes.</summary>
 internal sealed unsafe class BulkLevel(int level, int pageSizeBytes) : IDisposable
 {
-    // Keys that share a long prefix take more room here than in the page; when it is used up the page ends early.
+    // The buffer's size in pages. Keys need more room here, because their common prefix is not removed. A full buffer ends the page early.
     private const int BufferPages = 16;
 
     private readonly NodeEntry[] _entries = new NodeEntry[pageSizeBytes / NodePage.SlotBytes];
@@ -18,12 +18,14 @@ internal sealed unsafe class BulkLevel(int level, int pageSizeBytes) : IDisposab
 
     public ReadOnlySpan<NodeEntry> Entries => _entries.AsSpan(0, _count);
 
-    /// <summary>The first entry's key, with the reference to its run: in a branch it moves up, as the page does not keep it.</summary>
+    /// <summary>
+    /// The first entry, including its key's run reference. A branch does not store its first key, so that key moves up to the parent.
+    /// </summary>
     public NodeEntry First => _entries[0];
 
-    /// <summary>Adds an entry behind the last one; false when it has no room and the page is to be closed.</summary>
-    /// <param name="key">Its key, as much as goes to the cell.</param>
-    /// <param name="run">The reference to the run of the rest; empty when there is none.</param>
+    /// <summary>Appends an entry. Returns false if the page is full.</summary>
+    /// <param name="key">The inline part of the key.</param>
+    /// <param name="run">The reference to the key's overflow run, or empty.</param>
     /// <param name="payload">Value, or child and summary.</param>
     /// <param name="info">Length of the value with the run flag; 0 in a branch.</param>
     public bool TryAdd(ReadOnlySpan<byte> key, ReadOnlySpan<byte> run, ReadOnlySpan<byte> payload, int info)
@@ -38,7 +40,7 @@ internal sealed unsafe class BulkLevel(int level, int pageSizeBytes) : IDisposab
         byte* runAt = run.IsEmpty ? null : at + key.Length;
         _entries[_count] = NodeEntry.FromBytes(at, key.Length, runAt, at + key.Length + run.Length, payload.Length, info);
         int bytes = _bytes + NodePage.SlotBytes + _cellHeaderBytes + length;
-        // What they share is stored once, so more may fit than the sum says.
+        // The common prefix is stored once, so the entries may fit even if their sum exceeds a page.
         if (bytes > pageSizeBytes && NodeBuilder.Measure(_entries.AsSpan(0, _count + 1), level == 0) > pageSizeBytes)
             return false;
         _count++;

@@ -3,7 +3,9 @@ using RaftKv.Storage.Pages;
 
 namespace RaftKv.Storage.Trees;
 
-/// <summary>Packs sorted entries into a page with the longest prefix they share. Owns scratch pages; one per writer.</summary>
+/// <summary>
+/// Packs sorted entries into a page, and stores their longest common prefix once. Each writer has its own instance, with scratch pages.
+/// </summary>
 internal sealed unsafe class NodeBuilder : IDisposable
 {
     private readonly int _pageSizeBytes;
@@ -16,10 +18,10 @@ internal sealed unsafe class NodeBuilder : IDisposable
         Entries = new NodeEntry[scratchPages * pageSizeBytes / NodePage.SlotBytes + scratchPages];
     }
 
-    /// <summary>Room for the entries of as many pages as there are scratch pages, and a few.</summary>
+    /// <summary>A buffer for the entries of as many pages as there are scratch pages, plus a few extra entries.</summary>
     public NodeEntry[] Entries { get; }
 
-    /// <summary>Lists a page's entries in <see cref="Entries"/> and returns where they end. They are good until the page changes.</summary>
+    /// <summary>Lists a page's entries in <see cref="Entries"/>, and returns the end index. They are valid until the page changes.</summary>
     public int Gather(NodePage page, int start)
     {
         int count = page.Count;
@@ -36,7 +38,7 @@ internal sealed unsafe class NodeBuilder : IDisposable
         ((long*)payload)[1] = summary;
     }
 
-    /// <summary>Bytes the entries would take as one page; more than a page means they do not fit.</summary>
+    /// <summary>Returns the size that the entries would have as one page. It may exceed the page size.</summary>
     public static int Measure(ReadOnlySpan<NodeEntry> entries, bool leaf)
     {
         int prefix = SharedPrefix(entries, leaf);
@@ -54,11 +56,11 @@ internal sealed unsafe class NodeBuilder : IDisposable
         Place(0, page);
     }
 
-    /// <summary>Writes the entries into a scratch page: for when several pages are made of entries that lie in each other.</summary>
+    /// <summary>Writes the entries into a scratch page. Use it to rebuild several pages that exchange entries.</summary>
     public NodePage Prepare(int scratchPage, ReadOnlySpan<NodeEntry> entries, uint number, int level, long transaction)
         => Write(new NodePage(_scratch + scratchPage * _pageSizeBytes), entries, number, level, transaction);
 
-    /// <summary>Writes the entries into a page that none of them lies in.</summary>
+    /// <summary>Writes the entries into a page that stores none of them.</summary>
     public NodePage Write(NodePage page, ReadOnlySpan<NodeEntry> entries, uint number, int level, long transaction)
     {
         bool leaf = level == 0;
@@ -81,7 +83,7 @@ internal sealed unsafe class NodeBuilder : IDisposable
         return page;
     }
 
-    /// <summary>Copies a prepared page to its place.</summary>
+    /// <summary>Copies a prepared scratch page to its destination.</summary>
     public void Place(int scratchPage, NodePage page)
         => Buffer.MemoryCopy(_scratch + scratchPage * _pageSizeBytes, page.At, _pageSizeBytes, _pageSizeBytes);
 

@@ -3,7 +3,7 @@ using RaftKv.Storage.Pages;
 
 namespace RaftKv.Storage.Trees;
 
-/// <summary>One key with its payload, wherever its bytes are: in a page, or with the caller. Used while pages are rebuilt.</summary>
+/// <summary>Points to one key and its payload, in a page or in the caller's memory. Used while pages are rebuilt.</summary>
 internal readonly unsafe struct NodeEntry
 {
     private readonly byte* _prefix;
@@ -34,10 +34,10 @@ internal readonly unsafe struct NodeEntry
     /// <summary>Bytes of the key that are in the cell or its page's prefix: all of it, or the beginning of a long one.</summary>
     public int InlineLength => _prefixLength + _restLength;
 
-    /// <summary>Whether the key goes on in a run.</summary>
+    /// <summary>Whether the key continues in an overflow run.</summary>
     public bool IsLong => _run != null;
 
-    /// <summary>The key behind the prefix, as far as the cell has it: all of a short key that was given as bytes.</summary>
+    /// <summary>The inline part of the key after the page's prefix. For a short key created from bytes, this is the whole key.</summary>
     public ReadOnlySpan<byte> Rest => new(_rest, _restLength);
 
     public ReadOnlySpan<byte> Payload => new(_payload, PayloadLength);
@@ -59,7 +59,7 @@ internal readonly unsafe struct NodeEntry
         return new NodeEntry(page.At + page.PrefixOffset, page.PrefixLength, rest, restLength, run, value, info & ~NodePage.RunFlag, info);
     }
 
-    /// <summary>An entry of bytes that stay where they are; a long key has the reference to its run in <paramref name="run"/>.</summary>
+    /// <summary>Creates an entry from pinned bytes. For a long key, <paramref name="run"/> points to its run reference.</summary>
     public static NodeEntry FromBytes(byte* key, int inlineLength, byte* run, byte* payload, int payloadLength, int info)
         => new(null, 0, key, inlineLength, run, payload, payloadLength, info);
 
@@ -78,8 +78,8 @@ internal readonly unsafe struct NodeEntry
         Buffer.MemoryCopy(_rest, destination + fromPrefix, length - fromPrefix, length - fromPrefix);
     }
 
-    /// <summary>Copies what a cell has of the key from byte <paramref name="skip"/> on, with the reference to its run.</summary>
-    /// <returns>These bytes of the key, if possible where they came from: to read what was just written in pieces stalls the processor.</returns>
+    /// <summary>Copies the key's inline bytes from offset <paramref name="skip"/>, and its run reference.</summary>
+    /// <returns>The copied key bytes, at their source if possible. Reading bytes that were just written in pieces stalls the CPU.</returns>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public ReadOnlySpan<byte> CopyStored(int skip, byte* destination)
     {
@@ -120,7 +120,7 @@ internal readonly unsafe struct NodeEntry
 
     public byte KeyByte(int index) => index < _prefixLength ? _prefix[index] : _rest[index - _prefixLength];
 
-    /// <summary>How many leading bytes the keys share of what both have in their cells.</summary>
+    /// <summary>Returns the length of the common prefix of two keys' inline parts.</summary>
     public static int Shared(in NodeEntry left, in NodeEntry right)
     {
         if ((left._prefixLength | right._prefixLength) == 0)

@@ -2,13 +2,13 @@ using RaftKv.Storage.Pages;
 
 namespace RaftKv.Storage.Trees;
 
-/// <summary>Tidies a path after entries were taken out: drops empty pages, merges small ones, takes needless roots away.</summary>
-/// <remarks>A page that falls under a half is merged with a neighbour when both fit in seven eighths.</remarks>
+/// <summary>Rebalances a path after deletions: drops empty pages, merges underfull pages and removes single-child roots.</summary>
+/// <remarks>A page that is less than half full is merged with a sibling if the result is at most seven eighths full.</remarks>
 internal sealed unsafe class NodeMerger(int pageSizeBytes, NodeBuilder builder, TreePath path)
 {
     private readonly NodeEntry[] _entries = builder.Entries;
 
-    /// <summary>Tidies from the leaf up to the root, after an entry was removed from it.</summary>
+    /// <summary>Rebalances from the leaf upward, after an entry was removed from the leaf.</summary>
     public void Shrink()
     {
         int depth = path.Depth;
@@ -18,7 +18,7 @@ internal sealed unsafe class NodeMerger(int pageSizeBytes, NodeBuilder builder, 
             ShrinkRoot();
     }
 
-    /// <summary>Tidies the whole path, after any of its pages became smaller; none is empty but the root.</summary>
+    /// <summary>Rebalances the whole path, after any of its pages shrank. Only the root may be empty.</summary>
     public void Tidy()
     {
         for (int depth = path.Depth; depth > 0; depth--)
@@ -26,7 +26,7 @@ internal sealed unsafe class NodeMerger(int pageSizeBytes, NodeBuilder builder, 
         ShrinkRoot();
     }
 
-    // Whether the parent has a slot less.
+    // Drops or merges one page. Returns true if its parent lost a slot.
     private bool TryShrink(int depth)
     {
         NodePage page = path.Page(depth);
@@ -39,7 +39,10 @@ internal sealed unsafe class NodeMerger(int pageSizeBytes, NodeBuilder builder, 
         return true;
     }
 
-    /// <summary>Takes a child's slot out of a branch, with the run of the key that goes: the second child's if the first is taken.</summary>
+    /// <summary>
+    /// Removes a child from a branch, and frees the overflow run of the separator that disappears. For the first child, that is the second child's
+    /// key.
+    /// </summary>
     public static void RemoveChild(TreeTransaction transaction, NodePage branch, int index)
     {
         int key = Math.Max(index, 1);
@@ -66,7 +69,7 @@ internal sealed unsafe class NodeMerger(int pageSizeBytes, NodeBuilder builder, 
         => (index + 1 < parent.Count && TryMerge(page, parent, index, index + 1))
         || (index > 0 && TryMerge(page, parent, index, index - 1));
 
-    // The page takes its neighbour in; the left one's place in the parent stays.
+    // Merges a sibling into the page. The result uses the left page's slot in the parent.
     private bool TryMerge(NodePage page, NodePage parent, int index, int neighbourIndex)
     {
         NodePage neighbour = path.Transaction.Reader.Get(parent.Child(neighbourIndex));

@@ -2,24 +2,24 @@ using RaftKv.Storage.Pages;
 
 namespace RaftKv.Storage.Trees;
 
-/// <summary>Puts entries into pages of a path: where one is full, it spreads over its neighbours, or over more pages.</summary>
+/// <summary>Inserts entries into the pages of a path. A full page redistributes its entries to its siblings, or splits.</summary>
 /// <remarks>
-/// An entry that goes to the very end of its leaf starts a new one, so that ascending loads leave full pages. Any other full leaf shares
-/// with up to two neighbours before their number grows (B*, Knuth 6.2.4). Branches split at the middle.
+/// An entry at the very end of a full leaf starts a new leaf, so that ascending loads produce full pages. Any other full leaf first redistributes to
+/// up to two siblings (B*, Knuth 6.2.4). Branches split in the middle.
 /// </remarks>
 internal sealed unsafe class NodeSpreader(int pageSizeBytes, NodeBuilder builder, TreePath path)
 {
-    /// <summary>The most pages that are made of one another at once.</summary>
+    /// <summary>The most pages that one split or redistribution produces.</summary>
     public const int PagesMax = 3;
 
-    // Who has a fifth left takes part in sharing. With an eighth they would be full again soon: a third more pages written for entries put at
-    // random, and a file only a fiftieth shorter.
+    // A sibling takes part in redistribution if a fifth of it is free. With an eighth, pages refill too soon: random puts wrote a third more pages,
+    // for a file that was only 2% smaller.
     private const int RoomDivisor = 5;
 
     private readonly NodeEntry[] _entries = builder.Entries;
     private readonly NodeEntry[] _separators = new NodeEntry[PagesMax - 1];
 
-    /// <summary>Opens slots for entries that follow each other; there are several only where branches get new separators.</summary>
+    /// <summary>Inserts consecutive entries. There is more than one only when a branch gets new separators.</summary>
     public void Insert(int depth, int index, ReadOnlySpan<NodeEntry> added)
     {
         NodePage page = path.Page(depth);
@@ -56,7 +56,7 @@ internal sealed unsafe class NodeSpreader(int pageSizeBytes, NodeBuilder builder
         int prefix = page.PrefixLength;
         int cellLength = CellLength(page, entry);
         byte* rest = page.At + page.CellsStart - cellLength + page.CellHeaderBytes;
-        // The cell lies in the gap and moving the slots up does not reach it, so it may be filled first.
+        // The cell can be filled first, because it is in the free space that the shifted slots do not reach.
         entry.CopyStored(prefix, rest);
         byte* cell = page.Insert(index, new ReadOnlySpan<byte>(rest, entry.InlineLength - prefix), entry.IsLong, cellLength);
         if (page.IsLeaf)
@@ -78,8 +78,8 @@ internal sealed unsafe class NodeSpreader(int pageSizeBytes, NodeBuilder builder
         return true;
     }
 
-    // A full leaf, whose entries have been gathered, shares with a neighbour that has room, else with the one behind it too, else two
-    // full ones become three.
+    // Redistributes a full leaf's gathered entries. It prefers an adjacent sibling with room, and then the next sibling beyond that. Otherwise it
+    // splits two full leaves into three.
     private bool TryShare(int depth, int count)
     {
         NodePage parent = path.Page(depth - 1);
@@ -123,7 +123,7 @@ internal sealed unsafe class NodeSpreader(int pageSizeBytes, NodeBuilder builder
         return false;
     }
 
-    // Where the pieces begin so that they are about equal in bytes.
+    // Chooses split points that give pieces of about equal size.
     private static void Cut(ReadOnlySpan<NodeEntry> entries, int prefixLength, Span<int> cuts)
     {
         int total = 0;
@@ -168,7 +168,7 @@ internal sealed unsafe class NodeSpreader(int pageSizeBytes, NodeBuilder builder
         int pieces = 0;
         if (!shares)
         {
-            // What breaks the prefix stands alone: the others fit as before. In a branch a page's first key moves up.
+            // An entry without the page's prefix gets its own page, so the others still fit. In a branch, a page's first key moves up.
             for (int i = 0; i < added; i++)
                 AddCut(cuts, ref pieces, index + i);
             if (page.IsLeaf)
@@ -189,11 +189,11 @@ internal sealed unsafe class NodeSpreader(int pageSizeBytes, NodeBuilder builder
         Spread(depth, entries, cuts[..(pieces + 1)], full: 0);
     }
 
-    /// <summary>Makes several pages of one of the path.</summary>
-    /// <param name="depth">Its depth.</param>
-    /// <param name="entries">What they are to hold.</param>
-    /// <param name="cuts">Where each of them begins, and the end.</param>
-    /// <param name="full">How many of them, from the first on, are left behind full.</param>
+    /// <summary>Splits a page of the path into several pages.</summary>
+    /// <param name="depth">The page's depth.</param>
+    /// <param name="entries">The entries to distribute.</param>
+    /// <param name="cuts">The first entry of each page, followed by the entry count.</param>
+    /// <param name="full">How many leading pages are full and unlikely to change.</param>
     public void Spread(int depth, ReadOnlySpan<NodeEntry> entries, ReadOnlySpan<int> cuts, int full)
     {
         if (depth == 0)
@@ -208,7 +208,7 @@ internal sealed unsafe class NodeSpreader(int pageSizeBytes, NodeBuilder builder
             cuts[++pieces] = at;
     }
 
-    // Builds the pages from a slot of the parent on anew, and as many more as there are pieces.
+    // Rebuilds consecutive children of the parent, and adds pages until there is one for each piece.
     private void Spread(int depth, int first, int pages, ReadOnlySpan<NodeEntry> entries, ReadOnlySpan<int> cuts, int full)
     {
         TreeTransaction transaction = path.Transaction;
@@ -241,7 +241,7 @@ internal sealed unsafe class NodeSpreader(int pageSizeBytes, NodeBuilder builder
             if (piece > 0)
                 _separators[piece - 1] = Separator(entries[cuts[piece] - 1], part[0], level, keys + piece * keyRoom, payload);
         }
-        // Only now: the entries lay in these pages.
+        // Overwrite the old pages only now, because the entries pointed into them.
         for (int piece = 0; piece < pieces; piece++)
         {
             if (isPrepared[piece])
@@ -263,7 +263,7 @@ internal sealed unsafe class NodeSpreader(int pageSizeBytes, NodeBuilder builder
         Insert(depth - 1, first + 1, separators);
     }
 
-    // The shortest key that tells two leaves apart; between branches, the right one's first key, which it does not keep.
+    // Returns the shortest key that separates two leaves. For branches, it returns the right branch's first key, which that branch does not store.
     private NodeEntry Separator(in NodeEntry left, in NodeEntry right, int level, byte* key, byte* payload)
     {
         if (level > 0)

@@ -3,19 +3,19 @@ using RaftKv.Storage.Pages;
 namespace RaftKv.Storage.Trees;
 
 /// <summary>
-/// Takes a range of keys out of a tree. What lies between the two edges goes as whole subtrees, whose leaves are not read unless they refer
-/// to runs; then the edges are merged with what is beside them.
+/// Deletes a range of keys from a tree. Subtrees inside the range are dropped whole, and their leaves are read only if they reference overflow runs.
+/// The pages at the two edges are then merged with their siblings.
 /// </summary>
 internal sealed class RangeDeleter(NodeBuilder builder, TreePath path, NodeMerger merger)
 {
-    // The edges may lie under different branches, which have to become one before the pages below them can.
+    // Two rounds are needed, because the edges' parents may have to merge before their children can.
     private const int TidyRounds = 2;
 
     private TreeTransaction _transaction = null!;
     private bool _keepsRuns;
 
-    /// <summary>Deletes the keys from one up to another, that one not included, or up to the last if it is open.</summary>
-    /// <returns>How many there were.</returns>
+    /// <summary>Deletes the keys from an inclusive start to an exclusive end, or to the last key if the range is open.</summary>
+    /// <returns>The number of deleted keys.</returns>
     public long Delete(TreeTransaction transaction, int tree, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to, bool isOpen, bool keepsRuns)
     {
         _transaction = transaction;
@@ -46,7 +46,7 @@ internal sealed class RangeDeleter(NodeBuilder builder, TreePath path, NodeMerge
         return before.Count - root.Count;
     }
 
-    // Both ends of what goes from a page; an open one goes on in the neighbour.
+    // The bounds of the range within a page. An open bound means that the range continues in the sibling.
     private readonly ref struct Edges(ReadOnlySpan<byte> from, bool isOpenLeft, ReadOnlySpan<byte> to, bool isOpenRight)
     {
         public ReadOnlySpan<byte> From { get; } = from;
@@ -58,7 +58,7 @@ internal sealed class RangeDeleter(NodeBuilder builder, TreePath path, NodeMerge
         public bool IsOpenRight => isOpenRight;
     }
 
-    // Leaves the page owned, and possibly empty. No page is held in hand across a pin.
+    // Removes the range from a subtree, and leaves its root page writable and possibly empty. No page address is kept across a pin.
     private void Remove(ref PagePointer pointer, Edges edges)
     {
         NodePage page = _transaction.Own(ref pointer);

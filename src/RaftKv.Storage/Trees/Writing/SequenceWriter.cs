@@ -3,22 +3,24 @@ using RaftKv.Storage.Pages;
 namespace RaftKv.Storage.Trees;
 
 /// <summary>
-/// Puts new entries that follow each other, as many at a time as fill some leaves: a leaf is looked for and built once, however many it takes.
-/// What the first leaf has behind their place goes to a leaf of its own when it has no room for all.
+/// Inserts new entries in key order, several leaves' worth at a time, so that each leaf is found and built only once. If they do not fit, the entries
+/// after the insertion point move to their own leaf.
 /// </summary>
 internal sealed class SequenceWriter(int pageSizeBytes, NodeBuilder builder, TreePath path, NodeSpreader spreader)
 {
-    // Fewer are quicker to insert one by one.
+    // Fewer entries are faster to insert one by one.
     private const int TogetherMin = 4;
 
-    // So much of a prefix a page takes from keys in any case, long ones included.
+    // The longest prefix that a page can always use, even with long keys.
     private const int LongPrefixMax = TreeLimits.LongInlineBytesMin - NodePage.LongRestBytesMin;
 
     private readonly NodeEntry[] _entries = builder.Entries;
     private int[] _places = [];
     private NodeEntry[] _merged = [];
 
-    /// <summary>Puts the first entries into the leaf at the end of the path, where the first one belongs, and behind it; how many.</summary>
+    /// <summary>
+    /// Inserts the first entries into the path's leaf, where the first entry belongs, and into new leaves after it. Returns how many it inserted.
+    /// </summary>
     public int Put(ReadOnlySpan<NodeEntry> added)
     {
         NodePage leaf = path.Page(path.Depth);
@@ -34,7 +36,7 @@ internal sealed class SequenceWriter(int pageSizeBytes, NodeBuilder builder, Tre
         return 1;
     }
 
-    // How many come before the entry that follows their place, or before the next leaf.
+    // Counts the new entries that sort before the next existing entry, or before the next leaf.
     private int CountBeforeNext(NodePage leaf, int index, ReadOnlySpan<NodeEntry> added)
     {
         ReadOnlySpan<byte> next = index < leaf.Count ? leaf.Key(index, path.File) : path.NextSeparator();
@@ -56,7 +58,7 @@ internal sealed class SequenceWriter(int pageSizeBytes, NodeBuilder builder, Tre
     private int PutTogether(NodePage leaf, int index, ReadOnlySpan<NodeEntry> added)
     {
         int before = builder.Gather(leaf, 0);
-        // What is behind their place waits at the end of the array.
+        // Park the entries after the insertion point at the end of the array.
         int behind = before - index;
         Span<NodeEntry> rest = _entries.AsSpan(_entries.Length - behind);
         _entries.AsSpan(index, behind).CopyTo(rest);
@@ -81,8 +83,8 @@ internal sealed class SequenceWriter(int pageSizeBytes, NodeBuilder builder, Tre
         return count;
     }
 
-    // Puts those that lie between the leaf's first and last entry, and so have its prefix; none if they are few. They fill a page at most, so
-    // that three pages take all.
+    // Merges in the entries that sort between the leaf's first and last key, and so share its prefix. Returns 0 if there are too few. It takes at
+    // most one page of entries, so the result fits three pages.
     private int Merge(NodePage leaf, ReadOnlySpan<NodeEntry> added)
     {
         int count = FindPlaces(leaf, added);
@@ -93,7 +95,7 @@ internal sealed class SequenceWriter(int pageSizeBytes, NodeBuilder builder, Tre
         int length = 0;
         for (int own = 0, next = 0; own < leaf.Count; own++)
         {
-            // The prefix of pages with long keys is another matter.
+            // Long keys limit a page's prefix, which this path does not handle.
             if (leaf.IsLong(own))
                 return 0;
             while (next < count && _places[next] == own)
@@ -130,7 +132,7 @@ internal sealed class SequenceWriter(int pageSizeBytes, NodeBuilder builder, Tre
         return count;
     }
 
-    // Adds entries behind those there are, until some pages are full. Where they end, and how many pages were closed, each with where it ends.
+    // Appends entries until the allowed pages are full. Returns the end index, and reports the number of full pages and their split points.
     private int Pack(int at, ReadOnlySpan<NodeEntry> added, Span<int> cuts, out int full)
     {
         full = 0;
@@ -145,7 +147,7 @@ internal sealed class SequenceWriter(int pageSizeBytes, NodeBuilder builder, Tre
         {
             int first = cuts[full];
             bytes += Bytes(entry);
-            // What all keys of a page share is stored once.
+            // A page's common prefix is stored only once.
             if (bytes > pageSizeBytes && at > first
                 && bytes - Math.Min(prefixMax, NodeEntry.Shared(_entries[first], entry)) * (at - first) > pageSizeBytes)
             {

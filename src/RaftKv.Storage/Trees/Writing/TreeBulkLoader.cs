@@ -3,10 +3,10 @@ using RaftKv.Storage.Pages;
 namespace RaftKv.Storage.Trees;
 
 /// <summary>
-/// Builds one empty tree of a transaction from ascending entries: pages are filled to the end, from the leaves up, and written at once, one
-/// behind the other. Nothing points to them before <see cref="Complete"/>.
+/// Builds an empty tree bottom-up from ascending entries. Pages are filled completely and written sequentially. Nothing references them before
+/// <see cref="Complete"/>.
 /// </summary>
-/// <remarks>Takes memory for a page per level and what waits to be written, however much is loaded.</remarks>
+/// <remarks>It needs memory only for one page per level and for the write buffer, regardless of the load's size.</remarks>
 internal sealed unsafe class TreeBulkLoader : IDisposable
 {
     private readonly StorePages _store;
@@ -18,7 +18,7 @@ internal sealed unsafe class TreeBulkLoader : IDisposable
     private readonly PageStaging _staging;
     private readonly byte[] _last = new byte[TreeLimits.KeyBytesMax];
     private int _lastLength;
-    private (byte[] Key, byte[] Run) _leafKey = ([], []);    // what tells the open leaf from the one before
+    private (byte[] Key, byte[] Run) _leafKey = ([], []);    // the separator between the open leaf and the previous leaf
     private Closed _closed;
 
     private readonly record struct Closed(PagePointer Page, long Summary, byte[] Key, byte[] Run);
@@ -40,7 +40,9 @@ internal sealed unsafe class TreeBulkLoader : IDisposable
     /// <summary>The last key added.</summary>
     public ReadOnlySpan<byte> LastKey => _last.AsSpan(0, _lastLength);
 
-    /// <summary>Adds an entry whose key is behind the last one; <paramref name="isRun"/> says that the value ends with a run reference.</summary>
+    /// <summary>
+    /// Adds an entry whose key is greater than the last key. <paramref name="isRun"/> means that the value ends with a run reference.
+    /// </summary>
     public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, bool isRun)
     {
         Invariant.Check(Count == 0 || key.SequenceCompareTo(LastKey) > 0);
@@ -59,7 +61,7 @@ internal sealed unsafe class TreeBulkLoader : IDisposable
         Count++;
     }
 
-    /// <summary>Closes the pages that are open and makes the tree the transaction's.</summary>
+    /// <summary>Closes the open pages, and sets the tree's root in the transaction.</summary>
     public void Complete()
     {
         if (Count == 0)
@@ -76,7 +78,7 @@ internal sealed unsafe class TreeBulkLoader : IDisposable
         _transaction.Trees[_tree] = new TreeRoot(root, Count);
     }
 
-    // Which bytes go to a cell, and the reference to the run of the others; empty when there are none.
+    // Returns the inline part of a key, and writes any remainder to an overflow run. The reference is empty if there is no remainder.
     private ReadOnlySpan<byte> Shorten(ReadOnlySpan<byte> key, ref Span<byte> reference)
     {
         if (key.Length <= TreeLimits.InlineKeyBytesMax(_pageSizeBytes))
@@ -96,7 +98,7 @@ internal sealed unsafe class TreeBulkLoader : IDisposable
         return _levels[level];
     }
 
-    // The leaf before is closed: it goes to its branch, and the next one begins with the shortest key that tells them apart.
+    // Adds the closed leaf to its branch, and computes the shortest separator for the next leaf.
     private void NextLeaf(ReadOnlySpan<byte> key)
     {
         AddClosed(0);

@@ -2,7 +2,7 @@ using RaftKv.Storage.Pages;
 
 namespace RaftKv.Storage.Trees;
 
-/// <summary>The pages from the root of one tree down to a leaf, all of them the transaction's own.</summary>
+/// <summary>The pages from a tree's root to a leaf, all writable by the current transaction.</summary>
 internal sealed unsafe class TreePath(NodeBuilder builder)
 {
     private const int DepthMax = 32;
@@ -26,10 +26,10 @@ internal sealed unsafe class TreePath(NodeBuilder builder)
     /// <summary>The slot that leads to the next depth.</summary>
     public int Index(int depth) => _indexes[depth];
 
-    /// <summary>How often a leaf was looked for in order to change it.</summary>
+    /// <summary>The number of descents made to change a leaf.</summary>
     public long Descents { get; private set; }
 
-    /// <summary>Descends to the leaf whose range holds a key, copying what is not the transaction's own.</summary>
+    /// <summary>Descends to the leaf whose range contains a key, and copies each page that the transaction does not own yet.</summary>
     public NodePage Descend(TreeTransaction transaction, int tree, ReadOnlySpan<byte> key)
     {
         Descents++;
@@ -56,7 +56,7 @@ internal sealed unsafe class TreePath(NodeBuilder builder)
         return page;
     }
 
-    /// <summary>The key with which the next leaf begins; empty when this is the last one.</summary>
+    /// <summary>Returns the separator before the next leaf, or empty if this is the last leaf.</summary>
     public byte[] NextSeparator()
     {
         for (int depth = Depth - 1; depth >= 0; depth--)
@@ -68,7 +68,7 @@ internal sealed unsafe class TreePath(NodeBuilder builder)
         return [];
     }
 
-    /// <summary>So many entries more or less below every page of the path.</summary>
+    /// <summary>Adjusts the entry counts along the path.</summary>
     public void Recount(int change)
     {
         Root = Root with { Count = Root.Count + change };
@@ -79,14 +79,14 @@ internal sealed unsafe class TreePath(NodeBuilder builder)
         }
     }
 
-    /// <summary>Notes in the branches above a depth that something there refers to a run.</summary>
+    /// <summary>Records in the branches above a depth that the subtree has an overflow run.</summary>
     public void NoteRun(int depth)
     {
         for (int above = 0; above < depth; above++)
             Page(above).SetHasRuns(_indexes[above]);
     }
 
-    /// <summary>Puts a branch above the root, which becomes its only child; every depth is one more then.</summary>
+    /// <summary>Adds a new root with the old root as its only child. All depths increase by one.</summary>
     public void GrowRoot()
     {
         Invariant.Check(Depth + 1 < DepthMax);

@@ -3,15 +3,15 @@ using RaftKv.Storage.Pages;
 namespace RaftKv.Storage.Trees;
 
 /// <summary>
-/// Gives space back in slices: pages near the end of the file are copied to free places further down, by making their paths new. The next
-/// checkpoint frees the old places and cuts the file behind the last used page.
+/// Shrinks the file in slices, by copying pages near its end to free pages nearer the start. The next checkpoint frees the old pages and truncates
+/// the file.
 /// </summary>
 /// <remarks>
-/// One round walks the branches of every tree once, from where the slice before ended. Which pages are to move is fixed when a round
-/// begins: everything behind the number of pages in use. Leaves are read only when some value lies in a run.
-/// What puts replaced between the last two checkpoints is free now and will be used again before the next one, so that much is no waste:
-/// without it a store under load would move pages after every checkpoint, and write more for that than for the puts. When the load ends,
-/// <see cref="Mvcc.RestingShrinker"/> has that given back too.
+/// A round walks every tree's branches once, and each slice resumes where the last ended. The round moves all pages whose number exceeds the count of
+/// pages in use when it began. Leaves are read only if they may reference overflow runs.
+/// <para>The pages that puts replaced between the last two checkpoints will be reused before the next, so they are not surplus. Otherwise a store
+/// under load would move pages after every checkpoint, and write more for that than for the puts. <see cref="Mvcc.RestingShrinker"/> releases them
+/// when the load ends.</para>
 /// </remarks>
 internal sealed class TreeShrinker(StorePages store, TreePath path)
 {
@@ -20,7 +20,7 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
     private const int FreePagesKeptMin = 64;
     private const int RestingShare = 5;
     private const int GainMin = 4;
-    private const int FreePagesMin = 32;   // a path's worth: moving must never make the file longer
+    private const int FreePagesMin = 32;   // enough to copy one path, so that a move never grows the file
 
     private readonly List<byte[]> _moves = [];
     private byte[] _position = [];
@@ -29,23 +29,26 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
     private int _movesMax;
     private int _visits;
     private long _runPagesLeft;
-    private long _moved;       // pages that were replaced only to be moved, since the last checkpoint
+    private long _moved;       // pages replaced only to move them, since the last checkpoint
     private long _made;
 
-    // Pages that others replaced between the last two checkpoints. Not known after an open: then what is free counts as that, so that no pages move
-    // while the log is replayed.
+    // The pages that the load replaced between the last two checkpoints. After opening, it is assumed to equal the free page count, so that no pages
+    // move during log replay.
     private long _inUse = store.FreeList.FreeCount;
 
-    // Pages that the history took in that time. Compaction frees as many, and the next puts fill them again.
+    // The pages that the history filled between the last two checkpoints. Compaction frees as many, and the next puts refill them.
     private long _filled;
 
     /// <summary>Whether more of the file is free than it should keep.</summary>
     public bool IsDue => store.FreeList.FreeCount > FreePagesKept;
 
-    /// <summary>Whether the store is mostly large values, and the file at most twice as long. To move one costs as much as to put it.</summary>
+    /// <summary>
+    /// Whether shrinking can wait until the store is idle: most of the store is large values, and at most half of the file is free. Moving a large
+    /// value costs as much as putting it.
+    /// </summary>
     public bool CanWaitForRest => store.FreeList.FreeCount <= UsedPages && 2 * store.Current.Marks[MetaPage.RunPagesMark] > UsedPages;
 
-    /// <summary>How many pages hold nothing, when they are more than a store needs to which hardly anything is written; else 0.</summary>
+    /// <summary>The number of unused pages if it exceeds what an idle store needs, and otherwise 0.</summary>
     public long PagesToSpare
     {
         get
@@ -55,7 +58,7 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
         }
     }
 
-    /// <summary>How many pages were made since the store was opened, other than to give space back. Any thread may ask.</summary>
+    /// <summary>The number of pages created since the store was opened, excluding maintenance. Thread-safe.</summary>
     public long PagesMade => Volatile.Read(ref _made);
 
     private long FreePagesKept
@@ -65,29 +68,29 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
 
     private long UsedPages => store.FreeList.PageCount - store.FreeList.FreeCount - store.FreeList.WaitingCount;
 
-    /// <summary>Whether an early checkpoint frees several pages beyond those to keep, for each that it writes once more than needed.</summary>
-    /// <param name="pagesReplaced">By puts and deletions, since the last checkpoint.</param>
+    /// <summary>Whether an early checkpoint would free several surplus pages for each page that it writes an extra time.</summary>
+    /// <param name="pagesReplaced">The pages that puts and deletions replaced since the last checkpoint.</param>
     public bool IsWorthCheckpoint(long pagesReplaced)
         => store.FreeList.FreeCount + store.FreeList.WaitingCount - FreePagesKept > GainMin * Math.Min(pagesReplaced, UsedPages);
 
     /// <summary>Counts a transaction that was published. Writer only.</summary>
     public void NoteCommit(TreeTransaction transaction) => Volatile.Write(ref _made, _made + (transaction.CanWait ? 0 : transaction.Made.Count));
 
-    /// <summary>Learns how many pages of the checkpoint before were replaced until the one that has just become durable.</summary>
+    /// <summary>Records how many pages were replaced between the previous checkpoint and the checkpoint that just became durable.</summary>
     public void NoteCheckpoint(long pagesReplaced, long bytesPut)
     {
-        // About half of those bytes are old versions. A load that replaced no pages left none.
+        // About half of those bytes are old versions. A load that replaced no pages created no old versions.
         _filled = Math.Min(bytesPut / 2 / store.PageSizeBytes, 2 * pagesReplaced);
         _inUse = Math.Max(0, pagesReplaced - _moved);
         _moved = 0;
     }
 
-    /// <summary>Moves about <paramref name="pagesMax"/> pages; whether the round goes on.</summary>
+    /// <summary>Moves about <paramref name="pagesMax"/> pages. Returns true if the round is unfinished.</summary>
     public bool Step(TreeTransaction transaction, int pagesMax)
     {
         if (_tree == 0 && _position.Length == 0)
             _target = store.FreeList.PageCount - store.FreeList.FreeCount;
-        // The store may have grown while the round waited for rest.
+        // The store may have grown while the round waited for it to become idle.
         _target = (uint)Math.Max(_target, UsedPages);
         long replaced = transaction.OldPages;
         transaction.BeginChange(usesReserve: true);
@@ -111,7 +114,7 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
                 Move(transaction, key);
                 if (_runPagesLeft > 0)
                     continue;
-                // The values of one leaf may be megabytes, and writers wait for the slice. The next one goes on in that leaf.
+                // One leaf's values may be megabytes, and writers wait for this slice. Stop here, and resume at this leaf.
                 _position = key;
                 return true;
             }
@@ -123,7 +126,7 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
         return false;
     }
 
-    // Collects keys below which something lies too far up; false when the slice is full, with the position to go on from.
+    // Collects a key for each path that has a page beyond the target. Returns false if the slice is full, after saving the position to resume from.
     private bool Visit(TreeTransaction transaction, PagePointer pointer, byte[] low)
     {
         transaction.Reader.Pin();
@@ -145,15 +148,15 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
                 _position = key;
                 return false;
             }
-            // A branch moves along with whatever moves below it.
+            // A branch is copied anyway if any page below it moves.
             int before = _moves.Count;
             bool read = page.Level > 1 || (transaction.RunPages > 0 && !page.IsRunFree(i));
-            // It may come from the disk, which takes as long as to move it.
+            // Reading a leaf may need disk I/O, so count it like a move.
             _visits -= read && page.Level == 1 ? VisitsPerPageMoved : 0;
             if (read && !Visit(transaction, child, key))
                 return false;
             if (read)
-                page = transaction.Reader.Get(pointer);     // the access it was found in is over
+                page = transaction.Reader.Get(pointer);     // the recursive call ended the access that found this page
             bool isFar = child.Page >= _target || (page.IsLong(i) && IsFar(page.KeyRun(i)));
             if (isFar && _moves.Count == before)
                 _moves.Add(key);
@@ -204,7 +207,7 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
     private bool TryMove(TreeTransaction transaction, RunReference run, out RunReference moved)
     {
         moved = run;
-        // The gaps before the target never take all runs, and a single one that stayed would keep the file as long as it is.
+        // Accept any earlier gap. The gaps before the target never fit all runs, and one unmoved run would prevent truncation.
         if (_runPagesLeft <= 0 || !IsFar(run) || !transaction.TryMoveRun(ref moved, before: run.Page))
             return false;
         _runPagesLeft -= run.PageCount(store.PageSizeBytes);

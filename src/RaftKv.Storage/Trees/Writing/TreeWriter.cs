@@ -2,10 +2,9 @@ using RaftKv.Storage.Pages;
 
 namespace RaftKv.Storage.Trees;
 
-/// <summary>Puts and deletes in one tree of a transaction, copying the path from the root once per transaction.</summary>
+/// <summary>Puts and deletes keys in a transaction's trees. Each path from the root is copied once per transaction.</summary>
 /// <remarks>
-/// Key runs belong to the trees: they are written and freed here, with whatever page refers to them. Runs of values belong to the caller,
-/// who may move the reference elsewhere.
+/// This class writes and frees the overflow runs of keys. The caller owns the runs of values, and may move their references elsewhere.
 /// </remarks>
 internal sealed unsafe class TreeWriter : IDisposable
 {
@@ -32,10 +31,10 @@ internal sealed unsafe class TreeWriter : IDisposable
     /// <summary>The path of the last operation.</summary>
     public TreePath Path { get; }
 
-    /// <summary>The run of the value that the last put replaced or the last delete took away; length 0 when it had none.</summary>
+    /// <summary>The overflow run of the value that the last put replaced or the last delete removed. Its length is 0 if there was none.</summary>
     public RunReference LastRun { get; private set; }
 
-    /// <summary>Puts a key with a value; <paramref name="isRun"/> says that the value ends with a run reference.</summary>
+    /// <summary>Puts a key with a value; <paramref name="isRun"/> means that the value ends with a run reference.</summary>
     /// <returns>Whether the key was new.</returns>
     public bool Put(TreeTransaction transaction, int tree, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, bool isRun)
     {
@@ -45,13 +44,13 @@ internal sealed unsafe class TreeWriter : IDisposable
         return !found;
     }
 
-    /// <summary>Makes the leaf of a key the transaction's own, to put there next.</summary>
+    /// <summary>Looks up a key and makes its leaf writable, in preparation for <see cref="PutFound"/>.</summary>
     /// <param name="transaction">The transaction.</param>
     /// <param name="tree">The tree.</param>
     /// <param name="key">The key.</param>
-    /// <param name="value">Its present value, good until the next change.</param>
-    /// <param name="isRun">Whether that ends with a run reference.</param>
-    /// <returns>Whether the key is there.</returns>
+    /// <param name="value">The current value, valid until the next change.</param>
+    /// <param name="isRun">Whether the value ends with a run reference.</param>
+    /// <returns>Whether the key exists.</returns>
     public bool Find(TreeTransaction transaction, int tree, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value, out bool isRun)
     {
         NodePage leaf = FindLeaf(transaction, tree, key);
@@ -75,7 +74,7 @@ internal sealed unsafe class TreeWriter : IDisposable
     private NodePage FindLeaf(TreeTransaction transaction, int tree, ReadOnlySpan<byte> key)
     {
         Invariant.Check(key.Length <= TreeLimits.KeyBytesMax);
-        transaction.MakeRoom();     // before a first page is made: one without entries is not to be written
+        transaction.MakeRoom();     // spill before creating a first page, because an empty page must not be written
         ref TreeRoot root = ref transaction.Trees[tree];
         if (root.Root.IsNone)
         {
@@ -85,7 +84,7 @@ internal sealed unsafe class TreeWriter : IDisposable
         return Path.Descend(transaction, tree, key);
     }
 
-    /// <summary>Puts a value to the key that was looked for just now.</summary>
+    /// <summary>Puts a value for the key that <see cref="Find"/> just looked up.</summary>
     public void PutFound(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, bool isRun)
     {
         Invariant.Check(value.Length <= TreeLimits.InlineValueBytesMax(_pageSizeBytes, key.Length));
@@ -109,7 +108,7 @@ internal sealed unsafe class TreeWriter : IDisposable
     }
 
     /// <summary>Deletes a key.</summary>
-    /// <returns>Whether it was there.</returns>
+    /// <returns>Whether the key existed.</returns>
     public bool Delete(TreeTransaction transaction, int tree, ReadOnlySpan<byte> key)
     {
         LastRun = default;
@@ -126,14 +125,14 @@ internal sealed unsafe class TreeWriter : IDisposable
         return true;
     }
 
-    /// <summary>Deletes the keys from one up to another, or to the last one if it is open.</summary>
+    /// <summary>Deletes a range of keys.</summary>
     /// <param name="transaction">The transaction.</param>
     /// <param name="tree">The tree.</param>
-    /// <param name="from">The first key that goes.</param>
-    /// <param name="to">The first key behind that stays.</param>
-    /// <param name="isOpen">Whether none behind stays.</param>
-    /// <param name="keepsRuns">Whether the caller has moved the references to the values' runs elsewhere; else the runs go too.</param>
-    /// <returns>How many there were.</returns>
+    /// <param name="from">The inclusive start.</param>
+    /// <param name="to">The exclusive end.</param>
+    /// <param name="isOpen">Whether the range has no end.</param>
+    /// <param name="keepsRuns">True if the caller has moved the values' run references elsewhere. If false, the runs are freed.</param>
+    /// <returns>The number of deleted keys.</returns>
     public long DeleteRange(TreeTransaction transaction, int tree, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to, bool isOpen,
         bool keepsRuns = false)
     {
@@ -144,7 +143,7 @@ internal sealed unsafe class TreeWriter : IDisposable
     private static RunReference ValueRun(NodePage leaf, int index)
         => (leaf.ValueInfo(index) & NodePage.RunFlag) != 0 ? RunReference.FromEnd(leaf.Value(index)) : default;
 
-    // How much of the key goes to the cell, and the reference to the run of the rest: the one that is there, or a new one.
+    // Returns the length of the key's inline part. For a long key, it also provides the reference to its existing or new overflow run.
     private int InlineLength(TreeTransaction transaction, NodePage leaf, int index, bool found, ReadOnlySpan<byte> key, Span<byte> keyRun)
     {
         if (found && leaf.IsLong(index))

@@ -9,7 +9,7 @@ namespace RaftKv.Storage.Wal;
 /// </remarks>
 public sealed class Lz4BlockCodec : IBlockCodec
 {
-    // A block of no bytes: one token without literals and without a match. The library neither writes nor reads it.
+    // The encoding of an empty block: one token without literals or a match. The LZ4 library neither writes nor reads it.
     private const byte NothingFollows = 0;
 
     private Lz4BlockCodec()

@@ -6,11 +6,11 @@ using RaftKv.Storage.Disk;
 
 namespace RaftKv.Storage.Wal;
 
-/// <summary>The 64 bytes in front of every record's payload; docs/format.md draws them.</summary>
+/// <summary>The 64-byte header of every record. See docs/format.md for the layout.</summary>
 /// <remarks>
-/// The header's checksum is salted with the segment's seed and the record's offset, so bytes of an earlier use of the file, or
-/// from elsewhere in it, never pass; it covers the checksum of the record before, so order and completeness are seen; and it
-/// covers the payload's checksum, so a damaged payload still has a name.
+/// The header's checksum is salted with the segment's seed and the record's offset, so stale or misplaced bytes never validate. It covers the
+/// previous record's checksum, which detects missing and reordered records. It also covers the payload's checksum, so a record with a damaged payload
+/// can still be identified.
 /// </remarks>
 internal readonly record struct RecordHeader
 {
@@ -37,7 +37,8 @@ internal readonly record struct RecordHeader
     private const int IndexOffset = 48;
     private const int TagOffset = 56;
 
-    // Of the eight bytes from the type on: the bits that no header has set, and those of the type, which are never all zero.
+    // Masks for the eight bytes that start at the type. This mask has the bits that are always zero. The next has the type bits, which are never all
+    // zero.
     private static readonly ulong NeverSet = MemoryMarshal.Read<ulong>([0xF0, 0xFC, 0, 0xFF, 0, 0, 0, 0x80]);
     private static readonly ulong TypeField = MemoryMarshal.Read<ulong>([0x0F, 0, 0, 0, 0, 0, 0, 0]);
 
@@ -58,7 +59,7 @@ internal readonly record struct RecordHeader
 
     public byte Kind { get; init; }
 
-    /// <summary>Bytes from the start of the write that carried this record to this record.</summary>
+    /// <summary>The record's offset from the start of the write that contained it.</summary>
     public int Back { get; init; }
 
     /// <summary>Payload bytes before compression.</summary>
@@ -84,7 +85,7 @@ internal readonly record struct RecordHeader
     public static int SizeOf(int payloadBytes) =>
         Bytes + ((payloadBytes + AlignmentBytes - 1) & -AlignmentBytes);
 
-    /// <summary>The length field of a header, checked or not.</summary>
+    /// <summary>Reads a header's length field without validating it.</summary>
     public static int ReadLength(ReadOnlySpan<byte> header) => BinaryPrimitives.ReadInt32LittleEndian(header[LengthOffset..]);
 
     /// <summary>The salt of a header's checksum.</summary>
@@ -138,8 +139,8 @@ internal readonly record struct RecordHeader
     };
 
     /// <summary>
-    /// The first place, a multiple of <see cref="AlignmentBytes"/>, where a header may begin going by the fields that take few values; when
-    /// there is none, the first where less than a header follows.
+    /// Returns the first offset, a multiple of <see cref="AlignmentBytes"/>, at which the type and flag fields look like a header. If there is none,
+    /// returns the first offset that has no room for a whole header.
     /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public static int FindPossible(ReadOnlySpan<byte> bytes)
@@ -166,10 +167,10 @@ internal readonly record struct RecordHeader
         return at;
     }
 
-    /// <summary>Reads a header from untrusted bytes; false when it is not one of this segment at this offset.</summary>
+    /// <summary>Reads a header from untrusted bytes. Returns false unless it is valid for this segment and offset.</summary>
     /// <param name="header">At least <see cref="Bytes"/> bytes.</param>
     /// <param name="seed">The segment's seed.</param>
-    /// <param name="offset">Where in the segment the header stands.</param>
+    /// <param name="offset">The header's offset in the segment.</param>
     /// <param name="result">The fields, within their ranges.</param>
     public static bool TryRead(ReadOnlySpan<byte> header, uint seed, long offset, out RecordHeader result)
     {

@@ -1,6 +1,6 @@
 namespace RaftKv.Storage.Wal;
 
-/// <summary>What a record says. The numbers are the format's.</summary>
+/// <summary>The type of a record. The values are part of the file format.</summary>
 internal enum RecordType : byte
 {
     /// <summary>No record: the bytes after the end of the log.</summary>
@@ -18,29 +18,29 @@ internal enum RecordType : byte
     /// <summary>Segments before the sequence in the index are no longer needed.</summary>
     Oldest = 4,
 
-    /// <summary>First of a segment. Index: oldest segment needed; tag: header checksum of the seal before.</summary>
+    /// <summary>The first record of a segment. Index: the oldest segment needed. Tag: the header checksum of the previous segment's seal.</summary>
     SegmentStart = 5,
 
-    /// <summary>A group as it stands at the start of a segment. Index: released through; tag: last index; payload: state blob.</summary>
+    /// <summary>A group's state at the start of a segment. Index: the last released index. Tag: the last index. Payload: the state blob.</summary>
     GroupStart = 6,
 
-    /// <summary>Last of a segment; the next one exists. Index: the next one's sequence.</summary>
+    /// <summary>The last record of a segment, written after the next segment exists. Index: the next segment's sequence number.</summary>
     Seal = 7,
 
-    /// <summary>Everything before is durable. Written when the log is closed.</summary>
+    /// <summary>Shows that all earlier records were durable. Written when the log is closed.</summary>
     Mark = 8,
 
-    /// <summary>An entry once more, in place of one that damage took; replaces that entry only.</summary>
+    /// <summary>A new copy of an entry that was lost to damage. It replaces only that entry.</summary>
     Repair = 9,
 }
 
-/// <summary>Flags of a record. The numbers are the format's.</summary>
+/// <summary>The flags of a record. The values are part of the file format.</summary>
 [Flags]
 internal enum RecordFlags : byte
 {
     None = 0,
 
-    /// <summary>The last record of a batch: with it the batch is whole.</summary>
+    /// <summary>The last record of a batch. A batch without it is incomplete.</summary>
     EndOfBatch = 1,
 
     /// <summary>The payload is one LZ4 block; the header has its length before compression.</summary>

@@ -4,10 +4,10 @@ using RaftKv.Storage.Disk;
 
 namespace RaftKv.Storage.Wal;
 
-/// <summary>What a segment file says of itself, in two copies in its first page; docs/format.md draws it.</summary>
-/// <param name="Identity">Drawn when the log was created, the same in all its segments: a file of another log is seen.</param>
+/// <summary>A segment file's header, stored twice in its first page. See docs/format.md for the layout.</summary>
+/// <param name="Identity">A random number that all segments of a log share. It detects files from another log.</param>
 /// <param name="Sequence">Position among the segments, from 1 without gaps; also the file's name.</param>
-/// <param name="FileBytes">Length of the file when it was prepared; a shorter one was cut.</param>
+/// <param name="FileBytes">The file's length when it was prepared. A shorter file has been truncated.</param>
 internal readonly record struct SegmentHeader(long Identity, long Sequence, long FileBytes)
 {
     /// <summary>The area before the first record.</summary>

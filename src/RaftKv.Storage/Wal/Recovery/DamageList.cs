@@ -1,6 +1,6 @@
 namespace RaftKv.Storage.Wal;
 
-/// <summary>Collects damage in the order of the log, and what later records tell of the losses.</summary>
+/// <summary>Collects damage in log order, with the losses that later records reveal.</summary>
 internal sealed class DamageList
 {
     private readonly List<Finding> _findings = [];
@@ -10,7 +10,7 @@ internal sealed class DamageList
     /// <summary>How many findings there are.</summary>
     public int Count => _findings.Count;
 
-    /// <summary>Whether the loss of any finding from one on is not known.</summary>
+    /// <summary>Whether any finding at or after an index has an unknown loss.</summary>
     public bool IsOpenFrom(int first) => _findings.FindIndex(first, finding => !finding.Damage.LossIsKnown) >= 0;
 
     /// <summary>Whether a group's last state is lost.</summary>
@@ -19,21 +19,21 @@ internal sealed class DamageList
     public void Add(WalDamageKind kind, string file, long offset, long bytes, string what, bool lossIsKnown) =>
         _findings.Add(new Finding(new WalDamage(kind, file, offset, bytes, what, [], lossIsKnown)));
 
-    /// <summary>Entries that must have been in the latest damage.</summary>
+    /// <summary>Attributes lost entries to the latest finding.</summary>
     public void LoseEntries(long group, long first, long last)
     {
         if (!IsEmpty && first <= last)
             _findings[^1].Lost.Add(new WalLoss(group, first, last, false));
     }
 
-    /// <summary>A state that must have been in the latest damage.</summary>
+    /// <summary>Attributes a lost state to the latest finding.</summary>
     public void LoseState(long group)
     {
         if (!IsEmpty)
             _findings[^1].Lost.Add(new WalLoss(group, 1, 0, true));
     }
 
-    /// <summary>The entry was repaired later.</summary>
+    /// <summary>Removes an entry from the losses, because a later record repaired it.</summary>
     public void FindEntry(long group, long index)
     {
         foreach (Finding finding in _findings)
@@ -50,14 +50,14 @@ internal sealed class DamageList
         }
     }
 
-    /// <summary>A later state of the group was found: the lost one no longer matters.</summary>
+    /// <summary>Removes a group's state from the losses, because a later record replaced it.</summary>
     public void FindState(long group)
     {
         foreach (Finding finding in _findings)
             finding.Lost.RemoveAll(loss => loss.Group == group && loss.State);
     }
 
-    /// <summary>Every group told its counters after the damage so far: no loss is hidden any more.</summary>
+    /// <summary>Marks all losses so far as known, because every group's counters were found after the damage.</summary>
     public void Account()
     {
         foreach (Finding finding in _findings)

@@ -2,11 +2,11 @@ using RaftKv.Storage.Disk;
 
 namespace RaftKv.Storage.Wal;
 
-/// <summary>Reads all files of a log, changes nothing, and says what they hold.</summary>
+/// <summary>Reads all files of a log and reports their content, without changing them.</summary>
 /// <remarks>
-/// The order in which the writer moves to a new segment makes every crash recognisable: the next segment is prepared durably,
-/// then this one is sealed durably, then the next one is written. So an unsealed segment is the last one in use, a file after it
-/// was only prepared, and behind a sealed one there must be a sound file.
+/// The writer switches segments in an order that makes every crash recognizable. It durably prepares the next segment, durably seals the current
+/// segment, and only then writes to the next. An unsealed segment is therefore the last in use, any file after it was only prepared, and a sealed
+/// segment must be followed by a valid file.
 /// </remarks>
 internal sealed class LogExaminer : IDisposable
 {
@@ -16,7 +16,7 @@ internal sealed class LogExaminer : IDisposable
 
     /// <summary>Opens the files of a log.</summary>
     /// <param name="directory">The directory.</param>
-    /// <param name="readsBeside">Whether two segments are read at a time, one of them by a thread of its own.</param>
+    /// <param name="readsBeside">Whether to read the next segment ahead on a background thread.</param>
     public LogExaminer(IStorageDirectory directory, bool readsBeside)
     {
         _readsBeside = readsBeside;
@@ -37,14 +37,14 @@ internal sealed class LogExaminer : IDisposable
 
     public IEnumerable<SegmentCandidate> Candidates => _candidates.Values;
 
-    /// <summary>No file, or one whose preparation a crash interrupted before anything was written to it.</summary>
+    /// <summary>Whether the log has no files, or only a first segment whose preparation was interrupted by a crash.</summary>
     public bool IsNew => _candidates.Count == 0
         || (_candidates.Count == 1 && _candidates.TryGetValue(1, out SegmentCandidate? only) && only.IsUnfinished);
 
     /// <summary>The segments that are needed and can be read, in order; the last one takes the next records.</summary>
     public List<Segment> Segments { get; } = [];
 
-    /// <summary>What <see cref="Segments"/> hold, one for each.</summary>
+    /// <summary>The scan of each of the <see cref="Segments"/>.</summary>
     public List<SegmentScan> Scans { get; } = [];
 
     /// <summary>The oldest segment needed.</summary>
@@ -71,8 +71,8 @@ internal sealed class LogExaminer : IDisposable
     }
 
     /// <summary>Reads the segments needed and replays them.</summary>
-    /// <param name="progress">Called before each segment with its file name, the ones done and the ones in all.</param>
-    /// <exception cref="StorageCorruptException">Where the log ends cannot be told.</exception>
+    /// <param name="progress">Called before each segment with its file name, the number of segments read, and the total.</param>
+    /// <exception cref="StorageCorruptException">The end of the log cannot be determined.</exception>
     /// <exception cref="WalFormatException">A file belongs to another log or has a later format.</exception>
     public void Read(Action<WalProgress>? progress)
     {
@@ -132,7 +132,7 @@ internal sealed class LogExaminer : IDisposable
             candidate.BeginToRead();
     }
 
-    /// <summary>Whether both ends of the seam to the segment before are sound and do not fit.</summary>
+    /// <summary>Whether a segment's intact start record does not match the previous segment's intact seal.</summary>
     private bool BreaksTheChain(long sequence, SegmentScan scan)
     {
         if (Segments.Count == 0 || Segments[^1].Header.Sequence != sequence - 1 || !Scans[^1].IsSealed || scan.Records.Count == 0)
@@ -141,7 +141,7 @@ internal sealed class LogExaminer : IDisposable
         return first.Header.Type == RecordType.SegmentStart && first.Header.Tag != Scans[^1].Chain;
     }
 
-    /// <summary>The segment behind the last sealed one: prepared, and not in use yet.</summary>
+    /// <summary>Reads the segment after a sealed last segment. It was prepared but has not been used yet.</summary>
     private void ReadSuccessor(long sequence)
     {
         string name = SegmentHeader.FileName(sequence);
@@ -178,7 +178,7 @@ internal sealed class LogExaminer : IDisposable
         {
             if (!candidate.IsSound)
                 continue;
-            // Then the one before tells where the log ends, and will be asked for.
+            // If this segment is unused, the log ends in the previous segment, so read that ahead.
             if (candidate.LooksUnused)
                 BeginToRead(candidate.Sequence - 1);
             if (!candidate.ReadRecords().IsStarted)

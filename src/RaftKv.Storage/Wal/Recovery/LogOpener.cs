@@ -18,8 +18,8 @@ internal static class LogOpener
             if (damage.Count > 0 && !options.KeepWhatFollowsDamage)
                 throw new StorageCorruptException(damage[0].File, damage[0].Offset, damage[0].What);
             damage.ForEach(found => files.Distrust(found.File));
-            // A process that was killed, or met a failed flush, may have written records and made a segment whose name it never flushed.
-            // They can be read, so they count as durable from here on. Behind a seal nothing is written before it is durable.
+            // A killed or failed process may have left records and a segment name unflushed. They are readable and will be treated as durable, so
+            // flush them now. A seal must be durable before anything is written after it.
             if (!examiner.Scans[^1].IsStarted && examiner.Segments.Count > 1)
                 examiner.Segments[^2].File.Flush();
             examiner.Segments[^1].File.Flush();
@@ -85,7 +85,7 @@ internal static class LogOpener
         };
     }
 
-    /// <summary>Everything outside the segments needed is free: released ones, and one prepared but never used.</summary>
+    /// <summary>Recycles the files that are not needed: released segments, and a segment that was prepared but never used.</summary>
     private static void SetAside(LogExaminer examiner, SegmentFiles files)
     {
         long last = examiner.Segments[^1].Header.Sequence;

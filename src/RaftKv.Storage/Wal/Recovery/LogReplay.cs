@@ -1,21 +1,21 @@
 namespace RaftKv.Storage.Wal;
 
-/// <summary>Builds the groups from the records, in order, and works out from their counters what damage swallowed.</summary>
+/// <summary>Rebuilds the groups from the records, in order, and uses the records' counters to determine what damage destroyed.</summary>
 /// <remarks>
-/// Every record of a group counts its entries and states. When an entry at index i comes k entries late, the lost ones end at
-/// i - 1, and each either followed the one before or replaced a suffix; so none of them lies below i - k, and without a lost
-/// replacement they are exactly the last k. Everything from i - k on that was there before is given up with them.
+/// Every record carries its group's entry and state counters. If the counter of the entry at index i shows k missing entries, the last of them had
+/// index i - 1. Each missing entry either followed its predecessor or replaced a suffix, so none is below i - k. All entries from i - k to i - 1 are
+/// therefore treated as lost. That is exact unless a replacement was lost.
 /// </remarks>
 internal sealed class LogReplay
 {
-    // How many findings there were when a record last told a group's counters, and these agreed with what is known of it.
+    // For each group, the number of findings when a record last confirmed its counters.
     private readonly Dictionary<long, int> _toldAt = [];
     private int _groupsTold;
     private int _unknownRanges;
     private int _unknownBeforeStart;
     private bool? _startIsSound;
 
-    /// <summary>The oldest segment needed, with which reading begins, be it there or not.</summary>
+    /// <summary>The oldest segment needed. Reading starts there, even if that segment is missing.</summary>
     public long Oldest { get; set; }
 
     public SortedDictionary<long, GroupLog> Groups { get; } = [];
@@ -64,7 +64,7 @@ internal sealed class LogReplay
         else if (header.Type is RecordType.State or RecordType.GroupStart)
         {
             CatchUp(segment, range.Offset, header);
-            // The start of a segment repeats a state that may be known from before.
+            // A segment start repeats the state, which may already be known from an earlier segment.
             CheckStates(Group(header.Group), header.States);
         }
     }
@@ -87,7 +87,7 @@ internal sealed class LogReplay
                 break;
             case RecordType.State:
                 SetState(Group(header.Group), record);
-                // A state says how many entries came before it, but not which: lost ones stay in doubt.
+                // A state record counts the earlier entries but does not identify them, so the group stays doubtful if any are missing.
                 if (header.Entries == Group(header.Group).Entries)
                     _toldAt[header.Group] = Damage.Count;
                 break;
@@ -118,7 +118,7 @@ internal sealed class LogReplay
             AddLost(segment, record.Offset, group, header.Index - lost, header.Index - 1);
         CheckStates(group, header.States);
 
-        // The entries before were in segments released since: what the group was then no longer matters.
+        // The earlier entries were in segments that have been released, so the group's earlier bounds no longer matter.
         if (header.Index < group.First)
             group.Reset(header.Index - 1);
         if (header.Index > group.Last + 1 && !group.IsEmpty)
@@ -132,7 +132,7 @@ internal sealed class LogReplay
         _toldAt[header.Group] = Damage.Count;
     }
 
-    /// <summary>A group as a new segment repeats it, beside what is known of it.</summary>
+    /// <summary>Reconciles a group with the copy of its bounds and counters at the start of a segment.</summary>
     private void CatchUp(Segment segment, long offset, RecordHeader header)
     {
         if (header.Type != RecordType.GroupStart)
@@ -142,7 +142,7 @@ internal sealed class LogReplay
         {
             group = Group(header.Group);
             group.Reset(header.Tag);
-            // Of what came before the oldest segment nothing is needed; what came since, and left no record, is lost.
+            // Entries from before the oldest segment are not needed. Later entries that left no record are lost.
             if (segment.Header.Sequence > Oldest && !Damage.IsEmpty)
                 AddLost(segment, offset, group, header.Index + 1, header.Tag);
         }
@@ -156,7 +156,7 @@ internal sealed class LogReplay
         _toldAt[header.Group] = Damage.Count;
     }
 
-    /// <summary>Puts holes where lost entries were, so that reading them is an error and the ones behind keep their places.</summary>
+    /// <summary>Inserts holes for lost entries, so that reading them fails and later entries keep their indexes.</summary>
     private void AddLost(Segment segment, long offset, GroupLog group, long first, long last)
     {
         first = Math.Max(first, group.IsEmpty ? 1 : group.First);

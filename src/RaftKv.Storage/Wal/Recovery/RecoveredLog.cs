@@ -1,6 +1,6 @@
 namespace RaftKv.Storage.Wal;
 
-/// <summary>A log as its files say it is.</summary>
+/// <summary>The state of a log as recovered from its files.</summary>
 internal sealed class RecoveredLog
 {
     public required long Identity { get; init; }
@@ -27,7 +27,7 @@ internal sealed class RecoveredLog
     /// <summary>Whether the last segment has its first records.</summary>
     public required bool IsStarted { get; init; }
 
-    /// <summary>Whether these are damaged, so that the groups' states may be nowhere but in the segments before.</summary>
+    /// <summary>Whether the last segment's first records are damaged, so that the groups' states may exist only in earlier segments.</summary>
     public bool HasDamagedStart { get; init; }
 
     /// <summary>The header checksum of the seal of the segment before the last.</summary>

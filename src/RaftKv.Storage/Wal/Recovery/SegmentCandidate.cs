@@ -3,7 +3,7 @@ using RaftKv.Storage.Disk;
 
 namespace RaftKv.Storage.Wal;
 
-/// <summary>A file that has the name of a segment, before it is known to be one.</summary>
+/// <summary>A file with a segment's name, which may not be a valid segment.</summary>
 internal sealed class SegmentCandidate : IDisposable
 {
     private const int CopyBytes = 64;
@@ -25,12 +25,12 @@ internal sealed class SegmentCandidate : IDisposable
 
     public SegmentHeader Header { get; private set; }
 
-    /// <summary>Why the file cannot be read as the segment of its name; null when it can.</summary>
+    /// <summary>The reason that the file is not a valid segment for its name, or null.</summary>
     public WalDamage? Flaw { get; private set; }
 
     public bool IsSound => Flaw is null;
 
-    /// <summary>Whether there is nothing where the first record would be, as in a segment that was prepared and not used.</summary>
+    /// <summary>Whether the first record's position is all zeros, as in a segment that was prepared but not used.</summary>
     public bool LooksUnused { get; private set; }
 
     public static SegmentCandidate Open(IStorageDirectory directory, string name, long sequence)
@@ -48,7 +48,7 @@ internal sealed class SegmentCandidate : IDisposable
         }
     }
 
-    /// <summary>Whether the file was being made when a crash came: no header, and nothing behind where it would be.</summary>
+    /// <summary>Whether a crash interrupted the file's creation: it has no header, and only zeros after the header area.</summary>
     public bool IsUnfinished => !_hasHeader && HoldsNoRecords();
 
     public SegmentScan ReadRecords()
@@ -58,7 +58,7 @@ internal sealed class SegmentCandidate : IDisposable
         return _scan ??= SegmentScanner.Scan(File, Header);
     }
 
-    /// <summary>Begins to read the records beside the caller, who asks for them later and is told then what went wrong.</summary>
+    /// <summary>Starts reading the records on a background thread. <see cref="ReadRecords"/> returns them or rethrows the error.</summary>
     public void BeginToRead()
     {
         if (_scan is not null || _reading is not null)

@@ -1,13 +1,13 @@
 namespace RaftKv.Storage.Wal;
 
-/// <summary>One sound record. The payload is kept only where opening needs it (states).</summary>
+/// <summary>An intact record. Only state records keep their payload, because recovery needs no others.</summary>
 internal readonly record struct ScannedRecord(long Offset, RecordHeader Header, byte[]? Payload);
 
-/// <summary>Bytes that should hold records and do not.</summary>
+/// <summary>A range of a segment whose records are damaged.</summary>
 /// <param name="Offset">The first byte.</param>
-/// <param name="EndOffset">The first byte after them that holds a sound record, or the end of the file.</param>
-/// <param name="Known">The record there, when its header is sound and only its payload is not.</param>
-/// <param name="RecordsBefore">How many sound records the segment has before it.</param>
+/// <param name="EndOffset">The offset of the next intact record, or the end of the file.</param>
+/// <param name="Known">The record's header, if only its payload is damaged.</param>
+/// <param name="RecordsBefore">The number of intact records before the range.</param>
 internal readonly record struct DamagedRange(long Offset, long EndOffset, RecordHeader? Known, int RecordsBefore);
 
 /// <summary>What is in one segment file.</summary>
@@ -25,22 +25,21 @@ internal sealed class SegmentScan
     /// <summary>The header checksum of the last record, damaged or not; the seed when there is none.</summary>
     public required uint Chain { get; init; }
 
-    /// <summary>Where the last bytes end that may be taken for records of an unfinished write.</summary>
+    /// <summary>The end of the bytes that could be mistaken for records of an unfinished write.</summary>
     public required long LeftoverEnd { get; init; }
 
     /// <summary>Whether a write was cut short after <see cref="End"/>.</summary>
     public required bool IsTorn { get; init; }
 
     /// <summary>
-    /// Whether the device cannot read the place at <see cref="End"/>, or the one behind it where the last batch breaks off, so that a durable
-    /// record may be there.
+    /// Whether a read error occurred at <see cref="End"/> or where the last batch breaks off. A durable record may then be hidden there.
     /// </summary>
     public required bool EndsUnread { get; init; }
 
-    /// <summary>Whether a write was made to the segment, be it that nothing is left of it.</summary>
+    /// <summary>Whether the segment was ever written to, even if none of its records is intact.</summary>
     public bool IsStarted => Records.Count > 0 || Damage.Count > 0;
 
-    /// <summary>Whether the segment tells of all groups, so that one it does not name had nothing before.</summary>
+    /// <summary>Whether the segment's start block is intact. It lists all groups, so any other group had no earlier records.</summary>
     public bool HasSoundStart
     {
         get
@@ -52,7 +51,7 @@ internal sealed class SegmentScan
 
     public bool IsSealed => Records.Count > 0 && Records[^1].Header.Type == RecordType.Seal;
 
-    /// <summary>The oldest segment needed, as the latest record that speaks of it says; 0 when none does.</summary>
+    /// <summary>The oldest segment needed, according to the latest record that specifies it. 0 if no record does.</summary>
     public long Oldest
     {
         get

@@ -2,11 +2,11 @@ using RaftKv.Storage.Disk;
 
 namespace RaftKv.Storage.Wal;
 
-/// <summary>Reads a segment from its start and tells a torn end from damage.</summary>
+/// <summary>Reads a segment from its start, and distinguishes a torn write from damage.</summary>
 /// <remarks>
-/// A write begins only after the one before was flushed. So when anything of a later write is found behind a bad place, the bad
-/// place was durable once: it is damage. When only parts of the same write follow, or nothing, no caller was told that the write
-/// is durable: it is a torn end, and goes back to the last whole batch.
+/// A write starts only after the previous write was flushed. If any record of a later write follows a bad range, that range was once durable, so it
+/// is damage. If nothing follows, or only parts of the same write, the write was never acknowledged. It is then a torn write, and the log ends at the
+/// last complete batch.
 /// </remarks>
 internal sealed class SegmentScanner
 {
@@ -98,7 +98,7 @@ internal sealed class SegmentScanner
         };
     }
 
-    // The record that would stand there, or as much of it as would tell that there is none.
+    // Whether a read error affects the record at an offset, or its header if no valid record is there.
     private bool IsRefused(long offset)
     {
         if (offset >= _window.Length)

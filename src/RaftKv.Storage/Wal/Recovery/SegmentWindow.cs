@@ -12,10 +12,10 @@ internal sealed class SegmentWindow(IStorageFile file, long length)
     private long _start;
     private int _filled;
 
-    /// <summary>Bytes of the file; what is past them does not exist.</summary>
+    /// <summary>The length of the file. Later bytes are ignored.</summary>
     public long Length => length;
 
-    /// <summary>Where the bytes end that were ever written; the rest is zeros, whether it is read or not.</summary>
+    /// <summary>The end of the bytes that were ever written. The rest is known to be zero without reading it.</summary>
     public long WrittenEnd { get; } = Math.Min(file.WrittenEnd, length);
 
     /// <summary>Bytes of the file, valid until the next call.</summary>
@@ -28,19 +28,19 @@ internal sealed class SegmentWindow(IStorageFile file, long length)
         return _buffer.AsSpan((int)(offset - _start), count);
     }
 
-    /// <summary>As many bytes of the file as are there without another read, valid until the next call.</summary>
+    /// <summary>Returns all buffered bytes from an offset. They are valid until the next call.</summary>
     /// <param name="offset">The first byte.</param>
-    /// <param name="countMin">How many there must be; the range lies within <see cref="Length"/>.</param>
+    /// <param name="countMin">The minimum number of bytes. The range must lie within <see cref="Length"/>.</param>
     public ReadOnlySpan<byte> GetFrom(long offset, int countMin)
     {
         _ = Get(offset, countMin);
         return _buffer.AsSpan((int)(offset - _start), (int)(_start + _filled - offset));
     }
 
-    /// <summary>Whether the device refused anything of a range that was asked for.</summary>
+    /// <summary>Whether any part of a previously requested range was unreadable.</summary>
     public bool IsRefused(long offset, long count) => _reader.IsRefused(offset, count);
 
-    /// <summary>The first offset, a multiple of 8 from <paramref name="offset"/> on, where anything but zero begins.</summary>
+    /// <summary>Returns the first offset from <paramref name="offset"/> on, rounded down to a multiple of 8, that has a nonzero byte.</summary>
     public long SkipZeros(long offset)
     {
         while (offset < length)

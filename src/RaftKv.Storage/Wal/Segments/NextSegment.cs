@@ -1,10 +1,10 @@
 namespace RaftKv.Storage.Wal;
 
 /// <summary>
-/// The segment that comes next, prepared beside the writer while the present one still has room: making a file durable takes as long as many
-/// writes. Used by one writer at a time.
+/// Prepares the next segment in the background while the current segment still has room, because making a file durable takes as long as many writes.
+/// Used by one writer at a time.
 /// </summary>
-/// <remarks>A file that was prepared and not used is no part of the log; the next opening takes it for a spare one.</remarks>
+/// <remarks>A prepared but unused file is not part of the log. The next open treats it as a spare.</remarks>
 internal sealed class NextSegment(SegmentFiles files, long identity) : IDisposable
 {
     private Thread? _preparing;
@@ -13,15 +13,15 @@ internal sealed class NextSegment(SegmentFiles files, long identity) : IDisposab
     private volatile bool _foundNoRoom;
     private volatile bool _looksAgain;
 
-    /// <summary>Whether the last segment that was to be prepared found room. Any thread may ask.</summary>
+    /// <summary>Whether the last attempt to prepare a segment found disk space. Thread-safe.</summary>
     public bool HasRoom => !_foundNoRoom;
 
     /// <summary>Lets <see cref="Begin"/> try once more after it found no room.</summary>
     public void LookAgain() => _looksAgain = true;
 
-    /// <summary>Begins to prepare a segment unless one is prepared, or under way.</summary>
+    /// <summary>Starts preparing a segment, unless one is ready or already being prepared.</summary>
     /// <param name="sequence">Its number.</param>
-    /// <param name="isInline">Whether to do it here and now.</param>
+    /// <param name="isInline">Whether to prepare it synchronously.</param>
     public void Begin(long sequence, bool isInline)
     {
         if (_foundNoRoom && !_looksAgain)
@@ -41,9 +41,9 @@ internal sealed class NextSegment(SegmentFiles files, long identity) : IDisposab
         _preparing.Start();
     }
 
-    /// <summary>A segment with room for some bytes: the one prepared, or one made now.</summary>
-    /// <exception cref="StorageFullException">No room; nothing needed was changed, and the same call may be made again.</exception>
-    /// <exception cref="StorageFailedException">A flush failed, now or beside the writer.</exception>
+    /// <summary>Returns a segment of at least the given size: the prepared segment if it is large enough, or else a new one.</summary>
+    /// <exception cref="StorageFullException">The disk is full. The log is unchanged, and the call can be retried.</exception>
+    /// <exception cref="StorageFailedException">A flush failed, in this call or in the background.</exception>
     public Segment Take(long sequence, long neededBytes)
     {
         Wait();
@@ -59,7 +59,7 @@ internal sealed class NextSegment(SegmentFiles files, long identity) : IDisposab
         return made;
     }
 
-    /// <summary>Keeps a segment that was taken and could not be moved to.</summary>
+    /// <summary>Puts back a segment that was taken, if switching to it failed.</summary>
     public void Return(Segment segment) => _ready = segment;
 
     public void Dispose()
@@ -91,7 +91,7 @@ internal sealed class NextSegment(SegmentFiles files, long identity) : IDisposab
         }
         catch (StorageException)
         {
-            // Refused: it may not be when the segment is needed, and if it is the writer is told.
+            // Take tries again when the segment is needed, and reports the error if it persists.
         }
         catch (Exception unexpected)
         {

@@ -2,22 +2,24 @@ using RaftKv.Storage.Disk;
 
 namespace RaftKv.Storage.Wal;
 
-/// <summary>Reads a file of which the device refuses some places: instead of those it gives bytes that are no record and no empty space.</summary>
+/// <summary>
+/// Reads a file that may have bad sectors. It replaces unreadable bytes with filler that looks like neither a record nor empty space.
+/// </summary>
 internal sealed class SectorReader(IStorageFile file)
 {
-    /// <summary>What stands for each byte that cannot be read.</summary>
+    /// <summary>The value that replaces each unreadable byte.</summary>
     public const byte Filler = 0xFF;
 
-    // What systems read at once, so that a bad sector takes its neighbours with it.
+    // The unit in which systems read, so one bad sector makes its whole block unreadable.
     private const int BlockBytes = 4096;
 
-    // A device with more than this is about to fail whole, and takes seconds for each.
+    // The most unreadable blocks to tolerate. A device with more is about to fail, and each failed read takes seconds.
     private const int RefusalsMax = 64;
 
     private readonly SortedSet<long> _refused = [];
 
     /// <summary>Reads bytes that lie within the file.</summary>
-    /// <exception cref="StorageIoException">More is refused than a few places.</exception>
+    /// <exception cref="StorageIoException">Too many blocks are unreadable.</exception>
     public void Read(long offset, Span<byte> destination)
     {
         if (_refused.Count == 0 && TryRead(offset, destination))
@@ -37,7 +39,7 @@ internal sealed class SectorReader(IStorageFile file)
         }
     }
 
-    /// <summary>Whether anything of a range was refused.</summary>
+    /// <summary>Whether any part of a range was unreadable.</summary>
     public bool IsRefused(long offset, long count) =>
         _refused.Count > 0 && _refused.GetViewBetween(offset / BlockBytes, (offset + Math.Max(count, 1) - 1) / BlockBytes).Count > 0;
 

@@ -3,7 +3,9 @@ using RaftKv.Storage.Disk;
 
 namespace RaftKv.Storage.Wal;
 
-/// <summary>Prepares segment files and takes back those no longer needed. One segment is prepared at a time, beside anything else.</summary>
+/// <summary>
+/// Prepares segment files, and recycles those that are no longer needed. One segment is prepared at a time, concurrently with other calls.
+/// </summary>
 internal sealed class SegmentFiles(IStorageDirectory directory, WalOptions options)
 {
     private const string CopySuffix = ".damaged";
@@ -17,14 +19,14 @@ internal sealed class SegmentFiles(IStorageDirectory directory, WalOptions optio
     /// <inheritdoc cref="WriteAheadLog.IsLowOnSpace"/>
     public bool IsLowOnSpace => _isLowOnSpace;
 
-    /// <summary>A file in which damage was found is deleted, not written again: the device may be what damaged it.</summary>
+    /// <summary>Marks a damaged file to be deleted instead of reused, because the device may have caused the damage.</summary>
     public void Distrust(string name)
     {
         lock (_gate)
             _distrusted.Add(name);
     }
 
-    /// <summary>Files that hold nothing needed; they become the next segments.</summary>
+    /// <summary>Keeps an unneeded file for reuse as a segment. It deletes the file if it was damaged, or if there are enough spares.</summary>
     public void AddSpare(string name)
     {
         bool isTrusted;
@@ -44,7 +46,7 @@ internal sealed class SegmentFiles(IStorageDirectory directory, WalOptions optio
         }
         catch (StorageIoException error) when (IsBusy(error))
         {
-            // The file stays, as it would after a crash at this point. A damaged one is left to the next opening.
+            // The file stays, as it would after a crash at this point. A damaged file is left for the next open to handle.
             lock (_gate)
             {
                 if (isTrusted)
@@ -54,10 +56,9 @@ internal sealed class SegmentFiles(IStorageDirectory directory, WalOptions optio
     }
 
     /// <summary>
-    /// Makes a segment whose name, header and space are durable. What a reused file held before stays behind the header: the new
-    /// seed makes all of it invalid.
+    /// Creates a segment whose name, header and space are durable. A reused file keeps its old records, but the new seed invalidates them.
     /// </summary>
-    /// <exception cref="StorageFullException">No room; nothing needed was changed, and the same call may be made again.</exception>
+    /// <exception cref="StorageFullException">The disk is full. The log is unchanged, and the call can be retried.</exception>
     public Segment Prepare(long identity, long sequence, long neededBytes)
     {
         string name = SegmentHeader.FileName(sequence);
@@ -78,7 +79,7 @@ internal sealed class SegmentFiles(IStorageDirectory directory, WalOptions optio
         }
         catch (StorageFullException)
         {
-            // Left where it is, it would be taken before any spare file, and lack room again.
+            // Delete the file. Otherwise the next attempt would choose it over a spare file, and run out of space again.
             file.Dispose();
             directory.Delete(name);
             throw;
@@ -90,7 +91,7 @@ internal sealed class SegmentFiles(IStorageDirectory directory, WalOptions optio
         }
     }
 
-    /// <summary>Copies a file under a name that the log leaves alone, once.</summary>
+    /// <summary>Copies a file to a name that the log ignores, unless that copy already exists.</summary>
     /// <returns>The copy's name; null when there is no such file.</returns>
     public string? KeepCopy(string name)
     {
@@ -122,7 +123,8 @@ internal sealed class SegmentFiles(IStorageDirectory directory, WalOptions optio
         return BitConverter.ToInt64(bytes);
     }
 
-    // Some file systems tell only now that there is no room, as NFS does of a quota. Nothing needed is in this file, and it is not written again.
+    // Flushes a new segment. Some file systems report a full disk only at the flush, as NFS does for quotas. That failure is recoverable, because the
+    // file has no needed data and is not written again.
     private static void FlushNew(IStorageFile file)
     {
         try
@@ -151,7 +153,8 @@ internal sealed class SegmentFiles(IStorageDirectory directory, WalOptions optio
         return spare is not null && TryTakeSpare(spare, name) ? directory.Open(name) : directory.Create(name);
     }
 
-    // Another program may hold a spare file for long, as a backup agent does. A new file serves as well, and the busy one is tried last from now on.
+    // Renames a spare file, or returns false if another program, such as a backup agent, has it open. The caller then creates a new file, and the
+    // busy spare is tried last in future.
     private bool TryTakeSpare(string spare, string name)
     {
         bool isTaken = true;

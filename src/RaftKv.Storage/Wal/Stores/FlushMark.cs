@@ -26,7 +26,7 @@ internal sealed class FlushMark : IDisposable
     private IStorageFile? _file;
     private bool _hasWritten;
 
-    // The block that the next flushed record may overwrite: the one with the older record.
+    // The block with the older record, which the next flushed record overwrites.
     private int _olderBlock;
 
     /// <summary>Reads the record for a log. A missing or damaged file, or that of another log, counts as no flushes.</summary>
@@ -45,7 +45,7 @@ internal sealed class FlushMark : IDisposable
 
     public string Path => System.IO.Path.Combine(_directory.Path, FileName);
 
-    /// <summary>The store has completed a flush.</summary>
+    /// <summary>Records that the store has completed a flush.</summary>
     public void Record(long flushes)
     {
         _file ??= Open();

@@ -1,6 +1,6 @@
 namespace RaftKv.Storage.Wal;
 
-/// <summary>Makes every call to an <see cref="ILogStore"/>: checks what it returns, and makes none after one has thrown.</summary>
+/// <summary>Wraps all calls to an <see cref="ILogStore"/>. It validates the results, and makes no more calls after one has thrown.</summary>
 /// <remarks>Used by one thread at a time.</remarks>
 internal sealed class GuardedStore(ILogStore store)
 {
@@ -11,7 +11,7 @@ internal sealed class GuardedStore(ILogStore store)
     private FlushMark? _mark;
     private long _flushes;
 
-    /// <summary>What messages call it.</summary>
+    /// <summary>The store's name in error messages.</summary>
     public string Name { get; } = store.GetType().Name;
 
     /// <summary>Counts flushes from now on, both in the store and in a mark outside it.</summary>
@@ -23,7 +23,7 @@ internal sealed class GuardedStore(ILogStore store)
         return _flushes - kept;
     }
 
-    /// <summary>Makes some changes and flushes them.</summary>
+    /// <summary>Runs an action that changes the store, and then flushes.</summary>
     /// <exception cref="StorageFailedException">The store threw, now or before.</exception>
     public void Change(Action change)
     {
@@ -59,7 +59,7 @@ internal sealed class GuardedStore(ILogStore store)
 
     public void WriteHardState(long group, byte[] record) => Call(nameof(store.WriteHardState), () => store.WriteHardState(group, record));
 
-    /// <summary>Null when there is none; empty when the store says that it is damaged.</summary>
+    /// <summary>Returns a group's hard state: null if there is none, or empty if the store reports it as damaged.</summary>
     public byte[]? ReadHardState(long group)
     {
         ThrowIfFailed();
@@ -77,8 +77,8 @@ internal sealed class GuardedStore(ILogStore store)
         }
     }
 
-    /// <summary>Hands sound entries to somebody, in order, for as long as that one wants more.</summary>
-    /// <returns>The index of the entry that is missing or damaged; null when none was met.</returns>
+    /// <summary>Passes intact entries to a callback, in order, until the callback returns false.</summary>
+    /// <returns>The index of the first missing or damaged entry, or null if there was none.</returns>
     public long? Read(long group, long first, long last, Func<WalEntry, bool> take)
     {
         ThrowIfFailed();
@@ -137,7 +137,8 @@ internal sealed class GuardedStore(ILogStore store)
             throw new StorageFailedException(_failure.Message, _failure.InnerException);
     }
 
-    // Whatever it is, even a lack of room: only the store knows what became of its changes, and a second flush may succeed without them.
+    // Treats every exception as fatal, even a full disk. The state of the unflushed changes is unknown, and a second flush might succeed without
+    // them.
     private StorageFailedException Fail(string method, Exception met) => _failure = new StorageFailedException(
         $"{Name}.{method} threw {met.GetType().Name}: {met.Message.TrimEnd('.')}. This log store is no longer used; "
         + "fix the cause and reopen it.", met);

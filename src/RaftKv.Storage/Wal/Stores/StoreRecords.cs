@@ -2,8 +2,8 @@ using System.Buffers.Binary;
 
 namespace RaftKv.Storage.Wal;
 
-/// <summary>The bytes that an <see cref="ILogStore"/> is given; docs/format.md describes them.</summary>
-/// <remarks>The checksum of each begins with its group and index, so that a record in another's place is damage too.</remarks>
+/// <summary>Encodes the records stored in an <see cref="ILogStore"/>. See docs/format.md for the layout.</summary>
+/// <remarks>Each checksum includes the record's group and index, so a misplaced record is detected as damage.</remarks>
 internal static class StoreRecords
 {
     /// <summary>The group whose hard state is the log's identity and the list of the other groups.</summary>
@@ -29,7 +29,7 @@ internal static class StoreRecords
         Seal(record, group, index);
     }
 
-    /// <summary>Null when it is not what was written there.</summary>
+    /// <summary>Decodes an entry. Returns null if the record is damaged or belongs elsewhere.</summary>
     public static WalEntry? ReadEntry(byte[]? record, long group, long index) => IsSound(record, EntryHeaderBytes, group, index)
         ? new WalEntry(index, Number(record, ChecksumBytes), record![EntryHeaderBytes - 1], record.AsMemory(EntryHeaderBytes))
         : null;

@@ -1,6 +1,6 @@
 namespace RaftKv.Storage.Wal;
 
-/// <summary>Reads all that an <see cref="ILogStore"/> holds, changes nothing, and says what is damaged.</summary>
+/// <summary>Reads everything in an <see cref="ILogStore"/> and reports any damage, without changing it.</summary>
 internal sealed class StoreScan(GuardedStore store)
 {
     private readonly List<WalDamage> _damage = [];
@@ -14,7 +14,7 @@ internal sealed class StoreScan(GuardedStore store)
         (first == last ? $"entry {first} of group {group} is" : $"entries {first} to {last} of group {group} are") + " missing or damaged";
 
     /// <summary>The log's identity and its groups; null when the store holds no log.</summary>
-    /// <exception cref="StorageException">They cannot be read.</exception>
+    /// <exception cref="StorageException">The list of groups cannot be read.</exception>
     public (long Identity, long[] Groups)? ReadList()
     {
         if (store.ReadHardState(StoreRecords.ListGroup) is not { } record)
@@ -61,7 +61,7 @@ internal sealed class StoreScan(GuardedStore store)
         }
     }
 
-    // Neighbours make one finding.
+    // Records a lost entry. Consecutive entries are combined into one finding.
     private void NoteLost(long group, long index)
     {
         long first = index;

@@ -1,6 +1,8 @@
 namespace RaftKv.Storage.Wal;
 
-/// <summary>What is known in memory of a group in an <see cref="ILogStore"/>. Changed only before others see it; then it is copied.</summary>
+/// <summary>
+/// The in-memory state of a group in an <see cref="ILogStore"/>. An instance is never modified after it is published; changes go to a copy.
+/// </summary>
 internal sealed class StoredGroup(long first, ReadOnlyMemory<byte> state)
 {
     private List<(long FirstIndex, long Tag)> _runs = [];
@@ -12,7 +14,7 @@ internal sealed class StoredGroup(long first, ReadOnlyMemory<byte> state)
 
     public ReadOnlyMemory<byte> State { get; set; } = state;
 
-    /// <summary>Whether the store may hold entries of which the record is lost.</summary>
+    /// <summary>Whether the store may have leftover entries, because the hard state with the group's bounds was lost.</summary>
     public bool HasStrays { get; init; }
 
     public IReadOnlyList<(long FirstIndex, long Tag)> Runs => _runs;
@@ -23,8 +25,8 @@ internal sealed class StoredGroup(long first, ReadOnlyMemory<byte> state)
 
     public long TagAt(long index) => _runs.FindLast(run => run.FirstIndex <= index).Tag;
 
-    /// <summary>Takes an entry, in place of the one at its index and all after it.</summary>
-    /// <exception cref="ArgumentException">It leaves a gap, or is released.</exception>
+    /// <summary>Adds an entry, which replaces any entries at or after its index.</summary>
+    /// <exception cref="ArgumentException">The entry would leave a gap, or its index was released.</exception>
     public void Add(long index, long tag)
     {
         bool isEmpty = Last < First;
@@ -39,7 +41,7 @@ internal sealed class StoredGroup(long first, ReadOnlyMemory<byte> state)
         Last = index;
     }
 
-    /// <summary>Gives up the entries through an index that is not released yet.</summary>
+    /// <summary>Releases the entries through an index, which must not be released already.</summary>
     public void Release(long through)
     {
         _runs = through >= Last ? [] : [(through + 1, TagAt(through + 1)), .. _runs.Where(run => run.FirstIndex > through + 1)];

@@ -5,8 +5,8 @@ namespace RaftKv.Storage.Wal;
 
 /// <summary>A log in an application's <see cref="ILogStore"/>.</summary>
 /// <remarks>
-/// A batch is one flush. Where a group's entries begin and end is part of its hard state, so entries that vanish are missed. What is asked from
-/// memory never waits for the store, and shows only what was flushed.
+/// Each batch is one flush. A group's hard state includes its first and last index, so lost entries are detected. Queries that are served from memory
+/// never wait for the store, and show only flushed data.
 /// </remarks>
 internal sealed class StoredLog : ILogBackend
 {
@@ -26,7 +26,7 @@ internal sealed class StoredLog : ILogBackend
 
     public IReadOnlyList<long> Groups => [.. _groups.Keys.Order()];
 
-    // A store tells of a lack of room only by throwing.
+    // Always true, because a store reports a full disk only by throwing.
     public bool HasRoom => true;
 
     public bool IsLowOnSpace => false;
@@ -45,7 +45,7 @@ internal sealed class StoredLog : ILogBackend
         return new StoredLog(store, identity, groups.ToDictionary(group => group, scan.ReadGroup), scan.Report) { Mark = mark };
     }
 
-    /// <summary>Begins a log that is empty, or has all that another one has.</summary>
+    /// <summary>Creates a log that is empty, or that is a copy of another log.</summary>
     public static void Create(ILogStore given, long identity, ILogBackend? source)
     {
         GuardedStore store = new(given);
@@ -164,7 +164,7 @@ internal sealed class StoredLog : ILogBackend
             nameof(first), $"Group {group} has entries {found.First} to {found.Last}; {first} to {last} were asked for.");
     }
 
-    // The groups as they will be. A batch that does not fit is refused here, before the store hears of it.
+    // Computes the groups' state after a batch. An invalid batch is rejected here, before the store is changed.
     private Dictionary<long, StoredGroup> Plan(WalBatch batch)
     {
         Dictionary<long, StoredGroup> changed = [];

@@ -1,9 +1,9 @@
 namespace RaftKv.Storage.Wal;
 
-/// <summary>One caller of Append and what became of its batch. Each thread reuses its own, and with it the monitor.</summary>
+/// <summary>One call to Append and its outcome. Each thread reuses one instance, including its monitor.</summary>
 internal sealed class AppendRequest
 {
-    // Under load the write ends while a waiting thread gives way to the others, and waking it from sleep would cost more.
+    // Under load, the write usually finishes while the thread yields, which is cheaper than sleeping and waking.
     private const int YieldsBeforeSleep = 16;
 
     private const int Waiting = 0;
@@ -37,8 +37,8 @@ internal sealed class AppendRequest
         _state = Waiting;
     }
 
-    /// <summary>Waits until the batch is decided, or until this caller is to write for all that wait.</summary>
-    /// <returns>Whether this caller is to write.</returns>
+    /// <summary>Waits until the batch has an outcome, or until this caller must write for all waiting callers.</summary>
+    /// <returns>Whether this caller must write.</returns>
     public bool WaitForTurn()
     {
         for (int i = 0; i < YieldsBeforeSleep && Volatile.Read(ref _state) == Waiting; i++)

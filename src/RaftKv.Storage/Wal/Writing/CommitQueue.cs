@@ -1,10 +1,10 @@
 namespace RaftKv.Storage.Wal;
 
 /// <summary>
-/// Group commit without timers: whoever comes while nobody writes, writes; whoever comes while someone writes waits, and the
-/// first of those writes for all of them.
+/// Group commit without timers. A caller writes immediately if no write is in flight. Otherwise it waits, and the first waiting caller then writes
+/// for all of them.
 /// </summary>
-/// <remarks>The queue is as long as there are threads that append; each of them is blocked, which is the bound.</remarks>
+/// <remarks>The queue is bounded by the number of appending threads, because each of them blocks.</remarks>
 internal sealed class CommitQueue(Func<long> writeBytesMax, Action<List<AppendRequest>> commit)
 {
     private readonly object _gate = new();
@@ -12,7 +12,7 @@ internal sealed class CommitQueue(Func<long> writeBytesMax, Action<List<AppendRe
     private readonly List<AppendRequest> _taken = [];
     private bool _busy;
 
-    /// <summary>Returns when the request is decided, by this thread or by another.</summary>
+    /// <summary>Returns when the request has an outcome, whichever thread wrote it.</summary>
     public void Submit(AppendRequest request)
     {
         bool leads;

@@ -1,6 +1,6 @@
 namespace RaftKv.Storage.Wal;
 
-/// <summary>What the log itself has to say with the next write: releases, and segments no longer needed.</summary>
+/// <summary>The log's own records for the next write: releases, and the oldest segment still needed.</summary>
 internal sealed class LogHousekeeping
 {
     public WalBatch Batch { get; } = new();

@@ -1,14 +1,14 @@
 namespace RaftKv.Storage.Wal;
 
-/// <summary>What is durable, as readers see it. Everything here is guarded by <see cref="Gate"/>.</summary>
+/// <summary>The durable state of the log, as readers see it. All of it is guarded by <see cref="Gate"/>.</summary>
 internal sealed class LogState(RecoveredLog recovered)
 {
-    // For most writes: one of their own would take a kilobyte each.
+    // A shared empty instance, which saves most writes a 1 KB allocation.
     private readonly LogHousekeeping _noNews = new();
 
     private bool _releaseIsNews;
 
-    // The oldest segment of those that are kept for the groups' states, until a segment has repeated these.
+    // The oldest segment to keep for the groups' states, until a new segment has repeated them.
     private long _keptFrom = recovered.HasDamagedStart ? recovered.Oldest : long.MaxValue;
 
     public object Gate { get; } = new();
@@ -18,7 +18,7 @@ internal sealed class LogState(RecoveredLog recovered)
     /// <summary>The segments in order; the last one is written to.</summary>
     public List<Segment> Segments { get; } = recovered.Segments;
 
-    /// <summary>The oldest segment needed, as the log says itself. Older ones may be there still while readers hold them.</summary>
+    /// <summary>The oldest segment needed, as recorded in the log. Older segments stay while readers have them pinned.</summary>
     public long OldestWritten { get; private set; } = recovered.Oldest;
 
     public GroupLog Group(long number)
@@ -38,14 +38,14 @@ internal sealed class LogState(RecoveredLog recovered)
         _releaseIsNews = true;
     }
 
-    /// <summary>Goes on in another segment, whose first write repeats the groups' states.</summary>
+    /// <summary>Switches to a new segment, whose first write repeats the groups' states.</summary>
     public void Enter(Segment next)
     {
         Segments.Add(next);
         _keptFrom = long.MaxValue;
     }
 
-    /// <summary>The records that tell of releases since the last write.</summary>
+    /// <summary>Takes the records for the releases since the last write.</summary>
     public LogHousekeeping TakeNews()
     {
         if (!_releaseIsNews)
@@ -72,7 +72,7 @@ internal sealed class LogState(RecoveredLog recovered)
         return news;
     }
 
-    /// <summary>The write that carried the news failed: the next one tells it again.</summary>
+    /// <summary>Marks releases as unwritten again after a failed write, so that the next write includes them.</summary>
     public void ReturnNews(LogHousekeeping news)
     {
         foreach (GroupLog group in news.Released)
@@ -92,7 +92,7 @@ internal sealed class LogState(RecoveredLog recovered)
         }
     }
 
-    /// <summary>Lets go of the segments that durable news free.</summary>
+    /// <summary>Drops the segments that durable releases have freed.</summary>
     /// <returns>Names of files that are free now.</returns>
     public List<string> Publish(LogHousekeeping news)
     {
@@ -113,10 +113,10 @@ internal sealed class LogState(RecoveredLog recovered)
         else if (header.Index >= group.First)
             group.Add(segment, header.Index, header.Tag, offset, header.Length);
         else if (header.Index <= group.Last)
-            group.Reset(group.First - 1); // released while the write was under way, yet it still replaces what comes after
+            group.Reset(group.First - 1); // released during the write, but it still replaces the later entries
     }
 
-    /// <summary>Closes released segments from the oldest on, as far as no reader holds them; later calls take the rest.</summary>
+    /// <summary>Closes released segments, oldest first, until it reaches a pinned segment. Later calls close the rest.</summary>
     private List<string> DropSegments()
     {
         List<string> freed = [];

@@ -5,14 +5,14 @@ namespace RaftKv.Storage.Wal;
 /// </summary>
 internal sealed class LogTail
 {
-    // Writes from this size on share what new space costs among enough bytes.
+    // The largest write that triggers zeroing ahead. Larger writes amortize the cost of new blocks on their own.
     private const int ShortWriteBytesMax = 16 << 10;
 
     private static readonly byte[] Zeros = new byte[128 << 10];
 
     private long _dirtyEnd;
 
-    // The file was never written behind it.
+    // The file has never been written beyond this offset.
     private long _writtenEnd;
 
     public LogTail(RecoveredLog recovered)
@@ -41,9 +41,7 @@ internal sealed class LogTail
     /// <summary>Bytes of records that still fit, with room kept for the seal and the zero header after it.</summary>
     public long Room => Segment.Header.FileBytes - Position - (2 * RecordHeader.Bytes);
 
-    /// <summary>
-    /// Destroys what an unfinished write left behind, so that the records of a later write can never join with it.
-    /// </summary>
+    /// <summary>Zeroes the remains of an unfinished write, so that they can never be read as the continuation of a later write.</summary>
     public void EraseLeftovers()
     {
         if (_dirtyEnd <= Position)
@@ -55,7 +53,7 @@ internal sealed class LogTail
         _dirtyEnd = Position;
     }
 
-    /// <summary>Fills in what only the tail knows: chain, place and checksum of each record, and where batches end.</summary>
+    /// <summary>Fills in the fields that depend on the tail: each record's chain, offset and checksum, and the end-of-batch flags.</summary>
     /// <param name="records">Encoded records of whole batches.</param>
     /// <param name="batchEnds">Offsets in <paramref name="records"/> after the last record of each batch, ascending.</param>
     /// <param name="pending">Counts the groups' records.</param>
@@ -101,9 +99,9 @@ internal sealed class LogTail
         Commit(recordsAndZeros.Length - RecordHeader.Bytes, chain);
     }
 
-    /// <summary>Writes part of what is to be durable together; see <see cref="Commit(int, uint)"/>.</summary>
-    /// <param name="start">Where the part begins in the whole.</param>
-    /// <param name="records">Stamped records; behind the last ones a zero header.</param>
+    /// <summary>Writes one part of a group of records that are flushed together; see <see cref="Commit(int, uint)"/>.</summary>
+    /// <param name="start">The part's offset within the whole write.</param>
+    /// <param name="records">Stamped records. The last part ends with a zero header.</param>
     public void Write(int start, ReadOnlySpan<byte> records)
     {
         _dirtyEnd = Position + start + records.Length;
@@ -122,7 +120,7 @@ internal sealed class LogTail
         IsStarted = true;
     }
 
-    /// <summary>Ends this segment durably and goes on in the next one, which is prepared already.</summary>
+    /// <summary>Durably seals this segment, and switches to the next, which is already prepared.</summary>
     public void MoveTo(Segment next, PendingGroups pending)
     {
         EraseLeftovers();
@@ -139,8 +137,8 @@ internal sealed class LogTail
         _writtenEnd = next.File.WrittenEnd;
     }
 
-    // The first write to reserved space changes the file's map of blocks, which the flush must then write too: another request to the device, or a
-    // commit of the file system's journal. So one flush does that for the many that follow. Segments that are used again need none of it.
+    // Writes zeros ahead of the tail. The first write to preallocated space changes the file's block map, so its flush needs an extra device request
+    // or journal commit. Zeroing ahead pays that cost once for many flushes. Reused segments do not need it.
     private void WriteZerosAhead()
     {
         _writtenEnd = Math.Min(_dirtyEnd + Zeros.Length, Segment.Header.FileBytes);

@@ -3,8 +3,8 @@ using RaftKv.Storage.Disk;
 namespace RaftKv.Storage.Wal;
 
 /// <summary>
-/// Turns the batches of all waiting callers into one write and one flush, then into what readers see. Used by one caller at a
-/// time, the one that leads the <see cref="CommitQueue"/>.
+/// Combines the batches of all waiting callers into one write and one flush, and then publishes them to readers. Only the caller that leads the
+/// <see cref="CommitQueue"/> uses it.
 /// </summary>
 internal sealed class LogWriter : IDisposable
 {
@@ -32,13 +32,13 @@ internal sealed class LogWriter : IDisposable
         _tail.EraseLeftovers();
     }
 
-    /// <summary>The segment after the present one.</summary>
+    /// <summary>The segment after the current one.</summary>
     public NextSegment Next => _next;
 
     /// <summary>Bytes of waiting batches to take into the next write.</summary>
     public long WriteBytesMax() => Math.Min(_options.WriteBytesMax, Math.Max(_tail.Room, 1));
 
-    /// <summary>Decides every request: durable, refused, or failed.</summary>
+    /// <summary>Gives every request an outcome: durable, rejected or failed.</summary>
     public void Commit(List<AppendRequest> requests)
     {
         try
@@ -144,7 +144,7 @@ internal sealed class LogWriter : IDisposable
             _state.Publish(_tail.Segment, position, records);
     }
 
-    // Large batches are written from where they lie: one call more for each costs less than a copy of it.
+    // Writes large batches from their own buffers, because an extra system call for each costs less than a copy.
     private void WriteApart(long position)
     {
         int start = 0;
@@ -185,7 +185,7 @@ internal sealed class LogWriter : IDisposable
         }
         catch (StorageException)
         {
-            // The write is durable and must not fail now; the next opening finds the file and its release.
+            // The write is durable and must not fail now. The next open finds the file and recycles it.
         }
     }
 
@@ -213,7 +213,7 @@ internal sealed class LogWriter : IDisposable
         lock (_state.Gate)
         {
             block.Add(RecordType.SegmentStart, 0, _state.OldestWritten, _tail.SealChecksum, 0, []);
-            // A release may make a group at any time, also once room was made for this block.
+            // Skip groups that exist only through an unwritten release. They can appear after the space for this block was computed.
             foreach (GroupLog group in _state.Groups.Values.Where(group => !group.IsToBeTold))
                 block.AddGroup(group);
         }
@@ -221,7 +221,7 @@ internal sealed class LogWriter : IDisposable
         return block;
     }
 
-    /// <summary>All records behind each other, with a zero header at the end. A lone batch is used where it lies.</summary>
+    /// <summary>Concatenates all batches, followed by a zero header. A single batch is not copied.</summary>
     private Span<byte> Gather()
     {
         _batchEnds.Clear();

@@ -1,13 +1,13 @@
 namespace RaftKv.Storage.Wal;
 
-/// <summary>The groups as they will be once the write being formed is durable.</summary>
+/// <summary>The groups' state as it will be once the current write is durable.</summary>
 internal sealed class PendingGroups(SortedDictionary<long, GroupLog> groups)
 {
     private readonly Dictionary<long, Pending> _pending = [];
 
     public void Clear() => _pending.Clear();
 
-    /// <summary>Takes a batch in, or says why it cannot follow what is there; then the groups must be built anew.</summary>
+    /// <summary>Adds a batch, or returns the reason that it is invalid. After a rejection, the caller must rebuild the pending state.</summary>
     public string? TryAdd(WalBatch batch)
     {
         ReadOnlySpan<byte> rest = batch.EncodedWithTerminator[..batch.EncodedBytes];
@@ -32,7 +32,7 @@ internal sealed class PendingGroups(SortedDictionary<long, GroupLog> groups)
         return null;
     }
 
-    /// <summary>Counts a record of a group that was added before, and gives its counters.</summary>
+    /// <summary>Counts a record of a group that was already added, and returns the group's counters.</summary>
     public (uint Entries, uint States) Count(RecordType type, long number)
     {
         Pending group = _pending[number];
