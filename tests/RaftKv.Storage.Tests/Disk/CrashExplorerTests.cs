@@ -4,7 +4,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Disk;
 
-/// <summary>The explorer misses no state that a crash may leave, and makes none up.</summary>
+/// <summary>Tests that the crash explorer finds every state that a crash can leave, and no impossible state.</summary>
 public sealed class CrashExplorerTests
 {
     [Fact]

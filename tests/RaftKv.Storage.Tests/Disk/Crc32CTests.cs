@@ -3,7 +3,7 @@ using RaftKv.Storage.Disk;
 
 namespace RaftKv.Storage.Tests.Disk;
 
-/// <summary>CRC-32C as RFC 3720, appendix B.4, has it.</summary>
+/// <summary>Tests CRC-32C against RFC 3720, appendix B.4.</summary>
 public sealed class Crc32CTests
 {
     [Fact]

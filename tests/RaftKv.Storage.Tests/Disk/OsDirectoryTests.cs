@@ -3,7 +3,7 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Storage.Tests.Disk;
 
-/// <summary>The real disk, as far as it can be seen without cutting the power.</summary>
+/// <summary>Tests the real file system, as far as that is possible without a power failure.</summary>
 public sealed class OsDirectoryTests : IDisposable
 {
     private readonly string _path = Path.Combine(Path.GetTempPath(), "raftkv-" + Path.GetRandomFileName());
@@ -133,7 +133,7 @@ public sealed class OsDirectoryTests : IDisposable
             Assert.Throws<StorageLockedException>(directory.Lock);
     }
 
-    // The released build locks the same file by way of .NET.
+    // The released build locks the same file through .NET.
     [Fact]
     public void The_lock_and_the_one_that_dotnet_takes_keep_each_other_out()
     {
@@ -230,7 +230,7 @@ public sealed class OsDirectoryTests : IDisposable
         Assert.Equal("new", File.ReadAllText(Path.Combine(_path, "store")));
     }
 
-    // What Windows is asked, byte by byte: FILE_RENAME_INFO in the documentation of winbase.h.
+    // Compares the bytes with FILE_RENAME_INFO, as documented for winbase.h.
     [Fact]
     public void The_request_to_rename_on_Windows_is_laid_out_as_documented()
     {
@@ -272,7 +272,7 @@ public sealed class OsDirectoryTests : IDisposable
         Assert.Contains("big-endian", SupportedProcessor.Refusal(8, isLittleEndian: false), StringComparison.Ordinal);
     }
 
-    // Where the process may write no longer files, the system would end it for trying.
+    // The system would kill a process that exceeds its file size limit.
     [Fact]
     public void A_file_that_would_grow_past_the_limit_of_the_process_finds_no_room()
     {
@@ -285,7 +285,7 @@ public sealed class OsDirectoryTests : IDisposable
         Assert.Equal((1000, 1000), (file.Length, new FileInfo(path).Length));
     }
 
-    // The size that no file system can hold gives the error that .NET reports as a wrong argument.
+    // A size that no file system supports causes an error that .NET reports as an invalid argument.
     [Fact]
     public void A_file_that_no_file_system_can_hold_finds_no_room()
     {

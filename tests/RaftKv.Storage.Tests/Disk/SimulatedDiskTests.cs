@@ -4,7 +4,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Disk;
 
-/// <summary>The simulated disk promises as little as a real one, and no less.</summary>
+/// <summary>Tests that the simulated disk gives exactly the guarantees of a real disk.</summary>
 public sealed class SimulatedDiskTests
 {
     [Fact]

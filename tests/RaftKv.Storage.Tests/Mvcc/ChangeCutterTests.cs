@@ -4,7 +4,9 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Mvcc;
 
-/// <summary>In a store whose changes carry what they replaced, compaction leaves nothing behind and takes nothing that can be read.</summary>
+/// <summary>
+/// In a store whose changes carry their replaced versions, compaction removes all compacted data and nothing that is still readable.
+/// </summary>
 public class ChangeCutterTests
 {
     private const int Never = int.MaxValue;
@@ -30,7 +32,7 @@ public class ChangeCutterTests
             if (i == raisesFormatAt)
                 Commit(store, batch => batch.RaiseFormat(MvccStore.FormatMax));
             byte[] key = [(byte)random.Next(8)];
-            // Two in a hundred fit no cell beside their key, so that what is replaced goes to the history.
+            // Two percent of the values are too large to carry with their key, so they go to the history tree when they are replaced.
             var value = new byte[random.Chance(0.02) ? 195 : random.Next(100)];
             bool deletes = random.Chance(0.05);
             int order = 0;
@@ -160,7 +162,7 @@ public class ChangeCutterTests
         Assert.Equal((3, 3), (store.Format, VersionOf(disk)));
     }
 
-    // As the newest checkpoint has it.
+    // Returns the format version of the newest checkpoint.
     private static int VersionOf(SimulatedDisk disk)
     {
         byte[] file = disk.ReadFile(MvccStore.FileName);

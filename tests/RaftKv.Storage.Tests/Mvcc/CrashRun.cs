@@ -4,9 +4,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Mvcc;
 
-/// <summary>
-/// One run of a store whose every crash state is opened and compared with what was recorded when the batch at its position was committed.
-/// </summary>
+/// <summary>Runs a workload, opens every possible crash state, and compares it with the state recorded when its last batch was committed.</summary>
 internal sealed class CrashRun
 {
     private const int ThoroughEvery = 16;
@@ -40,7 +38,7 @@ internal sealed class CrashRun
 
     private sealed record Recorded(VersionModel Model, uint Hash);
 
-    /// <summary>Runs, and looks at every state before every operation and at the end.</summary>
+    /// <summary>Runs the workload, and checks every crash state before each disk operation and at the end.</summary>
     public CrashExplorer Explore()
     {
         using (MvccStore empty = MvccStore.Open(new SimulatedDisk(_random.Fork("empty")).Root, Options))
@@ -73,8 +71,8 @@ internal sealed class CrashRun
             Checkpoint(store);
     }
 
-    // The disk is full as the run finds it. Puts use up what the file has and are refused, deletions and checkpoints go on from the reserve,
-    // and when there is room again the reserve is made anew.
+    // Fills the disk. Puts use up the file's space and are rejected, while deletions and checkpoints continue from the reserve. The reserve is
+    // restored when there is space again.
     private void Fill(MvccStore store)
     {
         _disk.CapacityBytes = _disk.UsedBytes;
@@ -215,7 +213,7 @@ internal sealed class CrashRun
         Expect.SameView(model, view, new MvccScenario(random, _shape.Keys, _shape.ValueBytesMax), random);
     }
 
-    // Pages that the crash left behind must be free for what comes after it.
+    // Continues writing after a crash, to check that the pages of the interrupted work are free.
     private static void GoOn(MvccStore store)
     {
         using (MvccWriteTransaction batch = store.BeginWrite())

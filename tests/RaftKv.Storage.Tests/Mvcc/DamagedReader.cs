@@ -6,8 +6,7 @@ using RaftKv.Testing.Disk;
 namespace RaftKv.Storage.Tests.Mvcc;
 
 /// <summary>
-/// Asks a damaged store itself which keys it can still read, as of one checkpoint. Its list of free pages is left out, as that alone may
-/// keep a store from being opened.
+/// Finds the keys that a damaged store can still read at one checkpoint. It skips the free list, whose damage alone would prevent opening the store.
 /// </summary>
 internal sealed class DamagedReader : IDisposable
 {

@@ -5,15 +5,15 @@ using RaftKv.Testing.Disk;
 namespace RaftKv.Storage.Tests.Mvcc;
 
 /// <summary>
-/// A disk that is full at any size: writes are refused cleanly, reads go on, and deletions, compaction and checkpoints work from the reserve
-/// until there is room again.
+/// Tests a full disk of any size. Writes are rejected cleanly and reads continue. Deletions, compaction and checkpoints use the reserve until there
+/// is space again.
 /// </summary>
 public class DiskFullTests
 {
     private const long FirstCapacityBytes = 150_000;
     private const long CapacityStepBytes = 1024;
     private const int Capacities = 60;
-    private const long OperationsToOpen = 7;     // until then there is no store that could be full
+    private const long OperationsToOpen = 7;     // the store does not exist before these operations
     private const int KeysUntilFull = 40;
 
     private static readonly MvccOptions Options = new()
@@ -52,8 +52,7 @@ public class DiskFullTests
         Run(disk, Options, keysMin: 20, int.MaxValue);
     }
 
-    // Whether the disk became full. A store that had few keys by then keeps a reserve as large as they are, so that for a new key the
-    // device must have room again.
+    // Returns whether the disk became full. A store with few keys needs a reserve as large as its data, so a new key then needs more disk space.
     private static bool Run(SimulatedDisk disk, MvccOptions options, int keysMin, int keysMax)
     {
         bool wasFull;
@@ -88,7 +87,7 @@ public class DiskFullTests
         return wasFull;
     }
 
-    // Nothing here may find the disk full: a few deletions at a time, then what they freed.
+    // Deletes a few keys at a time and reclaims their space. No step may fail with a full disk.
     private static void Clear(MvccStore store, VersionModel model, int keys, ref long index)
     {
         for (int key = 0; key < keys; key++)

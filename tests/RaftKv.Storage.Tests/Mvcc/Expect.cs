@@ -3,7 +3,7 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Storage.Tests.Mvcc;
 
-/// <summary>Comparisons of what a store answers with what the model says.</summary>
+/// <summary>Compares a store's results with the model.</summary>
 internal static class Expect
 {
     public static void Equal(KeyValue? expected, KeyValue? actual)

@@ -6,8 +6,8 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Mvcc;
 
-/// <summary>A file of each format version, written by the library of its time, is opened by every later one.</summary>
-/// <remarks>RAFTKV_REWRITE=1 writes the golden file of the present format anew; the diff is a change of the format.</remarks>
+/// <summary>Tests that a golden file of each format version, written by the release of that time, opens in every later release.</summary>
+/// <remarks>RAFTKV_REWRITE=1 rewrites the golden file of the current format. Any diff is a format change.</remarks>
 public class GoldenStoreTests
 {
     private const int Keys = 60;

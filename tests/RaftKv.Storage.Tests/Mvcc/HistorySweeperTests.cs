@@ -4,7 +4,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Mvcc;
 
-/// <summary>How far a store has got in removing what is compacted shows in no answer.</summary>
+/// <summary>Tests that the progress of removing compacted versions does not affect any result.</summary>
 public class HistorySweeperTests
 {
     private static readonly MvccOptions Options = new() { PageSizeBytes = 1024, CacheBytes = 1 << 20 };

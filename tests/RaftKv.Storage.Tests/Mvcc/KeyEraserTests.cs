@@ -7,7 +7,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Mvcc;
 
-/// <summary>A range is deleted leaf by leaf, and leaves what deleting its keys one after the other leaves.</summary>
+/// <summary>Tests that deleting a range leaf by leaf has the same result as deleting its keys one by one.</summary>
 public class KeyEraserTests(ITestOutputHelper output)
 {
     private static readonly byte[] All = [0];
@@ -29,7 +29,7 @@ public class KeyEraserTests(ITestOutputHelper output)
         }
     }
 
-    // From the second round on the history has an earlier deletion between each two new ones.
+    // From the second round on, the history has an older tombstone between every two new tombstones.
     [Theory]
     [InlineData(1)]
     [InlineData(3)]
@@ -82,7 +82,7 @@ public class KeyEraserTests(ITestOutputHelper output)
     private static (byte[] Key, byte[] Value, long Lease) Put(
         SplittableRandom random, int keySpace, int prefixBytes, int pageSizeBytes, bool hasLongKeys)
     {
-        // Some keys are long in the history alone, some values lie in runs.
+        // Some keys are long only in their history encoding, and some values use overflow runs.
         int longer = hasLongKeys && random.Chance(0.01) ? random.Next(pageSizeBytes / 4) : 0;
         int valueBytes = random.Chance(0.02) ? random.Next(2 * pageSizeBytes) : random.Next(60);
         return (Key(random.Next(keySpace), prefixBytes, longer), new byte[valueBytes], random.Chance(0.1) ? 1 + random.Next(3) : 0);
@@ -111,7 +111,7 @@ public class KeyEraserTests(ITestOutputHelper output)
         return count;
     }
 
-    // All entries of a tree as they are stored, but for where runs lie.
+    // Returns a tree's stored entries, without the page numbers of overflow runs.
     private static List<string> Entries(MvccStore store, int tree)
     {
         List<string> entries = [];

@@ -4,7 +4,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Mvcc;
 
-/// <summary>What one store reads out, another one loads.</summary>
+/// <summary>Tests loading one store's versions into another store.</summary>
 public class LoadTests
 {
     [Fact]

@@ -65,7 +65,7 @@ public class MvccConcurrencyTests
             Write(store, number);
             store.CompactStep(50);
             store.ShrinkStep(20);
-            // A thread of the store's own moves pages too, whenever hardly anything was written for a millisecond.
+            // The store's background thread also moves pages, whenever the store is nearly idle for a millisecond.
             store.Resting.Watch();
         }
         done();

@@ -4,9 +4,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Mvcc;
 
-/// <summary>
-/// Every state a crash may leave, at every moment of a run, opens by itself and is the last completed checkpoint or the one under way.
-/// </summary>
+/// <summary>Every possible crash state opens without repair, and equals the last completed checkpoint or the checkpoint in progress.</summary>
 /// <remarks>RAFTKV_ROUNDS multiplies the number of seeds; default 1. The number of states visited is in the test's output.</remarks>
 public class MvccCrashImageTests(ITestOutputHelper output)
 {

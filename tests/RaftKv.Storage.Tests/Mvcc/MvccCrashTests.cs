@@ -4,7 +4,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Mvcc;
 
-/// <summary>The machine stops at every single operation on the disk; what is there afterwards must be a whole checkpoint.</summary>
+/// <summary>Crashes at every disk operation. The recovered store must be a complete checkpoint.</summary>
 /// <remarks>RAFTKV_ROUNDS multiplies the number of seeds; default 1.</remarks>
 public class MvccCrashTests
 {
@@ -21,7 +21,7 @@ public class MvccCrashTests
         }
     }
 
-    // False once the crash lies behind the end of the workload.
+    // Returns false once the crash point is past the end of the workload.
     private static bool Run(ulong seed, long crashAt)
     {
         var random = new SplittableRandom(seed);

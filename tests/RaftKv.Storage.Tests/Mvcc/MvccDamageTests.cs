@@ -4,7 +4,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Mvcc;
 
-/// <summary>Bits rot, writes go astray or get lost: the store says where, and never answers with a wrong value.</summary>
+/// <summary>Injects bit rot, misdirected writes and lost writes. The store must report the location, and never return a wrong value.</summary>
 [Long]
 public class MvccDamageTests
 {
@@ -98,7 +98,7 @@ public class MvccDamageTests
         return (disk, scenario.Model);
     }
 
-    // Reads everything there is: each answer is right, or the damage is named. A page nobody uses may be as it likes.
+    // Reads everything. Each result must be correct or report the damage. Damage to an unused page is harmless.
     private static bool IsSeen(SimulatedDisk disk, VersionModel model, long offset)
     {
         MvccStore store;
@@ -114,7 +114,7 @@ public class MvccDamageTests
         using (store)
         {
             CheckReport report = store.Check();
-            // What is compacted and not yet swept is examined but not read.
+            // Compacted data that is not swept yet is checked, but never read.
             Assert.True(ReadsAll(store, model, offset) || !report.IsClean);
             Assert.All(report.Defects.Take(1), defect => Assert.Contains("store.db, offset", defect, StringComparison.Ordinal));
             return !report.IsClean;

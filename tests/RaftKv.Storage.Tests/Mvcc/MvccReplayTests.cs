@@ -5,7 +5,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Mvcc;
 
-/// <summary>What a store holds does not depend on how its commands were gathered into batches, as a replay gathers them otherwise.</summary>
+/// <summary>Tests that a store's content does not depend on how commands are batched, because a replay batches them differently.</summary>
 public class MvccReplayTests
 {
     private const int Commands = 1500;
@@ -104,7 +104,7 @@ public class MvccReplayTests
         var checkpoint = new Thread(store.Checkpoint);
         checkpoint.Start();
         hangs.Wait(TestContext.Current.CancellationToken);
-        // Each of these batches is as much as may come before the writer waits, and nothing ends while the flush hangs.
+        // Each batch reaches the throttling limit, and the checkpoint cannot finish while its flush hangs.
         for (int i = 0; i < 20; i++)
             PutAll(store, 100, step: 1);
         Assert.True(store.CheckpointDue);
@@ -137,7 +137,7 @@ public class MvccReplayTests
 
     private static byte[] Key(int number) => [(byte)(number >> 8), (byte)number];
 
-    // The same commands whatever the batches; some read before the next, so that puts wait only between those.
+    // Runs the same commands for any batch size. Some commands read, which applies the buffered puts.
     private static void Run(MvccStore store, ulong seed, bool mixed, int commandsPerBatch)
     {
         var random = new SplittableRandom(seed);
@@ -169,7 +169,7 @@ public class MvccReplayTests
             batch.Get(AnyKey(random));
     }
 
-    // Short and long keys of one beginning or of none, several of which are the beginning of others.
+    // Returns short and long keys, with or without a common prefix. Some keys are prefixes of others.
     private static byte[] AnyKey(SplittableRandom random)
     {
         var key = new byte[random.Next(30) == 0 ? 1 + random.Next(700) : 1 + random.Next(12)];

@@ -11,7 +11,7 @@ internal sealed class MvccScenario(SplittableRandom random, int keySpace, int va
 
     public VersionModel Model { get; private set; } = new();
 
-    /// <summary>The batch from which on the store is of the newest format; by default none is.</summary>
+    /// <summary>The batch at which the store is raised to the newest format. By default, it is never raised.</summary>
     public int RaisesFormatAt { get; init; } = int.MaxValue;
 
     public long Index { get; private set; }
@@ -29,7 +29,7 @@ internal sealed class MvccScenario(SplittableRandom random, int keySpace, int va
         };
     }
 
-    // Longer than a page of the tests holds, and the same but for the last bytes.
+    // Returns a key that is too long for a test page. Such keys differ only in their last bytes.
     private static byte[] Long(int number)
     {
         var key = new byte[300 + number % 3 * 900];
@@ -62,7 +62,7 @@ internal sealed class MvccScenario(SplittableRandom random, int keySpace, int va
         batch.Commit(new StorePosition(1, ++Index));
     }
 
-    /// <summary>A batch that may find the disk full; then nothing of it took place.</summary>
+    /// <summary>Runs a batch that may fail with a full disk, in which case it has no effect.</summary>
     public bool TryBatch(MvccStore store)
     {
         VersionModel before = Model.Copy();

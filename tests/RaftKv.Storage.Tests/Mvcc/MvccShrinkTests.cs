@@ -4,7 +4,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Mvcc;
 
-/// <summary>Space goes back to the system in slices, while everything stays readable.</summary>
+/// <summary>Tests that the file shrinks in slices, while all data stays readable.</summary>
 public class MvccShrinkTests
 {
     [Theory]
@@ -61,7 +61,7 @@ public class MvccShrinkTests
         if (underReader)
         {
             reader!.Dispose();
-            // The store was idle and noticed nothing: whatever is written next makes it look again.
+            // The idle store has not noticed the change. The next write makes it check again.
             Fill(store, model, 20, 100);
             Idle(store);
         }
@@ -105,7 +105,7 @@ public class MvccShrinkTests
         long before = disk.BytesWritten;
         Assert.True(store.Resting.GiveBack());
         Assert.True(disk.ReadFile("store.db").Length < 13 * store.UsedBytes / 10, $"{store.FileBytes} bytes for {store.UsedBytes} in use");
-        // Those that the load had left to a checkpoint, and those that moved.
+        // The writes are the load's remaining dirty pages, plus the moved pages.
         long written = disk.BytesWritten - before;
         Assert.True(written < 2 * store.UsedBytes, $"{written} bytes written for {store.UsedBytes} in use");
         before = disk.BytesWritten;
@@ -159,7 +159,7 @@ public class MvccShrinkTests
         Idle(store);
         store.Checkpoint();
         long written = disk.BytesWritten;
-        // Their pages count, although such puts replace hardly any.
+        // The pages of large values count as load, although such puts replace few tree pages.
         Assert.True(store.Resting.GiveBack(pagesMadeMax: made + 30));
         Assert.Equal(written, disk.BytesWritten);
         Assert.InRange(store.FileBytes, fileBytes * 9 / 10, fileBytes);
@@ -262,7 +262,7 @@ public class MvccShrinkTests
         Assert.All(all.Items, item => Assert.Equal(round, item.Value.Span[99]));
     }
 
-    // What a host does between batches.
+    // Runs the maintenance that a host does between batches.
     private static void Idle(MvccStore store)
     {
         int steps = 0;

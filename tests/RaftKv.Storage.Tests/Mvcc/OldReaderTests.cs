@@ -6,7 +6,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Mvcc;
 
-/// <summary>Views that stay open for long beside puts, as while a snapshot is read: they keep what they see, and no more than that.</summary>
+/// <summary>Tests long-running views during puts, as when a snapshot is read. A view pins the pages that it can reach, and no others.</summary>
 public class OldReaderTests
 {
     private const int Keys = 20_000;
@@ -45,7 +45,7 @@ public class OldReaderTests
             if (open.Count < views && put % (Puts / 8) == 1)
                 open.Add((store.BeginRead(), put - 1));
             Put(store, [put % BusyKeys], put);
-            // Somebody reads for a moment, across a batch.
+            // A short-lived reader spans one batch.
             using (MvccReadTransaction brief = store.BeginRead())
             {
                 Put(store, [put % BusyKeys], put);

@@ -6,14 +6,14 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Mvcc;
 
-/// <summary>Pages that a thread of the store's own writes beside the writer: nobody waits for them, and nothing depends on them.</summary>
+/// <summary>Tests background page writes. The writer must not wait for them, and correctness must not depend on them.</summary>
 public class PageAheadTests
 {
     private const int Keys = 3000;
     private const int KeysPerBatch = 100;
     private const int Batches = 60;
 
-    // Checkpoints come from the test alone, which knows what they contain.
+    // Only the test starts checkpoints, so it knows their content.
     private static readonly MvccOptions Options = new()
     {
         PageSizeBytes = 1024, CacheBytes = 1 << 20, CheckpointBytes = 400_000, WritesAhead = true, RestMilliseconds = Timeout.Infinite,
@@ -26,7 +26,7 @@ public class PageAheadTests
         using var goesOn = new ManualResetEventSlim();
         var disk = new SimulatedDisk(new SplittableRandom(1));
         using var directory = new SlowDirectory(disk.Root, hangs, goesOn);
-        // Without a reserve, for which the file would have to become longer meanwhile.
+        // Use no reserve, because a reserve would make the file grow during the test.
         var options = new MvccOptions { PageSizeBytes = 1024, CacheBytes = 8 << 20, ReserveBytes = 0, WritesAhead = true };
         using MvccStore store = MvccStore.Open(directory, options);
         int batch = 0;
@@ -96,7 +96,7 @@ public class PageAheadTests
         }
     }
 
-    // How many operations of the disk it took.
+    // Returns the number of disk operations in the run.
     private static long Run(long crashAt)
     {
         var disk = new SimulatedDisk(new SplittableRandom((ulong)crashAt));
@@ -121,7 +121,7 @@ public class PageAheadTests
         }
         catch (StorageException) when (disk.IsOff)
         {
-            // What follows shows what is left.
+            // The checks below verify what survived the crash.
         }
         disk.Faults = null;
         disk.Crash();
@@ -172,12 +172,12 @@ public class PageAheadTests
 
     private static byte[] Value(int key, int batch)
     {
-        var value = new byte[50 + key % 100];     // short enough for a page, as the writer itself writes longer ones
+        var value = new byte[50 + key % 100];     // small enough to be inline, because the writer writes large values itself
         value.AsSpan().Fill((byte)batch);
         return value;
     }
 
-    // Whoever writes a page beside the opener of the store waits for permission.
+    // Blocks page writes from background threads until the test releases them.
     private sealed class SlowDirectory(IStorageDirectory inner, ManualResetEventSlim hangs, ManualResetEventSlim goesOn) : IStorageDirectory
     {
         private readonly Thread _opener = Thread.CurrentThread;

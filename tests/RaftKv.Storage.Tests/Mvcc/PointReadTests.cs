@@ -14,7 +14,7 @@ public class PointReadTests
     {
         SplittableRandom random = new(1);
         using MvccStore store = MvccStore.Open(new SimulatedDisk(random.Fork("disk")).Root, Options);
-        // Some values have no room in a page.
+        // Some values are too large to be inline.
         MvccScenario scenario = new(random.Fork("scenario"), 60, 600);
         for (int round = 0; round < 60; round++)
         {
@@ -37,7 +37,7 @@ public class PointReadTests
         Assert.InRange(allocated, 256, 300);
     }
 
-    // As many at once as there are slots, and more: each has a reader of its own.
+    // Uses more threads than there are initial reader slots. Each thread must get its own reader.
     [Fact]
     public void Many_threads_read_at_once_while_batches_are_committed()
     {

@@ -6,8 +6,8 @@ using RaftKv.Testing.Disk;
 namespace RaftKv.Storage.Tests.Mvcc;
 
 /// <summary>
-/// Checkpoints fall due by what a replay would take, so that opening after a crash is quick. Here the pages that it really reads are counted, as the
-/// time for them is the machine's.
+/// Checkpoints are scheduled by replay cost, so that recovery is fast. These tests count the pages that a replay reads, because timings depend on the
+/// machine.
 /// </summary>
 public class ReplayWorkTests(ITestOutputHelper output)
 {
@@ -30,7 +30,7 @@ public class ReplayWorkTests(ITestOutputHelper output)
         {
             for (int key = 0; key < keys; key += PutsPerBatch)
                 Put(store, format, [.. Enumerable.Range(key, PutsPerBatch)]);
-            // Long enough for versions of several generations to wait, and for the file to have the free pages that a load needs.
+            // Run long enough to have waiting versions in several generations, and the free pages of a store under load.
             for (int put = 0; put < 60_000 || !store.CheckpointDue; put += PutsPerBatch)
             {
                 if (store.CheckpointDue)

@@ -124,7 +124,7 @@ public class RevisionHashTests
         var bytes = new List<byte>("key"u8.ToArray());
         List<StoreChange> changes = model.ChangesFrom(0).Where(change => change.Revision <= last).ToList();
         HashSet<StoreChange> live = NewestPuts(changes, last);
-        // Where no key is left etcd leaves nothing out of what its compaction kept, and that is the newest put of each key up to it.
+        // If no key exists, etcd hashes everything that its compaction kept, which is each key's newest put up to the compacted revision.
         HashSet<StoreChange> keep = live.Count > 0 ? live : NewestPuts(changes, model.Compacted);
         foreach (StoreChange change in changes)
         {

@@ -57,7 +57,7 @@ public class SliceHashTests
         }
     }
 
-    // Builds that differ compare digests: what is hashed is a format like that of a file.
+    // Different builds compare digests, so the hashed bytes are a stable format.
     [Theory]
     [InlineData(5)]
     [InlineData(10_000)]
@@ -74,7 +74,7 @@ public class SliceHashTests
         using MemoryStream hashed = new();
         using BinaryWriter writer = new(hashed);
         const long Revision = 2;
-        WriteNumbers(writer, Revision, 0, 0);               // revision, compacted revision, where it begins
+        WriteNumbers(writer, Revision, 0, 0);               // revision, compacted revision, slice start
         WriteNumbers(writer, 3);
         writer.Write("key"u8);
         WriteNumbers(writer, Revision, 0, Revision, 1, 7);  // modified at, order, created at, version, lease
@@ -82,7 +82,7 @@ public class SliceHashTests
         writer.Write(value);
         WriteNumbers(writer, Revision, 0, (long)ChangeKind.Put, 3);
         writer.Write("key"u8);
-        WriteNumbers(writer, 0);                            // where the next one begins: this was the last
+        WriteNumbers(writer, 0);                            // next slice start: empty, because this is the last
         using MvccReadTransaction view = store.BeginRead();
         Assert.Equal(SHA256.HashData(hashed.ToArray()), view.HashSlice([], 1 << 20, out byte[] next));
         Assert.Empty(next);
@@ -137,7 +137,7 @@ public class SliceHashTests
     private static List<string> Differing(MvccStore one, MvccStore other) =>
         [.. Walk(one, 400).Except(Walk(other, 400)).Select(slice => slice.Split(' ')[0])];
 
-    // Each slice's place and digest, to the end.
+    // Returns the start and the digest of every slice.
     private static List<string> Walk(MvccStore store, long bytesMax)
     {
         List<string> walk = [];

@@ -4,7 +4,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Mvcc;
 
-/// <summary>Whoever reads all versions, for a snapshot or a backup, may take any time over one of them.</summary>
+/// <summary>A caller that reads all versions, for a snapshot or a backup, may pause on any version indefinitely.</summary>
 public sealed class SlowVisitorTests
 {
     private const int Keys = 4000;

@@ -5,9 +5,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Mvcc;
 
-/// <summary>
-/// A backup taken in pieces while the store is written is the checkpoint it began from; a damaged one never takes effect.
-/// </summary>
+/// <summary>A backup read in parts during writes equals the checkpoint that it started from. A damaged backup is never installed.</summary>
 public class StoreBackupTests
 {
     private static readonly MvccOptions Options = new() { PageSizeBytes = 1024, CacheBytes = 1 << 20 };

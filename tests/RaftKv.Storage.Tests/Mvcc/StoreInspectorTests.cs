@@ -5,7 +5,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Mvcc;
 
-/// <summary>A store is looked at without opening it for work: what is told is what was written, and no byte changes.</summary>
+/// <summary>Tests that inspecting a closed store reports what was written, and changes nothing.</summary>
 public class StoreInspectorTests
 {
     [Fact]

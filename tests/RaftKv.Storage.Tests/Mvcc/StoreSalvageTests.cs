@@ -7,9 +7,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Mvcc;
 
-/// <summary>
-/// Whatever page is damaged: the salvaged store has all that can be read, nothing wrong, and the report says what is missing.
-/// </summary>
+/// <summary>With any page damaged, the salvaged store has all readable data and no wrong data, and the report lists what is missing.</summary>
 /// <remarks>RAFTKV_ROUNDS multiplies the number of seeds; default 1.</remarks>
 public class StoreSalvageTests(ITestOutputHelper output)
 {
@@ -128,7 +126,7 @@ public class StoreSalvageTests(ITestOutputHelper output)
             Assert.Equal(lost.Count, losses.Sum(loss => loss.Entries));
             Assert.All(lost, key => Assert.True(IsIn(losses.Single(), UserKey(key))));
             IEnumerable<byte[]> kept = all.Where(key => readable.Contains(Convert.ToHexString(key)));
-            // A range names keys, not versions, so that the keys at its two ends may have versions outside of it.
+            // A range refers to keys, not versions, so the keys at its two ends may have versions that were not lost.
             IEnumerable<byte[]> named = kept.Select(UserKey).Where(key => losses.Exists(loss => IsIn(loss, key)));
             Assert.InRange(named.DistinctBy(Convert.ToHexString).Count(), 0, 2);
         }
@@ -246,15 +244,15 @@ public class StoreSalvageTests(ITestOutputHelper output)
         Assert.Equal(RevisionStatus.Ok, original.TryHash(0, out uint expected));
         Assert.Equal(RevisionStatus.Ok, view.TryHash(0, out uint hash));
         Assert.Equal(expected, hash);
-        // In the copy nothing waits.
+        // The copy has no waiting versions.
         Assert.Equal(source.Trees.Current.Trees.Take(MvccTree.WaitingKeys).Select(tree => tree.Count),
             store.Trees.Current.Trees.Take(MvccTree.WaitingKeys).Select(tree => tree.Count));
         Assert.Equal(0, store.Trees.Current.Trees[MvccTree.WaitingKeys].Count);
-        // The pages of runs may differ: where leaves end, and so what tells them apart, is another matter in a new file.
+        // The count of overflow pages may differ, because the new file has different leaf boundaries and separators.
         Assert.Equal(source.Trees.Current.Marks.SkipLast(1), store.Trees.Current.Marks.SkipLast(1));
     }
 
-    // What the damaged store still answers is there, and no more; the rest lies in the ranges of the report.
+    // Checks that the copy has exactly the data that the damaged store can still read, and that the report's ranges cover the rest.
     private static void ExpectReadable(SimulatedDisk disk, SimulatedDisk salvaged, VersionModel model, StoreSalvageReport report)
     {
         using MvccStore store = MvccStore.Open(salvaged.Root, Options);
@@ -268,7 +266,7 @@ public class StoreSalvageTests(ITestOutputHelper output)
         foreach (KeyValue kv in expected)
         {
             KeyValue? found = view.Get(kv.Key.Span);
-            // A search may end at a long key whose rest is damaged; a salvage goes on behind it.
+            // A search can fail at a long key with a damaged overflow run, but the salvage continues past that key.
             Assert.True(found is not null || !damaged.CanRead(kv.Key.Span));
             if (found is not null)
                 Expect.Equal(kv, found);

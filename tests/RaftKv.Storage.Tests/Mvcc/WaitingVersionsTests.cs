@@ -4,7 +4,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Mvcc;
 
-/// <summary>Where the newest version of a key lies, in its leaf or waiting apart from it, is nothing that anybody sees.</summary>
+/// <summary>Tests that no result depends on whether a key's newest version is in its leaf or is waiting.</summary>
 /// <remarks>RAFTKV_ROUNDS multiplies the number of seeds; default 1.</remarks>
 public class WaitingVersionsTests
 {
@@ -75,7 +75,7 @@ public class WaitingVersionsTests
         batch.Commit(store.Applied);
     }
 
-    // All ways to read what is newest, and what members compare.
+    // Returns the results of every kind of current read, and the digests that members compare.
     private static string Seen(MvccStore store)
     {
         using MvccReadTransaction view = store.BeginRead();

@@ -4,7 +4,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Mvcc;
 
-/// <summary>What a put over an existing key has the store write: a run gives the same bytes every time, so that more shows at once.</summary>
+/// <summary>Measures the bytes that an overwrite writes. Runs are deterministic, so any increase is detected.</summary>
 public class WriteCostTests(ITestOutputHelper output)
 {
     private const int Keys = 3000;
@@ -24,7 +24,7 @@ public class WriteCostTests(ITestOutputHelper output)
     public void A_put_over_a_key_of_a_store_that_does_not_writes_half_a_page_where_leaves_wait(int format, double pagesMax)
         => ExpectPages(format, 10 * Keys, pagesMax);
 
-    // What moves then are names. The leaves go on waiting.
+    // Only key names move between trees then. The versions keep waiting.
     [Fact]
     public void It_writes_little_more_when_more_keys_wait_than_may_be_named_in_one_tree()
         => ExpectPages(format: 4, 10 * Keys, pagesMax: 0.45, lateKeysMax: Keys / 3);

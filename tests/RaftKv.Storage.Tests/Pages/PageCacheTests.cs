@@ -5,7 +5,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Pages;
 
-/// <summary>When frames go back, and that no pointer loses the checksum of its page.</summary>
+/// <summary>Tests when frames are freed, and that no pointer loses its page's checksum.</summary>
 public sealed unsafe class PageCacheTests : IDisposable
 {
     private const int PageSizeBytes = 4096;
@@ -37,7 +37,7 @@ public sealed unsafe class PageCacheTests : IDisposable
         using (BTreeReadTransaction view = store.BeginRead())
         {
             Put(store, 0);
-            Put(store, 99);     // gives back what nobody reaches before it begins
+            Put(store, 99);     // a transaction first reclaims unreachable pages
             Assert.NotEqual(replaced, FirstLeaf(store));
             Assert.True(store.Trees.Cache.Find(replaced) != null);
         }

@@ -5,7 +5,9 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Pages;
 
-/// <summary>Decoders of pages, metas and free lists meet arbitrary bytes: they refuse, or what they accept is safe to read.</summary>
+/// <summary>
+/// Feeds arbitrary bytes to the decoders of pages, meta pages and free lists. They must reject the bytes, or produce something safe to read.
+/// </summary>
 public unsafe class PageDecoderTests
 {
     private const int PageBytes = 1024;
@@ -102,7 +104,7 @@ public unsafe class PageDecoderTests
         var entries = new NodeEntry[12];
         for (int i = 0; i < entries.Length; i++)
         {
-            // Six bytes at least, as of a long key.
+            // A long key has at least six inline bytes here.
             byte* key = data + i * 8;
             key[0] = 9;
             key[1] = (byte)i;

@@ -5,7 +5,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Trees;
 
-/// <summary>A tree built from an ascending stream is whole, full, and not there before it is complete.</summary>
+/// <summary>Tests that a bulk-loaded tree is complete, has full pages, and is invisible until the load finishes.</summary>
 public class BTreeBulkLoadTests
 {
     private const int PageBytes = 1024;

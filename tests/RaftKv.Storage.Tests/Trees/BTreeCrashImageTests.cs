@@ -7,8 +7,8 @@ using RaftKv.Testing.Disk;
 namespace RaftKv.Storage.Tests.Trees;
 
 /// <summary>
-/// Every state a crash may leave of the plain tree, at every moment of a run, is the last completed checkpoint or the one under way: with
-/// long keys, large values, deleted ranges and shrinking.
+/// Every possible crash state of the plain tree equals the last completed checkpoint or the checkpoint in progress. The workload has long keys, large
+/// values, range deletions and shrinking.
 /// </summary>
 /// <remarks>RAFTKV_ROUNDS multiplies the number of seeds; default 1.</remarks>
 public class BTreeCrashImageTests(ITestOutputHelper output)

@@ -4,7 +4,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Trees;
 
-/// <summary>Cursors that stand nowhere: before they seek, behind the last key, when a read failed, and when their view has ended.</summary>
+/// <summary>Tests cursors without a position: before a seek, after the last key, after a failed read, and after their view has ended.</summary>
 public class BTreeCursorTests
 {
     private const int PageBytes = 1024;

@@ -36,7 +36,7 @@ internal sealed class BTreeScenario(SplittableRandom random)
         Model[key] = value;
     }
 
-    /// <summary>One in eight is long; of those most begin with the same bytes, many with the same thousands.</summary>
+    /// <summary>One key in eight is long. Most long keys share a prefix, often of thousands of bytes.</summary>
     public byte[] Key()
     {
         bool isLong = random.Chance(0.125);

@@ -5,7 +5,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Trees;
 
-/// <summary>A change that fails at any of its reads leaves a transaction that can only be dropped, and dropping it leaves nothing of it.</summary>
+/// <summary>If a change fails at any of its reads, the transaction can only be rolled back, and the rollback leaves no trace.</summary>
 public class HalfDoneTests
 {
     private const int Keys = 400;
@@ -103,7 +103,7 @@ public class HalfDoneTests
         });
     }
 
-    // The attempt fails at its first read, then at its second, and so on until there is none left to fail at.
+    // Fails the attempt at its first read, then at its second, and so on until the attempt succeeds.
     private static void FailsAtEveryRead(Func<int, bool> attempt)
     {
         int reads = 0;

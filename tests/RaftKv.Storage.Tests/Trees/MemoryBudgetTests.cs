@@ -8,13 +8,13 @@ using RaftKv.Testing.Disk;
 namespace RaftKv.Storage.Tests.Trees;
 
 /// <summary>
-/// Native memory stays within the budget, by the cache's own account and with what it knows of pages counted in, whatever the store's size,
-/// the batches', or how long a view or a cursor stands.
+/// Tests that the cache's reported native memory, including the page table, stays within the budget. This holds for any store size and batch size,
+/// and however long a view or cursor stays open.
 /// </summary>
 public class MemoryBudgetTests
 {
     private const long BudgetBytes = 2 << 20;
-    private const int Keys = 40_000;           // with their values some six times the budget
+    private const int Keys = 40_000;           // with their values, about six times the budget
     private const int ValueBytes = 250;
     private const int Rounds = 120;
     private const int ChangesPerRound = 150;
@@ -93,7 +93,7 @@ public class MemoryBudgetTests
             AssertWithin(store);
             Assert.True(standing.SequenceEqual(before));
         }
-        // Its page may be gone; then it is found again.
+        // The cursor's page may have been evicted, and is then read again.
         Assert.True(first.Key.SequenceEqual(Key(1000)));
         Assert.True(second.Value.SequenceEqual(before));
         Assert.True(view.TryGet(Key(5), new byte[ValueBytes], out _));
@@ -110,7 +110,7 @@ public class MemoryBudgetTests
             var random = new SplittableRandom(seed);
             var scenario = new BTreeScenario(random);
             using BTreeStore store = BTreeStore.Open(new SimulatedDisk(random.Fork("disk")).Root, 1024, 1);
-            long budget = 256 * 1024;    // the least there is
+            long budget = 256 * 1024;    // the minimum
             List<(BTreeReadTransaction View, SortedDictionary<byte[], byte[]> Model)> views = [];
             for (int round = 0; round < 80; round++)
             {
@@ -182,7 +182,7 @@ public class MemoryBudgetTests
             store.Trees.EndRead(reader);
         }));
         younger.Start();
-        // It goes as far as there is memory, and then stands still as long as this access does.
+        // The younger access reads until memory runs out, and then blocks until this access ends.
         Assert.True(SpinWait.SpinUntil(() => younger.ThreadState.HasFlag(ThreadState.WaitSleepJoin), TimeSpan.FromMinutes(2)));
         AssertWithin(store);
         Assert.InRange(Volatile.Read(ref accesses), 0, Accesses / 2);

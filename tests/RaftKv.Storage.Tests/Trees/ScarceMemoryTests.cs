@@ -7,11 +7,11 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Trees;
 
-/// <summary>Memory that is short at the worst moments: in the middle of a checkpoint, and while a tree is begun.</summary>
+/// <summary>Tests running out of memory at the worst moments: during a checkpoint, and while a tree's first page is created.</summary>
 public class ScarceMemoryTests
 {
     private const int PageBytes = 1024;
-    private const int TinyCacheBytes = 1;    // the least there is: 320 pages
+    private const int TinyCacheBytes = 1;    // rounded up to the minimum of 320 pages
     private const int Keys = 6000;
     private const int ValueBytes = 100;
 
@@ -42,7 +42,7 @@ public class ScarceMemoryTests
         using BTreeStore plain = BTreeStore.Open(disk.Root, PageBytes, TinyCacheBytes);
         TreeStore store = plain.Trees;
         TreeTransaction transaction = store.BeginWrite();
-        // The tree's page will stand alone before the others, so that it is written before they are.
+        // The tree's page will be isolated and precede the others, so it is written first.
         uint first = store.FreeList.Take();
         store.FreeList.Take();
         while (!store.Cache.Dirty.AreTooMany)
@@ -51,7 +51,7 @@ public class ScarceMemoryTests
         disk.Faults = operation =>
         {
             if (operation.Kind == DiskOperationKind.Write)
-                store.Cache.Unload([first]);    // as when somebody needs its frame
+                store.Cache.Unload([first]);    // as if the frame were evicted
             return DiskFault.None;
         };
         transaction.BeginChange(usesReserve: false);
@@ -63,7 +63,7 @@ public class ScarceMemoryTests
         Assert.True(disk.Writes > writes);
     }
 
-    // Takes all memory in the middle of a checkpoint, when branches that were spilled have yet to be read and sealed; whether it failed then.
+    // Uses up all memory during a checkpoint, before spilled branches are read and sealed. Returns whether the checkpoint failed.
     private static bool FailsForWantOfMemory(TreeStore store, SimulatedDisk disk, int writesBefore)
     {
         disk.Faults = operation =>
@@ -74,20 +74,20 @@ public class ScarceMemoryTests
         };
         Exception? failure = Record.Exception(store.Checkpoint);
         disk.Faults = null;
-        store.Rollback(store.BeginWrite());    // what was left behind is free now
+        store.Rollback(store.BeginWrite());    // reclaims the freed pages
         if (failure is not null)
             Assert.IsType<StorageBusyException>(failure);
         return failure is not null;
     }
 
-    // Pages that are in memory alone, made and left behind by one transaction.
+    // Fills the cache with dirty pages that one transaction creates and frees.
     private static void TakeAll(TreeStore store)
     {
         TreeTransaction transaction = store.BeginWrite();
         Exception? failure = null;
         while (failure is null)
         {
-            transaction.Reader.Pin();    // the oldest access waits for nobody, and a new one keeps nothing that was evicted
+            transaction.Reader.Pin();    // the oldest access never waits, and a new access does not pin evicted frames
             failure = Record.Exception(() => MakePage(transaction));
         }
         Assert.IsType<StorageBusyException>(failure);

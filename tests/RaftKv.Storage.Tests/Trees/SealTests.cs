@@ -7,8 +7,8 @@ using RaftKv.Testing.Disk;
 namespace RaftKv.Storage.Tests.Trees;
 
 /// <summary>
-/// Branches that are copied while a checkpoint is written point to pages that have no checksum in them yet. Whatever is copied, split or
-/// merged meanwhile, the next checkpoints find the checksum of every page.
+/// Branches that are copied during a checkpoint have child pointers without checksums. After any copy, split or merge, later checkpoints must still
+/// find every page's checksum.
 /// </summary>
 public sealed class SealTests
 {
@@ -67,7 +67,7 @@ public sealed class SealTests
     [Fact]
     public void A_check_beside_a_checkpoint_finds_the_checksum_of_every_page()
     {
-        const int keys = 20_000;    // progress is told every 1,024 pages
+        const int keys = 20_000;    // progress is reported every 1,024 pages
         var disk = new SimulatedDisk(new SplittableRandom(1));
         var model = new SortedDictionary<int, byte>();
         using BTreeStore store = BTreeStore.Open(disk.Root, PageSizeBytes, 16 << 20);
@@ -94,7 +94,7 @@ public sealed class SealTests
         Assert.Empty(report.Defects);
     }
 
-    // Now and then keys beside each other, so that branches are split and merged, also by who copies them first.
+    // Sometimes changes adjacent keys, so that branches split and merge, even in the transaction that first copies them.
     private static void Change(BTreeStore store, SortedDictionary<int, byte> model, SplittableRandom random)
     {
         int first = random.Next(Keys);

@@ -11,13 +11,13 @@ public class SpillTests
     private const int PageBytes = 1024;
     private const int StatesMax = 4;
     private const int OperationsPerMoment = 40;
-    private const int TinyCacheBytes = 1;    // the least there is: 256 pages
+    private const int TinyCacheBytes = 1;    // rounded up to the minimum of 320 pages
 
     [Fact]
     public void A_transaction_many_times_the_cache_stays_within_it()
     {
         const long cacheBytes = 4 << 20;
-        const long slackBytes = 3 << 20;     // a slab begun, and the table of pages
+        const long slackBytes = 3 << 20;     // a partly used slab, and the page table
         var random = new SplittableRandom(1);
         using BTreeStore store = BTreeStore.Open(new SimulatedDisk(random.Fork("disk")).Root, 4096, cacheBytes);
         using (BTreeWriteTransaction transaction = store.BeginWrite())

@@ -27,7 +27,7 @@ public class TreeStoreClosingTests
         Assert.Throws<ObjectDisposedException>(() => store.BeginRead(out _));
     }
 
-    // On return it waits for the transaction, or for who does.
+    // Starts a thread, and returns once it is blocked on the transaction or on another blocked thread.
     private static Thread Begin(Action action)
     {
         var thread = new Thread(() => action());

@@ -7,7 +7,7 @@ internal sealed class HangingDirectory(IStorageDirectory inner, ManualResetEvent
 {
     public bool Hang { get; set; }
 
-    /// <summary>Reads that bring these bytes wait for permission too, also in directories below.</summary>
+    /// <summary>Reads that return these bytes also block, including reads in subdirectories.</summary>
     public byte[]? SlowBytes { get; init; }
 
     public string Path => inner.Path;

@@ -6,11 +6,11 @@ using RaftKv.Storage.Wal;
 namespace RaftKv.Storage.Tests.Wal;
 
 /// <summary>
-/// LZ4 blocks as the first build wrote them. Encoders may find other matches and be as right; a log is compared byte by byte only with these.
+/// The LZ4 blocks that the first build wrote. Other encoders may validly find different matches, so byte-exact log comparisons use these blocks.
 /// </summary>
 internal sealed class KeptBlocks : IBlockCodec
 {
-    /// <summary>One for each line: how long the content was, how its SHA-256 begins, the block.</summary>
+    /// <summary>One item per line: the content's length, the start of its SHA-256, and the block.</summary>
     public static IReadOnlyList<(int Length, string Hash, byte[] Block)> All { get; } =
     [
         .. File.ReadLines(Path.Combine(Path.GetDirectoryName(Here())!, "Golden", "lz4-blocks.txt")).Select(line => line.Split(' '))

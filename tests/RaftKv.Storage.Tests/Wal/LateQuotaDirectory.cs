@@ -2,7 +2,7 @@ using RaftKv.Storage.Disk;
 
 namespace RaftKv.Storage.Tests.Wal;
 
-/// <summary>A directory that takes every write and finds out at the flush that a quota is exceeded, for files made since then.</summary>
+/// <summary>A directory that accepts every write, but reports an exceeded quota at the flush for files created after the quota was reached.</summary>
 internal sealed class LateQuotaDirectory(IStorageDirectory inner) : IStorageDirectory
 {
     public bool IsExceeded { get; set; }

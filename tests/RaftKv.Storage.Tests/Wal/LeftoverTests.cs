@@ -3,7 +3,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Wal;
 
-/// <summary>Two batches shared a write, a crash kept only the second: it must be gone for good, whatever is appended next.</summary>
+/// <summary>Two batches shared a write, and a crash kept only the second. That batch must never reappear, whatever is appended next.</summary>
 public sealed class LeftoverTests
 {
     private const int SectorBytes = 512;

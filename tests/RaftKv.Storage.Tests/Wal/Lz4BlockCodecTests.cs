@@ -5,7 +5,7 @@ using RaftKv.Storage.Wal;
 
 namespace RaftKv.Storage.Tests.Wal;
 
-/// <summary>The LZ4 block format, as its description and the lz4 command have it.</summary>
+/// <summary>Tests the codec against the LZ4 block format specification and the lz4 command.</summary>
 public sealed class Lz4BlockCodecTests
 {
     [Fact]

@@ -3,7 +3,7 @@ using RaftKv.Storage.Wal;
 
 namespace RaftKv.Storage.Tests.Wal;
 
-/// <summary>The search for a record behind a bad place passes over nothing that could be one.</summary>
+/// <summary>Tests that the search for the next record after damage never skips a possible record.</summary>
 public class RecordSearchTests
 {
     private const uint Seed = 0x1234_5678;

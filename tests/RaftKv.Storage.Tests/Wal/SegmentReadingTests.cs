@@ -3,7 +3,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Wal;
 
-/// <summary>Opening reads one segment by a thread of its own, beside the one before; what that meets is told to who opens the log.</summary>
+/// <summary>Recovery reads the next segment on a background thread. Its findings and errors must reach the caller that opens the log.</summary>
 public sealed class SegmentReadingTests
 {
     private static WalOptions Beside => new() { SegmentBytes = WalWorld.SegmentBytes, Identity = WalWorld.Options.Identity };

@@ -2,7 +2,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Storage.Tests.Wal;
 
-/// <summary>Bytes that no compression shortens, the same for the same seed.</summary>
+/// <summary>Incompressible bytes that depend only on a seed.</summary>
 internal sealed class SplittableFill(ulong seed)
 {
     private readonly SplittableRandom _random = new(seed);

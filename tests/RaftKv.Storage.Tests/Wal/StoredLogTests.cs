@@ -99,7 +99,7 @@ public sealed class StoredLogTests
         return store;
     }
 
-    // Some batches leave a gap or reach before the beginning, and must be refused whole.
+    // Some batches leave a gap or use a released index, and must be rejected entirely.
     private static Action<WriteAheadLog> Draw(SplittableRandom random, WriteAheadLog present)
     {
         long released = random.Next(3);
@@ -125,7 +125,7 @@ public sealed class StoredLogTests
             $"{entry.Index}/{entry.Tag}/{log.Tag(group, entry.Index)}/{entry.Kind}/{Convert.ToHexString(entry.Payload.Span)}"))
         + string.Join(' ', HeldRuns(log, group))));
 
-    // The built-in log may still name a run of entries that were released.
+    // The built-in log may still list a run of released entries.
     private static IEnumerable<(long, long)> HeldRuns(WriteAheadLog log, long group) =>
         log.TagRuns(group).GroupBy(run => Math.Max(run.FirstIndex, log.FirstIndex(group))).Select(runs => (runs.Key, runs.Last().Tag));
 }

@@ -4,7 +4,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Wal;
 
-/// <summary>Every state a crash may leave, at every moment of a run, opens by itself and holds what was acknowledged.</summary>
+/// <summary>Every possible crash state opens without repair, and contains all acknowledged batches.</summary>
 public sealed class WalCrashImageTests
 {
     [Theory]

@@ -6,8 +6,7 @@ using RaftKv.Testing.Disk;
 namespace RaftKv.Storage.Tests.Wal;
 
 /// <summary>
-/// Whatever a crash leaves, the log opens by itself; every batch that was acknowledged is there, the one under way is there
-/// whole or not at all.
+/// After any crash, the log opens without repair. It contains every acknowledged batch, and the batch in flight is complete or absent.
 /// </summary>
 public sealed class WalCrashTests
 {
@@ -49,7 +48,7 @@ public sealed class WalCrashTests
         }
     }
 
-    /// <summary>One disk through several lives, against the model.</summary>
+    /// <summary>Runs one disk through several crashes and restarts, and compares it with the model.</summary>
     private sealed class Run(ulong seed)
     {
         private readonly SimulatedDisk _disk = WalWorld.Disk(seed);

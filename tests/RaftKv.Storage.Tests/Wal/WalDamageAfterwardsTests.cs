@@ -4,7 +4,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Wal;
 
-/// <summary>A damaged log that goes on: what one opening told stays true at the next, whatever is released and written between them.</summary>
+/// <summary>Tests a damaged log that stays in use. What one open reported must still hold at the next, after any releases and appends.</summary>
 public sealed class WalDamageAfterwardsTests
 {
     private static WalOptions Keep => new()

@@ -4,7 +4,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Wal;
 
-/// <summary>Damage is told exactly, what follows it is kept, and what was lost is never answered with something else.</summary>
+/// <summary>Damage is reported exactly, later records are kept, and a read of lost data never returns other data.</summary>
 public sealed class WalDamageTests
 {
     private static WalOptions Keep => new()
@@ -283,7 +283,7 @@ public sealed class WalDamageTests
                 }
             }
 
-            // Without its mark the end of a log is taken for one that a crash tore.
+            // Without the mark, damage at the end of a log is treated as a torn write.
             string file = disk.Files()[^1];
             byte[] content = disk.ReadFile(file);
             WalRecordInfo mark = WalInspector.Records(disk.Root, file)[^1];

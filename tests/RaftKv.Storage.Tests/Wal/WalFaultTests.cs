@@ -108,7 +108,7 @@ public sealed class WalFaultTests
         Assert.Equal("1 [] 1/7:one 2/8:two\n2 [] 1/9:other\n", WalWorld.Text(slow));
     }
 
-    /// <summary>Appends drawn batches, each again until it succeeds, and counts the failures.</summary>
+    /// <summary>Appends random batches, retries each until it succeeds, and counts the failures.</summary>
     private static (int Failed, WalModel Model) RunUntilItSticks(WriteAheadLog log, ulong seed)
     {
         SplittableRandom random = new(seed);

@@ -10,8 +10,8 @@ using RaftKv.Testing.Disk;
 namespace RaftKv.Storage.Tests.Wal;
 
 /// <summary>
-/// Logs written by earlier versions, kept beside this file, open with what was written. <c>RAFTKV_REWRITE=1</c> writes the ones
-/// of this version anew; a difference there is a change of the format.
+/// Tests that golden logs from earlier versions open with their original content. <c>RAFTKV_REWRITE=1</c> rewrites the logs of this version. Any diff
+/// is a format change.
 /// </summary>
 public sealed class WalGoldenTests
 {

@@ -3,7 +3,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Wal;
 
-/// <summary>Looking at a log offline tells what it holds and changes nothing.</summary>
+/// <summary>Tests that inspecting a closed log reports its content, and changes nothing.</summary>
 public sealed class WalInspectorTests
 {
     [Fact]

@@ -4,7 +4,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Wal;
 
-/// <summary>A process dies while the machine runs on: its successor reads what the cache holds, and builds on it.</summary>
+/// <summary>Kills a process without a power failure. The next process reads unflushed data from the system's cache, and appends after it.</summary>
 public sealed class WalKillTests
 {
     [Theory]
@@ -24,7 +24,7 @@ public sealed class WalKillTests
         Assert.True(position > 30, $"only {position} operations");
     }
 
-    /// <summary>Whether the process came to the operation at which it is killed.</summary>
+    /// <summary>Returns whether the process reached the operation at which it is killed.</summary>
     private static bool KillAt(long position, ulong seed, bool isAhead)
     {
         SimulatedDisk disk = WalWorld.Disk(seed);

@@ -26,7 +26,7 @@ internal sealed class WalModel
 
     public void Release(long group, long through) => Get(group).Release(through);
 
-    /// <summary>Repeats every release, as an owner does that knows what it no longer needs.</summary>
+    /// <summary>Repeats every release, as the log's owner does after a restart.</summary>
     public void RepeatReleases(WriteAheadLog log)
     {
         foreach ((long number, Group group) in _groups)
@@ -88,7 +88,7 @@ internal sealed class WalModel
         return null;
     }
 
-    /// <summary>Draws a batch that follows the model, adds it to a copy and returns both.</summary>
+    /// <summary>Generates a valid random batch, and returns it with a copy of the model that includes it.</summary>
     public (WalBatch Batch, WalModel After) DrawBatch(SplittableRandom random, int payloadBytesMax)
     {
         WalModel after = Clone();

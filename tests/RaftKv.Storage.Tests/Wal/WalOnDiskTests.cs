@@ -3,7 +3,7 @@ using RaftKv.Storage.Wal;
 
 namespace RaftKv.Storage.Tests.Wal;
 
-/// <summary>The log over the operating system's files, as far as that can be seen without cutting the power.</summary>
+/// <summary>Tests the log on the real file system, as far as that is possible without a power failure.</summary>
 public sealed class WalOnDiskTests : IDisposable
 {
     private readonly string _path = Directory.CreateTempSubdirectory("raftkv-").FullName;

@@ -5,14 +5,14 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Wal;
 
-/// <summary>What tests of the log share: small segments, batches in one line, the content of a log as text.</summary>
+/// <summary>Shared helpers for log tests: small segments, one-line batches, and a log's content as text.</summary>
 internal static class WalWorld
 {
     public const int SegmentBytes = 64 << 10;
 
     public static WalOptions Options => new() { SegmentBytes = SegmentBytes, Identity = 0x1234_5678_9ABC_DEF0, PreparesAhead = false };
 
-    /// <summary>The same with each segment prepared while the one before is in use.</summary>
+    /// <summary>The same options, but the next segment is prepared while the current segment is in use.</summary>
     public static WalOptions Ahead => new()
     {
         SegmentBytes = SegmentBytes, Identity = 0x1234_5678_9ABC_DEF0, PreparesAhead = true, PreparesInline = true,

@@ -4,7 +4,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Wal;
 
-/// <summary>What the log promises its caller, one sentence each.</summary>
+/// <summary>Tests each guarantee of the log's API.</summary>
 public sealed class WriteAheadLogTests
 {
     [Fact]
@@ -350,7 +350,7 @@ public sealed class WriteAheadLogTests
             Append();
     }
 
-    // So NFS tells of a quota.
+    // This is how NFS reports an exceeded quota.
     [Fact]
     public void A_segment_whose_first_flush_finds_no_room_is_given_up_and_the_log_goes_on()
     {
