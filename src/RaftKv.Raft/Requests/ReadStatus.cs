@@ -6,7 +6,7 @@ public enum ReadStatus : byte
     /// <summary>The result will arrive in <see cref="Ready.Reads"/>.</summary>
     Waiting = 0,
 
-    /// <summary>No leader is known; ask again later.</summary>
+    /// <summary>No leader is known. Retry later.</summary>
     NoLeader = 1,
 
     /// <summary><see cref="RaftOptions.PendingReadsMax"/> reads are waiting already.</summary>

@@ -8,7 +8,7 @@ internal static class Rounds
     /// <summary>Whether one seed is replayed.</summary>
     public static bool IsReplay => Number("RAFTKV_SEED") is not null;
 
-    /// <summary>Runs an action with as many seeds, from 1 on unless told otherwise; a failure names the seed and how to replay it.</summary>
+    /// <summary>Runs an action for a number of seeds, by default starting at 1. A failure reports the seed and how to replay it.</summary>
     public static void ForSeeds(int count, string test, Action<ulong> action)
     {
         long? replay = Number("RAFTKV_SEED");

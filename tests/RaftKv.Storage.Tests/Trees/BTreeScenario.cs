@@ -3,7 +3,7 @@ using RaftKv.Storage.Trees;
 
 namespace RaftKv.Storage.Tests.Trees;
 
-/// <summary>Random changes, made to a plain tree and to a sorted dictionary alike.</summary>
+/// <summary>Applies the same random changes to a plain tree and to a sorted dictionary.</summary>
 internal sealed class BTreeScenario(SplittableRandom random)
 {
     public static readonly Comparer<byte[]> ByBytes = Comparer<byte[]>.Create((left, right) => left.AsSpan().SequenceCompareTo(right));

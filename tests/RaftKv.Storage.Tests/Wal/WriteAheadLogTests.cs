@@ -199,7 +199,7 @@ public sealed class WriteAheadLogTests
                     log.Release(group, group % 3);
                 return DiskFault.None;
             };
-            // The area of the header, the two records at the start, the seal, the zeros behind it and the entry's own header.
+            // Subtract the header area, the two start records, the seal, the zero header after it, and the entry's own header.
             byte[] payload = new byte[segments - SegmentHeader.AreaBytes - (5 * RecordHeader.Bytes)];
             log.Append(WalWorld.With(batch => batch.AddEntry(1, 2, 2, 0, payload)));
             disk.Faults = null;

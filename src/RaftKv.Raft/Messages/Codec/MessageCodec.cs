@@ -17,7 +17,7 @@ public static class MessageCodec
     private const int HeaderBytes = 2 + 5 * sizeof(long);
 
     /// <summary>The exact number of bytes that <see cref="Write"/> writes.</summary>
-    /// <exception cref="InvalidOperationException">The message's Ready was handed back.</exception>
+    /// <exception cref="InvalidOperationException">The message's Ready was already returned to the core.</exception>
     public static int Measure(Message message)
     {
         ArgumentNullException.ThrowIfNull(message);
@@ -26,7 +26,7 @@ public static class MessageCodec
     }
 
     /// <summary>Writes one message.</summary>
-    /// <exception cref="InvalidOperationException">The message's Ready was handed back; nothing was written.</exception>
+    /// <exception cref="InvalidOperationException">The message's Ready was already returned to the core. Nothing was written.</exception>
     public static void Write(Message message, IBufferWriter<byte> destination)
     {
         ArgumentNullException.ThrowIfNull(message);

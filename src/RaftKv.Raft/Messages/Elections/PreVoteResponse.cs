@@ -1,6 +1,6 @@
 namespace RaftKv.Raft.Messages;
 
-/// <summary>Answers a pre-vote request.</summary>
+/// <summary>The response to a pre-vote request.</summary>
 public sealed class PreVoteResponse() : Message(MessageKind.PreVoteResponse)
 {
     /// <summary>Whether the sender would vote for the pre-candidate.</summary>

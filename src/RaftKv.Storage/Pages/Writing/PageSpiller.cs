@@ -25,7 +25,7 @@ internal sealed unsafe class PageSpiller : IDisposable
     private (uint First, uint Last) _runs;
     private long _runPages;
 
-    /// <summary>Makes a spiller.</summary>
+    /// <summary>Creates a spiller.</summary>
     /// <param name="file">The file.</param>
     /// <param name="cache">The cache.</param>
     /// <param name="ahead">The background writer, which is used while memory suffices. Null to write synchronously.</param>

@@ -6,7 +6,7 @@ namespace RaftKv.Storage.Trees;
 /// Writes a root's dirty pages level by level from the leaves up, in page order, and combines adjacent pages into one write. Each page is copied
 /// before its children's checksums are filled in, because readers are using the original.
 /// </summary>
-/// <remarks>Spilled branches are read back one by one, and rewritten in place.</remarks>
+/// <remarks>Spilled branches are read back one by one, sealed, and rewritten in place.</remarks>
 internal sealed unsafe class CheckpointWriter : IDisposable
 {
     // The size of each writeback. One is in flight while the next is collected. Writing everything back at once would block the log's flush and all
