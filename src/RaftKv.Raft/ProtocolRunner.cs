@@ -11,7 +11,7 @@ internal sealed class ProtocolRunner
 {
     private readonly Protocol _protocol;
     private readonly Dispatcher _dispatcher;
-    private readonly WholeAudit? _audit;
+    private readonly StateAudit? _audit;
     private bool _mustPump = true;
     private bool _isSettled;
     private long _readyNumber;
@@ -22,7 +22,7 @@ internal sealed class ProtocolRunner
         try
         {
             _protocol = new Protocol(options, restored, random);
-            _audit = options.Audit ? new WholeAudit(_protocol) : null;
+            _audit = options.Audit ? new StateAudit(_protocol) : null;
             _audit?.Run();
         }
         catch (InvariantViolationException violation)
@@ -55,7 +55,7 @@ internal sealed class ProtocolRunner
     {
         if (_fault is not null)
             return;
-        if (_protocol.Rest.IsResting)
+        if (_protocol.Quiescence.IsQuiesced)
         {
             _protocol.Tick();
             return;
@@ -148,7 +148,7 @@ internal sealed class ProtocolRunner
         Touch();
         try
         {
-            _protocol.Rest.Disturb();
+            _protocol.Quiescence.Disturb();
             return request(_protocol.Role, input);
         }
         catch (InvariantViolationException violation)

@@ -140,8 +140,8 @@ public sealed class RaftCore
         ArgumentNullException.ThrowIfNull(formats);
         _runner.Report(formats, static (protocol, heard) =>
         {
-            protocol.Spoken.Heard(heard);
-            protocol.Role.FormatsHeard();
+            protocol.PeerFormats.Heard(heard);
+            protocol.Role.PeerFormatsChanged();
         });
     }
 
@@ -165,7 +165,7 @@ public sealed class RaftCore
     public void RequireLog(LogIndex through) => _runner.Report(through, static (protocol, index) => protocol.RequireLog(index));
 
     /// <summary>Wakes a quiesced group, so that the leader learns which members are reachable.</summary>
-    public void Wake() => _runner.Report(static protocol => protocol.Rest.Disturb());
+    public void Wake() => _runner.Report(static protocol => protocol.Quiescence.Disturb());
 
     /// <summary>
     /// Writes the initial configuration to an empty log, as entry 1 of term 1. That term has no leader. The entry is persisted and committed like any
@@ -252,7 +252,7 @@ public sealed class RaftCore
     /// </summary>
     public void ReportUnreachable(NodeId peer) => _runner.Report(peer, static (protocol, id) =>
     {
-        protocol.Rest.Disturb();
+        protocol.Quiescence.Disturb();
         (protocol.Role as LeaderRole)?.Replicator.Find(id)?.Unreachable();
     });
 

@@ -27,7 +27,7 @@ internal static class StatusReport
             Peers = leader is null ? [] : PeersOf(leader, protocol),
             UncommittedBytes = leader is null ? 0 : protocol.Log.UncommittedBytes,
             RefusedMessages = refused,
-            IsQuiesced = protocol.Rest.IsResting,
+            IsQuiesced = protocol.Quiescence.IsQuiesced,
             Fault = fault,
         };
     }
@@ -44,7 +44,7 @@ internal static class StatusReport
         {
             Replication.PeerProgress peer = leader.Replicator.Peers[i];
             peers[i] = new PeerStatus(
-                peer.Id, peer.State, peer.Match, peer.Next, peer.Inflight.Count, peer.Inflight.Bytes, peer.Active, protocol.Spoken.Of(peer.Id))
+                peer.Id, peer.State, peer.Match, peer.Next, peer.Inflight.Count, peer.Inflight.Bytes, peer.Active, protocol.PeerFormats.Of(peer.Id))
             {
                 HasAnswered = peer.HasAnswered,
                 SilentTicks = protocol.Now - peer.SilentSince,

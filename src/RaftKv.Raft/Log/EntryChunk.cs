@@ -17,7 +17,7 @@ internal sealed class EntryChunk(ChunkPool pool)
     private Entry[] _entries = new Entry[EntriesAtFirst];
     private long[] _endBytes = new long[EntriesAtFirst];
     private int _pins;
-    private bool _isGivenUp;
+    private bool _isReleased;
     private long _bytesMax;
 
     public LogIndex First { get; private set; }
@@ -40,7 +40,7 @@ internal sealed class EntryChunk(ChunkPool pool)
     /// <param name="startBytes">See <see cref="StartBytes"/>.</param>
     /// <param name="bytesMax">The size at which the chunk is full. The last entry may exceed it.</param>
     public void Begin(LogIndex first, long startBytes, long bytesMax) =>
-        (First, StartBytes, _bytesMax, _isGivenUp) = (first, startBytes, bytesMax, false);
+        (First, StartBytes, _bytesMax, _isReleased) = (first, startBytes, bytesMax, false);
 
     public void Pin() => _pins++;
 
@@ -52,9 +52,9 @@ internal sealed class EntryChunk(ChunkPool pool)
     }
 
     /// <summary>Releases the log's reference to the chunk.</summary>
-    public void GiveUp()
+    public void Release()
     {
-        _isGivenUp = true;
+        _isReleased = true;
         Reuse();
     }
 
@@ -109,9 +109,9 @@ internal sealed class EntryChunk(ChunkPool pool)
 
     private void Reuse()
     {
-        if (!_isGivenUp || _pins > 0)
+        if (!_isReleased || _pins > 0)
             return;
-        _isGivenUp = false;
+        _isReleased = false;
         // Clear the slots, so that use of a returned slice fails immediately and the entries can be garbage collected.
         _entries.AsSpan(0, Count).Clear();
         Count = 0;

@@ -54,12 +54,12 @@ internal sealed class EntryWindow(LogIndex last)
         while (kept > 0 && _chunks[kept - 1].First >= index)
             kept--;
         long endBytes = StartBytes;
-        GiveUp(kept, _chunks.Count - kept);
+        Release(kept, _chunks.Count - kept);
         if (kept > 0 && _chunks[^1].End > index)
         {
             EntryChunk cut = _chunks[^1];
             _chunks[^1] = cut.CopyOf((int)(index.Value - cut.First.Value));
-            cut.GiveUp();
+            cut.Release();
             _last = _chunks[^1];
         }
         End = index;
@@ -69,7 +69,7 @@ internal sealed class EntryWindow(LogIndex last)
 
     public void ResetTo(LogIndex last)
     {
-        GiveUp(0, _chunks.Count);
+        Release(0, _chunks.Count);
         First = End = last.Next;
     }
 
@@ -83,7 +83,7 @@ internal sealed class EntryWindow(LogIndex last)
             drop++;
         if (drop == 0)
             return;
-        GiveUp(0, drop);
+        Release(0, drop);
         First = _chunks.Count == 0 ? End : _chunks[0].First;
     }
 
@@ -147,10 +147,10 @@ internal sealed class EntryWindow(LogIndex last)
         Invariant.Check(next == End && End == terms.Last.Next && (bytes == EndBytes || _chunks.Count == 0));
     }
 
-    private void GiveUp(int start, int count)
+    private void Release(int start, int count)
     {
         for (int i = start; i < start + count; i++)
-            _chunks[i].GiveUp();
+            _chunks[i].Release();
         _chunks.RemoveRange(start, count);
         _last = _chunks.Count == 0 ? null : _chunks[^1];
     }

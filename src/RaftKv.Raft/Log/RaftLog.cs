@@ -139,7 +139,7 @@ internal sealed class RaftLog
     /// <summary>
     /// Handles a reset of the log on disk to a position that so far was only in memory. The entries after that position are written again.
     /// </summary>
-    public void BeginAnewAfter(LogPosition newBase)
+    public void RewriteAfter(LogPosition newBase)
     {
         _terms.CompactTo(newBase);
         _handedOut = newBase.Index;

@@ -17,7 +17,7 @@ internal sealed class MessagePool(RaftOptions options)
     {
         AppendRequest message = _appends.Take() ?? new AppendRequest(options);
         message.Readdress(to, term);
-        message.Say(previous, commit, in slice);
+        message.SetBody(previous, commit, in slice);
         return message;
     }
 
@@ -25,7 +25,7 @@ internal sealed class MessagePool(RaftOptions options)
     {
         AppendResponse message = _acknowledgements.Take() ?? new AppendResponse(options);
         message.Readdress(to, term);
-        message.Say(match);
+        message.SetBody(match);
         return message;
     }
 
@@ -33,7 +33,7 @@ internal sealed class MessagePool(RaftOptions options)
     {
         Heartbeat message = _heartbeats.Take() ?? new Heartbeat(options);
         message.Readdress(to, term);
-        message.Say(commit, round, quiesce);
+        message.SetBody(commit, round, quiesce);
         return message;
     }
 
@@ -41,7 +41,7 @@ internal sealed class MessagePool(RaftOptions options)
     {
         HeartbeatResponse message = _echoes.Take() ?? new HeartbeatResponse(options);
         message.Readdress(to, term);
-        message.Say(round);
+        message.SetBody(round);
         return message;
     }
 

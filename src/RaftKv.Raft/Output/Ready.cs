@@ -20,7 +20,7 @@ public sealed class Ready
     private Batch<Message> _afterPersist;
     private ReadOnlyMemory<Entry> _apply;
     private EntryChunk? _applyChunk;
-    private ReadyAnswers? _answers;
+    private ReadyExtras? _answers;
     private bool _isHandedBack;
     private long _number;
 
@@ -61,7 +61,7 @@ public sealed class Ready
     /// <summary>Whether it has no messages, results or events yet.</summary>
     internal bool IsEmpty => _now.Count == 0 && _afterPersist.Count == 0 && _answers is null or { IsEmpty: true };
 
-    internal ReadyAnswers Answers => _answers ??= new ReadyAnswers();
+    internal ReadyExtras Answers => _answers ??= new ReadyExtras();
 
     private Ready Held => _isHandedBack ? throw new InvalidOperationException($"This {nameof(Ready)} was handed back.") : this;
 

@@ -52,7 +52,7 @@ internal sealed class CandidateRole(Protocol protocol, bool transfer) : Campaign
     }
 
     /// <summary>Records another candidate in the same term.</summary>
-    public void Met(Contender rival) => _rival = _rival is { } best && best.Beats(rival) ? best : rival;
+    public void NoteRival(Contender rival) => _rival = _rival is { } best && best.Beats(rival) ? best : rival;
 
     public override void Persisted()
     {

@@ -39,7 +39,7 @@ internal sealed class Dispatcher(Protocol protocol)
     private ReceiveStatus Dispatch(Message message)
     {
         if (Disturbs(message))
-            protocol.Rest.Disturb();
+            protocol.Quiescence.Disturb();
         if (CountsForSender(message.Kind) && !protocol.Configuration.Admits(message.From, message.Incarnation))
         {
             protocol.Role.FoundAmnesia(message.From, message.Incarnation);
@@ -70,8 +70,8 @@ internal sealed class Dispatcher(Protocol protocol)
     // member does wake on a heartbeat, but not on a late response to an earlier round.
     private bool Disturbs(Message message) => message switch
     {
-        Heartbeat => protocol.Rest.IsResting,
-        HeartbeatResponse response => protocol.Rest.IsResting && response.Round == 0,
+        Heartbeat => protocol.Quiescence.IsQuiesced,
+        HeartbeatResponse response => protocol.Quiescence.IsQuiesced && response.Round == 0,
         _ => true,
     };
 

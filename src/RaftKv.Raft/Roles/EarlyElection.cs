@@ -35,7 +35,7 @@ internal sealed class EarlyElection(Protocol protocol)
             (protocol.Role as PreCandidateRole)?.RequestFromAll();
         if (!IsAllowed || protocol.Role.Kind != Role.Follower || protocol.Leader == NodeId.None || peer != protocol.Leader)
             return;
-        protocol.Rest.Disturb();
+        protocol.Quiescence.Disturb();
         (_gone, _campaignAt, _best) = (peer, protocol.Now + protocol.Options.ElectionDelayTicks, null);
         protocol.Become(IsDue && protocol.MayLead ? Role.PreCandidate : Role.Follower, protocol.Term, NodeId.None);
     }

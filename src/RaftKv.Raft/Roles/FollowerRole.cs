@@ -55,7 +55,7 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
         {
             case MessageKind.AppendRequest:
                 HeardFrom(message.From);
-                return Appending.Receive(Protocol, (AppendRequest)message);
+                return AppendHandler.Receive(Protocol, (AppendRequest)message);
             case MessageKind.Heartbeat:
                 HeardFrom(message.From);
                 return Receive((Heartbeat)message);
@@ -166,16 +166,16 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
         if (heartbeat.Round > 0)
             Protocol.Send(Protocol.Messages.Echo(heartbeat.From, Protocol.Term, heartbeat.Round));
         if (heartbeat.Quiesce)
-            RestOrSayWhyNot(heartbeat);
+            QuiesceOrRespond(heartbeat);
         return lostEntries ? ReceiveStatus.IndexPastEnd : ReceiveStatus.Accepted;
     }
 
     // Quiesces if this member is idle and has applied the whole log. Otherwise it responds, which wakes the leader.
-    private void RestOrSayWhyNot(Heartbeat heartbeat)
+    private void QuiesceOrRespond(Heartbeat heartbeat)
     {
         bool isIdle = _reads.Count == 0 && _proposals.IsEmpty;
         if (isIdle && heartbeat.Commit == Protocol.Log.LastIndex && Protocol.IsAllDone)
-            Protocol.Rest.Begin();
+            Protocol.Quiescence.Begin();
         else
             Protocol.Send(Protocol.Messages.Echo(heartbeat.From, Protocol.Term, round: 0));
     }

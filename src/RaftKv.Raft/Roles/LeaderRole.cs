@@ -13,18 +13,18 @@ internal sealed class LeaderRole : RoleState
 
     private readonly Replicator _replicator;
     private readonly ReadConfirmation _reads;
-    private readonly MembershipLead _membership;
+    private readonly LeaderMembership _membership;
     private readonly LeadershipTransfer _transfer;
-    private readonly TakenRequests _taken;
+    private readonly ProposalDeduplicator _taken;
     private int _ticksSinceHeartbeat;
     private int _ticksSinceQuorumCheck;
 
     public LeaderRole(Protocol protocol)
         : base(protocol)
     {
-        _taken = protocol.TakenFromOthers = new TakenRequests();
+        _taken = protocol.TakenFromOthers = new ProposalDeduplicator();
         _replicator = new Replicator(protocol);
-        _membership = new MembershipLead(protocol, _replicator);
+        _membership = new LeaderMembership(protocol, _replicator);
         _transfer = new LeadershipTransfer(protocol, _replicator);
         _reads = new ReadConfirmation(protocol, _replicator, _transfer);
     }
@@ -67,7 +67,7 @@ internal sealed class LeaderRole : RoleState
         _transfer.ConfigurationChanged();
     }
 
-    public override void FormatsHeard() => _membership.FormatsHeard();
+    public override void PeerFormatsChanged() => _membership.PeerFormatsChanged();
 
     public override void FoundAmnesia(NodeId node, long incarnation) => _membership.FoundAmnesia(node, incarnation);
 
@@ -97,9 +97,9 @@ internal sealed class LeaderRole : RoleState
         if (++_ticksSinceHeartbeat < Protocol.Options.HeartbeatTicks)
             return;
         _ticksSinceHeartbeat = 0;
-        _replicator.AskWhereNothingMoves();
-        if (MayRest())
-            ComeToRest();
+        _replicator.ProbeStalledPeers();
+        if (MayQuiesce())
+            QuiesceGroup();
         else
             _reads.NextRound();
     }
@@ -192,21 +192,21 @@ internal sealed class LeaderRole : RoleState
         };
     }
 
-    private bool MayRest() =>
-        Protocol.Rest.IsDue
+    private bool MayQuiesce() =>
+        Protocol.Quiescence.IsDue
         && Protocol.IsAllDone
         && Protocol.HasCommittedInTerm
         && !_transfer.IsUnderWay
         && _reads.IsIdle
         && _membership.IsIdle
-        && _replicator.IsEverybodyDone;
+        && _replicator.AreAllPeersCaughtUp;
 
     // Quiesces the group. The lease ends, because no heartbeats will renew it.
-    private void ComeToRest()
+    private void QuiesceGroup()
     {
         _reads.EndLease();
-        _replicator.TellToRest();
-        Protocol.Rest.Begin();
+        _replicator.BroadcastQuiesce();
+        Protocol.Quiescence.Begin();
     }
 
     // Steps down. A successor that has the whole log is told to campaign, which saves an election timeout (thesis 3.10).

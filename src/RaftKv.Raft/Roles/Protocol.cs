@@ -41,9 +41,9 @@ internal sealed class Protocol
         Log.WantWindow(Limits.WindowBytes);
         _hardState = new HardStateWriter(restored.HardState);
         SnapshotReceiver = new SnapshotReceiver(this);
-        Rest = new Rest(this);
+        Quiescence = new Quiescence(this);
         EarlyElection = new EarlyElection(this);
-        Spoken = new SpokenFormats(this);
+        PeerFormats = new PeerFormats(this);
         Role = new FollowerRole(this);
         DrawSpread();
     }
@@ -65,11 +65,11 @@ internal sealed class Protocol
 
     public SnapshotReceiver SnapshotReceiver { get; }
 
-    public Rest Rest { get; }
+    public Quiescence Quiescence { get; }
 
     public EarlyElection EarlyElection { get; }
 
-    public SpokenFormats Spoken { get; }
+    public PeerFormats PeerFormats { get; }
 
     public RoleState Role { get; private set; }
 
@@ -84,7 +84,7 @@ internal sealed class Protocol
     /// <summary>
     /// The forwarded proposals that this member received as the leader of this term. Null if it has not led this term since startup.
     /// </summary>
-    public TakenRequests? TakenFromOthers { private get; set; }
+    public ProposalDeduplicator? TakenFromOthers { private get; set; }
 
     /// <summary>Ticks since the start.</summary>
     public long Now { get; private set; }
@@ -135,7 +135,7 @@ internal sealed class Protocol
     /// has a more up-to-date log than the candidates that need its vote. Traces: demoted_leader_returns, learner_is_needed.
     /// </summary>
     public bool MayLead => (Configuration.IsVoter(Self) || Configurations.At(Commit).IsVoter(Self) || IsNeeded)
-        && !Configuration.IsWitness(Self) && !IsDiskStuck && !IsStranger && Log.LastIndex >= LogRequired;
+        && !Configuration.IsWitness(Self) && !IsDiskStuck && !IsUnadmitted && Log.LastIndex >= LogRequired;
 
     /// <summary>The index that a log must reach before this member campaigns with it or votes for it.</summary>
     public LogIndex LogRequired { get; private set; }
@@ -149,7 +149,7 @@ internal sealed class Protocol
     /// recorded identity would count its vote, and a partly replicated log may list it as the only voter. A normally promoted voter already has the
     /// log, so it is not affected. Tests: trace stranger, scenario alone_by_an_old_state.
     /// </summary>
-    public bool IsStranger => Options.Incarnation != 0
+    public bool IsUnadmitted => Options.Incarnation != 0
         && (Configuration.Voters.IsEmpty || !Configuration.Admits(Self, Options.Incarnation));
 
     /// <summary>Whether the current term and vote are durable.</summary>
@@ -325,9 +325,9 @@ internal sealed class Protocol
     {
         // Time advances during quiescence too, so that leases and vote promises expire.
         Now++;
-        if (Rest.IsResting)
+        if (Quiescence.IsQuiesced)
             return;
-        Rest.Tick();
+        Quiescence.Tick();
         _disk.Tick(isWaiting: IsWriting || !_hadRoom);
         _hadRoom = !IsFull;
         Applier.Tick();
@@ -343,7 +343,7 @@ internal sealed class Protocol
 
     public void LogRead(LogRange range, ReadOnlyMemory<Entry> entries)
     {
-        if (!IsOurs(range, entries.Span))
+        if (!IsStillInLog(range, entries.Span))
             return;
         Applier.Fetched(range, entries);
         Role.LogRead(range, entries);
@@ -379,7 +379,7 @@ internal sealed class Protocol
             if (Log.Durable >= position.Index)
                 Log.CompactTo(position);
             else
-                Log.BeginAnewAfter(position);
+                Log.RewriteAfter(position);
         }
         else
         {
@@ -419,7 +419,7 @@ internal sealed class Protocol
     };
 
     // Whether entries read from the disk are still in the log. They may have been overwritten since the read.
-    private bool IsOurs(LogRange range, ReadOnlySpan<Entry> entries)
+    private bool IsStillInLog(LogRange range, ReadOnlySpan<Entry> entries)
     {
         for (int i = 0; i < entries.Length; i++)
         {

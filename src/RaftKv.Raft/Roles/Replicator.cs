@@ -115,12 +115,12 @@ internal sealed class Replicator
     }
 
     /// <summary>Whether every peer has responded since the last quorum check and has the whole log.</summary>
-    public bool IsEverybodyDone =>
+    public bool AreAllPeersCaughtUp =>
         Array.TrueForAll(_peers, peer =>
             peer is { State: PeerState.Replicate, Active: true } && peer.Match == _protocol.Log.LastIndex && peer.Inflight.Count == 0);
 
     /// <summary>Tells every peer to quiesce, and includes the commit index.</summary>
-    public void TellToRest()
+    public void BroadcastQuiesce()
     {
         foreach (PeerProgress peer in _peers)
             SendHeartbeat(peer, round: 0, quiesce: true);
@@ -130,13 +130,13 @@ internal sealed class Replicator
     /// Probes each peer that has messages in flight but made no progress for a heartbeat interval, because a message may have been lost. The peer
     /// acknowledges or rejects the empty append, and either response resumes replication.
     /// </summary>
-    public void AskWhereNothingMoves()
+    public void ProbeStalledPeers()
     {
         foreach (PeerProgress peer in _peers)
         {
             if (peer.State == PeerState.Snapshot)
             {
-                AskAfterSnapshot(peer);
+                RepeatSnapshotOffer(peer);
                 continue;
             }
             bool waits = peer.State == PeerState.Probe ? peer.ProbeSent : peer.Inflight.Count > 0;
@@ -240,7 +240,7 @@ internal sealed class Replicator
     }
 
     // Repeats the snapshot offer with each heartbeat. If the peer sends no report for too long, probing restarts, so that the peer is never stuck.
-    private void AskAfterSnapshot(PeerProgress peer)
+    private void RepeatSnapshotOffer(PeerProgress peer)
     {
         if (++peer.SnapshotSilence * _protocol.Options.HeartbeatTicks >= _protocol.Options.SnapshotTicks)
             peer.SnapshotEnded();

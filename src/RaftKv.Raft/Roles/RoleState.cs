@@ -39,7 +39,7 @@ internal abstract class RoleState(Protocol protocol)
     }
 
     /// <summary>Called when the peers' supported formats have changed.</summary>
-    public virtual void FormatsHeard()
+    public virtual void PeerFormatsChanged()
     {
     }
 

@@ -17,7 +17,7 @@ internal static class Voting
         if (isNewTerm && protocol.VotedFor != NodeId.None && !protocol.IsVoteDurable)
             return ReceiveStatus.NotForThisRole;
         bool isPreferred = protocol.EarlyElection.YieldsTo(request);
-        bool granted = IsUpToDate(protocol, request.Last) && isNewTerm && !protocol.IsStranger && isPreferred;
+        bool granted = IsUpToDate(protocol, request.Last) && isNewTerm && !protocol.IsUnadmitted && isPreferred;
         protocol.Send(new PreVoteResponse
         {
             Header = protocol.HeaderTo(request.From, granted ? request.Term : protocol.Term),
@@ -38,13 +38,13 @@ internal static class Voting
         if (request.Term > protocol.Term)
             protocol.Become(Role.Follower, request.Term, NodeId.None);
         bool free = protocol.VotedFor == request.From || (protocol.VotedFor == NodeId.None && protocol.Leader == NodeId.None);
-        bool granted = IsUpToDate(protocol, request.Last) && free && !protocol.IsStranger;
+        bool granted = IsUpToDate(protocol, request.Last) && free && !protocol.IsUnadmitted;
         if (granted)
         {
             protocol.VoteFor(request.From);
             (protocol.Role as FollowerRole)?.Heard();
         }
-        (protocol.Role as CandidateRole)?.Met(new Contender(request.From, request.Last));
+        (protocol.Role as CandidateRole)?.NoteRival(new Contender(request.From, request.Last));
         Answer(protocol, request, granted);
         return ReceiveStatus.Accepted;
     }

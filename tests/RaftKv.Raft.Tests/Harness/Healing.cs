@@ -24,7 +24,7 @@ internal sealed class Healing(RaftTraceWorld world)
         {
             foreach (TestMember member in world.Members)
                 world.Tick(member);
-            ComeToRest();
+            QuiesceGroup();
             if (world.Leader() is not { } leader)
                 continue;
             if (goal == default || !leader.Core.Protocol.Log.Contains(goal))
@@ -41,14 +41,14 @@ internal sealed class Healing(RaftTraceWorld world)
     {
         ProposeResult result = world.Propose(leader, [$"healed{++_proposals}"]);
         world.Work();
-        ComeToRest();
+        QuiesceGroup();
         return result.Status == ProposeStatus.Appended ? result.Position : default;
     }
 
     private bool HasReached(Configuration configuration, LogPosition goal) =>
         Array.TrueForAll(configuration.Members(), id => world[id].Core.Status.Applied >= goal.Index);
 
-    private void ComeToRest()
+    private void QuiesceGroup()
     {
         world.Work();
         int deliveries = 0;

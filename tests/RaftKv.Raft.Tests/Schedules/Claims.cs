@@ -15,7 +15,7 @@ namespace RaftKv.Raft.Tests.Schedules;
 /// </summary>
 internal sealed class Claims(IReadOnlyList<TestMember> members, Func<NodeId, long> incarnation, bool leases)
 {
-    private readonly Leadership _leadership = new(leases);
+    private readonly LeadershipChecker _leadership = new(leases);
     private readonly Dictionary<Term, NodeId> _leaders = [];
     private readonly Dictionary<LogPosition, (LogPosition Previous, ReadOnlyMemory<byte> Payload)> _entries = [];
     private readonly List<Entry> _committed = [];

@@ -6,7 +6,7 @@ using RaftKv.Raft.Tests.Traces;
 namespace RaftKv.Raft.Tests.Schedules;
 
 /// <summary>Injects crashes, restarts, disk losses and network partitions.</summary>
-internal sealed class Faults(DrawnGroup group)
+internal sealed class Faults(RandomGroup group)
 {
     public int WipeCount { get; private set; }
 

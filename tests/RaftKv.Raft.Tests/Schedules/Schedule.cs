@@ -5,25 +5,25 @@ namespace RaftKv.Raft.Tests.Schedules;
 /// <summary>A randomly generated trace. The seed determines the behavior of the group's network, disks and clocks.</summary>
 internal sealed class Schedule
 {
-    private readonly DrawnGroup _group;
+    private readonly RandomGroup _group;
     private readonly Traffic _traffic;
     private readonly Faults _faults;
-    private readonly Governing _governing;
-    private readonly Lull _lull;
-    private readonly ITemper? _temper;
+    private readonly AdminActions _admin;
+    private readonly IdlePeriod _idlePeriod;
+    private readonly IScheduleBias? _bias;
 
     public Schedule(ulong seed)
     {
-        _group = new DrawnGroup(seed);
+        _group = new RandomGroup(seed);
         _traffic = new Traffic(_group);
         _faults = new Faults(_group);
-        _governing = new Governing(_group);
-        _lull = new Lull(_group);
-        _temper = _group.Options.Temper switch
+        _admin = new AdminActions(_group);
+        _idlePeriod = new IdlePeriod(_group);
+        _bias = _group.Options.ScheduleBias switch
         {
-            Temper.Deposing => new DeposingTemper(_group, _faults),
-            Temper.Splitting => new SplittingTemper(_group, _faults, _governing),
-            Temper.Lagging => new LaggingTemper(_group, _faults, _governing),
+            ScheduleBias.Deposing => new DeposedLeaderBias(_group, _faults),
+            ScheduleBias.Splitting => new JointPartitionBias(_group, _faults, _admin),
+            ScheduleBias.Lagging => new DelayedMessageBias(_group, _faults, _admin),
             _ => null,
         };
     }
@@ -47,14 +47,14 @@ internal sealed class Schedule
     private void Step()
     {
         _traffic.DeliverLate();
-        if (_temper is not null && _group.Random.Chance(0.08))
+        if (_bias is not null && _group.Random.Chance(0.08))
         {
-            _temper.Bend();
+            _bias.Steer();
             return;
         }
         if (_group.Options.Quiesces && _group.Random.Chance(0.01))
         {
-            _lull.Run();
+            _idlePeriod.Run();
             return;
         }
         TestMember member = _group.AnyMember();
@@ -74,7 +74,7 @@ internal sealed class Schedule
         else if (dice < 96)
             Snapshot(member);
         else if (dice < 97)
-            _governing.Govern(member);
+            _admin.Act(member);
         else if (dice < 99)
             _faults.CrashOrRestart(member);
         else if (_group.Random.Chance(0.25))
@@ -108,7 +108,7 @@ internal sealed class Schedule
     private void Snapshot(TestMember member)
     {
         // With delayed messages or leader changes, delay snapshots too, so that some are stale when they arrive.
-        bool isSlow = _group.Options.Temper is Temper.Lagging or Temper.Deposing;
+        bool isSlow = _group.Options.ScheduleBias is ScheduleBias.Lagging or ScheduleBias.Deposing;
         if (member.HasSnapshotOrder && (!isSlow || _group.Random.Chance(0.3)))
             _group.Run($"fetch {member.Id}");
         else if (_group.Options.Compactions && _group.Random.Chance(0.8))

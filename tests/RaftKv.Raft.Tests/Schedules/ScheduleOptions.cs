@@ -3,7 +3,7 @@ namespace RaftKv.Raft.Tests.Schedules;
 /// <summary>The features of one random schedule. The seed turns features off at random, so that runs differ in kind (swarm testing).</summary>
 internal sealed class ScheduleOptions
 {
-    public required Temper Temper { get; init; }
+    public required ScheduleBias ScheduleBias { get; init; }
 
     public required int Members { get; init; }
 
@@ -89,13 +89,13 @@ internal sealed class ScheduleOptions
 
     public static ScheduleOptions Draw(SplittableRandom random)
     {
-        Temper temper = (Temper)random.Fork("temper").Next(4);
+        ScheduleBias bias = (ScheduleBias)random.Fork("temper").Next(4);
         // Disk wipes exclude membership changes and witnesses. A change made before the loss is detected may need the wiped member, and with a
         // witness, the wiped disk may have had the only copy of an entry.
-        bool wipes = random.Chance(0.4) && temper != Temper.Splitting;
+        bool wipes = random.Chance(0.4) && bias != ScheduleBias.Splitting;
         return new ScheduleOptions
         {
-            Temper = temper,
+            ScheduleBias = bias,
             Quiesces = random.Fork("quiesce").Chance(0.3),
             Audits = random.Fork("audit").Chance(0.25),
             HandsBack = random.Fork("hand back").Chance(0.75),
@@ -108,15 +108,15 @@ internal sealed class ScheduleOptions
             Reorder = random.Chance(0.5),
             Crashes = random.Chance(0.7),
             Partitions = random.Chance(0.6),
-            Changes = (random.Chance(0.8) || temper == Temper.Splitting) && !wipes,
+            Changes = (random.Chance(0.8) || bias == ScheduleBias.Splitting) && !wipes,
             Compactions = random.Chance(0.5),
-            LeaseReads = random.Chance(temper == Temper.Lagging ? 0.6 : 0.3),
+            LeaseReads = random.Chance(bias == ScheduleBias.Lagging ? 0.6 : 0.3),
             Wipes = wipes,
             Witness = random.Chance(0.2) && !wipes,
-            Transfers = random.Chance(temper == Temper.Lagging ? 0.8 : 0.4),
-            SlowDisks = random.Chance(temper == Temper.Deposing ? 0.8 : 0.6),
-            PreVote = random.Chance(temper == Temper.Lagging ? 0.5 : 0.8),
-            CheckQuorum = random.Chance(temper == Temper.Splitting ? 0.6 : 0.8),
+            Transfers = random.Chance(bias == ScheduleBias.Lagging ? 0.8 : 0.4),
+            SlowDisks = random.Chance(bias == ScheduleBias.Deposing ? 0.8 : 0.6),
+            PreVote = random.Chance(bias == ScheduleBias.Lagging ? 0.5 : 0.8),
+            CheckQuorum = random.Chance(bias == ScheduleBias.Splitting ? 0.6 : 0.8),
             EntryWindowBytes = random.Chance(0.5) ? 0 : 1 << 20,
             InflightMessagesMax = random.Chance(0.3) ? 1 : 16,
             MessageBytesMax = random.Chance(0.3) ? 1 : 400,

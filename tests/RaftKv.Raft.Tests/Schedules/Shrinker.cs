@@ -31,7 +31,7 @@ internal sealed class Shrinker(Func<IReadOnlyList<string>, Failure?> failure, lo
             isSmaller = RemoveChunks();
             isSmaller |= Simplify();
         }
-        return Simpler.Merge(_commands) is { } merged && TryKeep(merged) ? merged : _commands;
+        return CommandSimplifier.Merge(_commands) is { } merged && TryKeep(merged) ? merged : _commands;
     }
 
     // Removes large chunks first. It starts at the end, because later commands depend on earlier commands.
@@ -59,7 +59,7 @@ internal sealed class Shrinker(Func<IReadOnlyList<string>, Failure?> failure, lo
             bool isSimpler = true;
             while (isSimpler && i < _commands.Count && !IsSpent)
             {
-                isSimpler = Simpler.Than(_commands[i], _commands[0]).Any(command => TryReplace(i, command));
+                isSimpler = CommandSimplifier.Variants(_commands[i], _commands[0]).Any(command => TryReplace(i, command));
                 isAnySimpler |= isSimpler;
             }
         }

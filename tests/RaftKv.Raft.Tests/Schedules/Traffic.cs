@@ -4,7 +4,7 @@ using RaftKv.Raft.Tests.Traces;
 namespace RaftKv.Raft.Tests.Schedules;
 
 /// <summary>Delivers, delays, duplicates, drops and corrupts messages.</summary>
-internal sealed class Traffic(DrawnGroup group)
+internal sealed class Traffic(RandomGroup group)
 {
     private const double Damaged = 0.02;
     private const int PicksMax = 8;
@@ -43,7 +43,7 @@ internal sealed class Traffic(DrawnGroup group)
     }
 
     // The probability that a message is delayed.
-    private double Lag(Message message) => group.Options.Temper != Temper.Lagging ? 0 : message is VoteRequest ? 0.5 : 0.2;
+    private double Lag(Message message) => group.Options.ScheduleBias != ScheduleBias.Lagging ? 0 : message is VoteRequest ? 0.5 : 0.2;
 
     private bool IsOverdue(Message message) =>
         _due.TryGetValue(message, out int due) && (due <= group.Commands.Count || IsForFormerReign(message));
@@ -56,7 +56,7 @@ internal sealed class Traffic(DrawnGroup group)
         string words = MessageChoice.Words(group.World, message);
         if (group.Options.Damage && group.Random.Chance(Damaged))
             group.Run($"garble {words} way={group.Random.Next(1000)}");
-        bool returns = group.Options.Temper == Temper.Deposing && message is AppendResponse && group.Random.Chance(0.3);
+        bool returns = group.Options.ScheduleBias == ScheduleBias.Deposing && message is AppendResponse && group.Random.Chance(0.3);
         bool isKept = returns || group.Random.Chance(group.Options.Repeat);
         group.Run(isKept ? $"deliver {words} keep=on" : $"deliver {words}");
         // Delay a response until its leader has been deposed, and possibly re-elected.

@@ -15,7 +15,7 @@ internal sealed class RaftTraceWorld(TraceOutput output)
 
     private readonly List<TestMember> _members = [];
     private readonly Dictionary<NodeId, long> _wipes = [];
-    private readonly HandBacks _handBacks = new();
+    private readonly ReadyRecycler _handBacks = new();
     private TraceSettings _settings = new(new TraceArguments("nodes 0"));
     private int _steps;
     private long _lastRequest;

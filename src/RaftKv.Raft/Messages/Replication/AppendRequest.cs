@@ -34,7 +34,7 @@ public sealed class AppendRequest : Message
     /// <summary>Consecutive entries after <see cref="Previous"/>.</summary>
     public ReadOnlyMemory<Entry> Entries { get => _entries; init => _entries = value; }
 
-    internal void Say(LogPosition previous, LogIndex commit, in EntrySlice slice)
+    internal void SetBody(LogPosition previous, LogIndex commit, in EntrySlice slice)
     {
         slice.Chunk?.Pin();
         _previous = previous;

@@ -22,5 +22,5 @@ public sealed class AppendResponse : Message
     /// <summary>The log up to this entry equals the leader's and is durable.</summary>
     public required LogIndex Match { get => _match; init => _match = value; }
 
-    internal void Say(LogIndex match) => _match = match;
+    internal void SetBody(LogIndex match) => _match = match;
 }

@@ -30,5 +30,5 @@ public sealed class Heartbeat : Message
     /// <summary>Whether the group is quiescing. A recipient that has applied the whole log then stops expecting heartbeats.</summary>
     public bool Quiesce { get => _quiesce; init => _quiesce = value; }
 
-    internal void Say(LogIndex commit, long round, bool quiesce) => (_commit, _round, _quiesce) = (commit, round, quiesce);
+    internal void SetBody(LogIndex commit, long round, bool quiesce) => (_commit, _round, _quiesce) = (commit, round, quiesce);
 }

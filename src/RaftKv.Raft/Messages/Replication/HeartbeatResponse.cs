@@ -22,5 +22,5 @@ public sealed class HeartbeatResponse : Message
     /// <summary>The heartbeat's round, or 0 if the message confirms no round.</summary>
     public required long Round { get => _round; init => _round = value; }
 
-    internal void Say(long round) => _round = round;
+    internal void SetBody(long round) => _round = round;
 }

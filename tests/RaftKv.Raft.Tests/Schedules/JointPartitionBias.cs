@@ -5,9 +5,9 @@ using RaftKv.Raft.Tests.Harness;
 namespace RaftKv.Raft.Tests.Schedules;
 
 /// <summary>Partitions the old voters from the new voters during a membership change.</summary>
-internal sealed class SplittingTemper(DrawnGroup group, Faults faults, Governing governing) : ITemper
+internal sealed class JointPartitionBias(RandomGroup group, Faults faults, AdminActions admin) : IScheduleBias
 {
-    public void Bend()
+    public void Steer()
     {
         TestMember? leader = group.World.Leader();
         int dice = group.Random.Next(100);
@@ -26,7 +26,7 @@ internal sealed class SplittingTemper(DrawnGroup group, Faults faults, Governing
     private void ChangeWhileSomebodyCampaigns(TestMember leader)
     {
         faults.Deafen(leader);
-        governing.Govern(leader);
+        admin.Act(leader);
         foreach (MessageKind kind in new[] { MessageKind.AppendRequest, MessageKind.PreVoteRequest, MessageKind.VoteRequest })
             group.Run($"deliver kind={kind}");
     }
@@ -34,9 +34,9 @@ internal sealed class SplittingTemper(DrawnGroup group, Faults faults, Governing
     private void Change(TestMember leader)
     {
         if (group.Random.Chance(0.5))
-            governing.Replace(leader);
+            admin.Replace(leader);
         else
-            governing.Govern(leader);
+            admin.Act(leader);
         // Partition before the change has reached every member.
         if (group.Random.Chance(0.5) && leader.Core.Protocol.Configuration is { IsJoint: true } joint)
             CutOff(leader, joint);

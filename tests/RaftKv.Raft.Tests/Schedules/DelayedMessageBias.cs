@@ -5,9 +5,9 @@ using RaftKv.Raft.Tests.Traces;
 namespace RaftKv.Raft.Tests.Schedules;
 
 /// <summary>Requests reads constantly, while messages are delayed and leaders transfer leadership or crash.</summary>
-internal sealed class LaggingTemper(DrawnGroup group, Faults faults, Governing governing) : ITemper
+internal sealed class DelayedMessageBias(RandomGroup group, Faults faults, AdminActions admin) : IScheduleBias
 {
-    public void Bend()
+    public void Steer()
     {
         int dice = group.Random.Next(100);
         TestMember? leader = group.World.Leader();
@@ -17,7 +17,7 @@ internal sealed class LaggingTemper(DrawnGroup group, Faults faults, Governing g
             group.Read(leader);
         else if (dice < 85 && group.Options.Transfers)
         {
-            governing.HandOver(leader);
+            admin.HandOver(leader);
             group.Read(leader);
         }
         else if (dice < 87)

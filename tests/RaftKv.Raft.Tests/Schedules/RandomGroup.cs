@@ -6,13 +6,13 @@ namespace RaftKv.Raft.Tests.Schedules;
 /// <summary>
 /// A group driven only by randomly generated trace commands. The commands are recorded, so that they replay the schedule without randomness.
 /// </summary>
-internal sealed class DrawnGroup
+internal sealed class RandomGroup
 {
     private const int SpareMembers = 2;
 
     private readonly List<string> _commands = [];
 
-    public DrawnGroup(ulong seed)
+    public RandomGroup(ulong seed)
     {
         Random = new SplittableRandom(seed);
         Options = ScheduleOptions.Draw(Random.Fork("options"));

@@ -3,7 +3,7 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Raft.Roles;
 
 /// <summary>The log formats that peers have reported as supported, on connections that are still open.</summary>
-internal sealed class SpokenFormats(Protocol protocol)
+internal sealed class PeerFormats(Protocol protocol)
 {
     private IReadOnlyDictionary<NodeId, LogFormatRange> _heard = new SortedList<NodeId, LogFormatRange>();
 
@@ -19,7 +19,7 @@ internal sealed class SpokenFormats(Protocol protocol)
     }
 
     /// <summary>Whether a member supports the active format. A member without a report is assumed to support only the first format.</summary>
-    public bool SpeaksActive(NodeId node) => (Of(node) ?? LogFormatRange.First).Covers(protocol.Configuration.Format);
+    public bool SupportsActive(NodeId node) => (Of(node) ?? LogFormatRange.First).Covers(protocol.Configuration.Format);
 
     /// <summary>
     /// Whether a voter is an initial member that has never responded to a leader. Voters added later had to catch up first, so their disk identities

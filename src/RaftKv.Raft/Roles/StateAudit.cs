@@ -3,7 +3,7 @@ using RaftKv.Raft.Log;
 namespace RaftKv.Raft.Roles;
 
 /// <summary>Checks all of a member's in-memory state (<see cref="RaftOptions.Audit"/>).</summary>
-internal sealed class WholeAudit(Protocol protocol)
+internal sealed class StateAudit(Protocol protocol)
 {
     private readonly LogAudit _log = new();
 

@@ -4,7 +4,7 @@ using RaftKv.Raft.Tests.Schedules;
 namespace RaftKv.Raft.Tests.Harness;
 
 /// <summary>Returns each Ready to its core once it is written and applied, and none of its messages is in flight.</summary>
-internal sealed class HandBacks
+internal sealed class ReadyRecycler
 {
     private readonly List<(RaftCore Core, Ready Ready)> _held = [];
     private readonly HashSet<object> _inUse = new(ReferenceEqualityComparer.Instance);

@@ -6,7 +6,7 @@ namespace RaftKv.Raft.Roles;
 /// Handles append requests on a follower (Raft 5.3). Entries are accepted only if the preceding entry matches, and a conflicting suffix is truncated.
 /// Without that check, logs could differ before an entry that they share.
 /// </summary>
-internal static class Appending
+internal static class AppendHandler
 {
     public static ReceiveStatus Receive(Protocol protocol, AppendRequest request)
     {

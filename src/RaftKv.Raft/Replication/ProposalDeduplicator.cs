@@ -4,7 +4,7 @@ namespace RaftKv.Raft.Replication;
 /// Deduplicates forwarded proposals at the leader, so that a duplicated or reordered message is never appended twice. One term's history is enough,
 /// because a proposal is accepted only in the term in which it was forwarded.
 /// </summary>
-internal sealed class TakenRequests
+internal sealed class ProposalDeduplicator
 {
     // The most sessions to track. A restarted member has a new session, but messages from its earlier sessions may still be in flight.
     private const int RunsMax = 64;

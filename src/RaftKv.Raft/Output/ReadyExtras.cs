@@ -1,7 +1,7 @@
 namespace RaftKv.Raft;
 
 /// <summary>The rarely used parts of a <see cref="Ready"/>, stored separately so that a typical Ready stays small.</summary>
-internal sealed class ReadyAnswers
+internal sealed class ReadyExtras
 {
     private Batch<LogRange> _ranges;
     private Batch<SnapshotOrder> _snapshots;

@@ -4,11 +4,11 @@ using RaftKv.Raft.Tests.Harness;
 namespace RaftKv.Raft.Tests.Schedules;
 
 /// <summary>Makes random membership changes and leadership transfers of every kind.</summary>
-internal sealed class Governing(DrawnGroup group)
+internal sealed class AdminActions(RandomGroup group)
 {
     private const string ChangeKinds = "vlrj";
 
-    public void Govern(TestMember member)
+    public void Act(TestMember member)
     {
         if (group.Options.Transfers && group.Random.Chance(0.3))
             HandOver(member);

@@ -3,7 +3,7 @@ using RaftKv.Raft.Tests.Harness;
 namespace RaftKv.Raft.Tests.Schedules;
 
 /// <summary>Finishes all work and stays idle for a while, so that the group quiesces before the next request.</summary>
-internal sealed class Lull(DrawnGroup group)
+internal sealed class IdlePeriod(RandomGroup group)
 {
     private const int RoundsMax = 3;
 

@@ -7,7 +7,7 @@ namespace RaftKv.Raft.Roles;
 /// The leader's side of membership changes. It leaves joint configurations and promotes learners automatically. It allows one change at a time,
 /// because overlapping changes could produce quorums that do not intersect (thesis 4.1).
 /// </summary>
-internal sealed class MembershipLead(Protocol protocol, Replicator replicator)
+internal sealed class LeaderMembership(Protocol protocol, Replicator replicator)
 {
     private readonly SortedList<NodeId, CatchUpRound> _rounds = [];
     private readonly SortedList<NodeId, long> _amnesiacs = [];
@@ -35,7 +35,7 @@ internal sealed class MembershipLead(Protocol protocol, Replicator replicator)
             return Refuse(ChangeStatus.NoCommitInTerm, ChangeError.None);
         if (!IsSettled || protocol.Configuration.IsJoint)
             return Refuse(ChangeStatus.InFlight, ChangeError.None);
-        if (BringsStranger(changes))
+        if (AddsIncompatibleMember(changes))
             return Refuse(ChangeStatus.Refused, ChangeError.FormatNotSpoken);
         Configuration current = protocol.Configuration;
         Configuration next = current;
@@ -62,7 +62,7 @@ internal sealed class MembershipLead(Protocol protocol, Replicator replicator)
             return Refuse(ChangeStatus.NoCommitInTerm, ChangeError.None);
         if (!IsSettled || protocol.Configuration.IsJoint)
             return Refuse(ChangeStatus.InFlight, ChangeError.None);
-        if (protocol.Spoken.Newer(withoutLateFounders) is not { } newer)
+        if (protocol.PeerFormats.Newer(withoutLateFounders) is not { } newer)
             return Refuse(ChangeStatus.Refused, ChangeError.NoNewerFormat);
         ChangeError error = Changer.Raise(protocol.Configuration, newer, out Configuration next);
         Invariant.Check(error == ChangeError.None);
@@ -70,12 +70,12 @@ internal sealed class MembershipLead(Protocol protocol, Replicator replicator)
     }
 
     /// <summary>Handles new reports of supported formats. It wakes a quiesced group only if the format can be raised.</summary>
-    public void FormatsHeard()
+    public void PeerFormatsChanged()
     {
-        if (!protocol.Options.RaisesFormat || protocol.Spoken.Newer(withoutLateFounders: true) is null)
+        if (!protocol.Options.RaisesFormat || protocol.PeerFormats.Newer(withoutLateFounders: true) is null)
             return;
         _mayRaise = true;
-        protocol.Rest.Disturb();
+        protocol.Quiescence.Disturb();
     }
 
     public void ConfigurationChanged()
@@ -186,7 +186,7 @@ internal sealed class MembershipLead(Protocol protocol, Replicator replicator)
 
     private bool TryRaise()
     {
-        bool mayRaise = _mayRaise && protocol.Spoken.Newer(withoutLateFounders: true) is not null;
+        bool mayRaise = _mayRaise && protocol.PeerFormats.Newer(withoutLateFounders: true) is not null;
         _mayRaise = false;
         return mayRaise && RaiseFormat(withoutLateFounders: true).Status == ChangeStatus.Appended;
     }
@@ -204,7 +204,8 @@ internal sealed class MembershipLead(Protocol protocol, Replicator replicator)
     {
         bool isDue = protocol.Options.GroupIdentity != 0 && configuration.Identity == 0
             && configuration.Format.Library >= ConfigurationCodec.IdentityFormat
-            && Array.TrueForAll(configuration.Members(), member => configuration.IncarnationOf(member) != 0 || protocol.Spoken.IsLateFounder(member));
+            && Array.TrueForAll(
+                configuration.Members(), member => configuration.IncarnationOf(member) != 0 || protocol.PeerFormats.IsLateFounder(member));
         if (!isDue)
             return null;
         MemberSets sets = new(configuration);
@@ -213,13 +214,13 @@ internal sealed class MembershipLead(Protocol protocol, Replicator replicator)
     }
 
     // Whether a change adds a member that is known not to support the active format. It would acknowledge entries that it cannot read.
-    private bool BringsStranger(ReadOnlySpan<MemberChange> changes)
+    private bool AddsIncompatibleMember(ReadOnlySpan<MemberChange> changes)
     {
         foreach (MemberChange change in changes)
         {
             bool comes = change.Kind is not (MemberChangeKind.Remove or MemberChangeKind.Readdress)
                 && !protocol.Configuration.IsMember(change.Node);
-            if (comes && protocol.Spoken.Of(change.Node) is not null && !protocol.Spoken.SpeaksActive(change.Node))
+            if (comes && protocol.PeerFormats.Of(change.Node) is not null && !protocol.PeerFormats.SupportsActive(change.Node))
                 return true;
         }
         return false;
@@ -230,7 +231,7 @@ internal sealed class MembershipLead(Protocol protocol, Replicator replicator)
     // extend the allowed time.
     private bool HasCaughtUp(NodeId joining)
     {
-        if (replicator.Find(joining) is not { } peer || !protocol.Spoken.SpeaksActive(joining))
+        if (replicator.Find(joining) is not { } peer || !protocol.PeerFormats.SupportsActive(joining))
             return false;
         if (!_rounds.TryGetValue(joining, out CatchUpRound? round))
         {

@@ -3,12 +3,12 @@ using RaftKv.Raft.Tests.Traces;
 namespace RaftKv.Raft.Tests.Schedules;
 
 /// <summary>Suggests simpler replacements for a command, to make a shrunk trace easier to read.</summary>
-internal static class Simpler
+internal static class CommandSimplifier
 {
     /// <summary>Returns simpler variants of a command, simplest first.</summary>
     /// <param name="command">The command.</param>
     /// <param name="founding">The command that created the group.</param>
-    public static IEnumerable<string> Than(string command, string founding)
+    public static IEnumerable<string> Variants(string command, string founding)
     {
         TraceArguments arguments = new(command);
         bool sharesClocks = new TraceArguments(founding).Is("leases", false);

@@ -2,8 +2,8 @@ using RaftKv.Raft.Replication;
 
 namespace RaftKv.Raft.Tests.Replication;
 
-/// <summary>Tests that <see cref="TakenRequests"/> accepts each forwarded proposal only once.</summary>
-public sealed class TakenRequestsTests
+/// <summary>Tests that <see cref="ProposalDeduplicator"/> accepts each forwarded proposal only once.</summary>
+public sealed class ProposalDeduplicatorTests
 {
     [Theory]
     [InlineData(0)]
@@ -30,7 +30,7 @@ public sealed class TakenRequestsTests
     [Fact]
     public void A_run_that_goes_on_is_remembered_however_many_others_have_come_and_gone()
     {
-        TakenRequests taken = new();
+        ProposalDeduplicator taken = new();
         Assert.True(taken.TryTake(new NodeId(2), session: 0, requestId: 0));
         for (int session = 1; session <= 200; session++)
         {

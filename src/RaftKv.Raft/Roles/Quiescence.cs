@@ -1,35 +1,35 @@
 namespace RaftKv.Raft.Roles;
 
 /// <summary>Tracks how long this member has been idle, and whether it is quiesced.</summary>
-internal sealed class Rest(Protocol protocol)
+internal sealed class Quiescence(Protocol protocol)
 {
     private int _idleTicks;
 
     /// <summary>Whether this member is quiesced, so that it sends no heartbeats and starts no elections.</summary>
-    public bool IsResting { get; private set; }
+    public bool IsQuiesced { get; private set; }
 
     /// <summary>Whether the member has been idle for <see cref="RaftOptions.QuiesceTicks"/>.</summary>
     public bool IsDue => protocol.Options.QuiesceTicks > 0 && _idleTicks >= protocol.Options.QuiesceTicks;
 
     public void Tick() => _idleTicks++;
 
-    public void Begin() => Change(isResting: true);
+    public void Begin() => Change(isQuiesced: true);
 
     /// <summary>Records activity: resets the idle time, and wakes the member if it is quiesced.</summary>
     public void Disturb()
     {
         _idleTicks = 0;
-        if (!IsResting)
+        if (!IsQuiesced)
             return;
-        Change(isResting: false);
+        Change(isQuiesced: false);
         protocol.Role.Woke();
     }
 
-    private void Change(bool isResting)
+    private void Change(bool isQuiesced)
     {
-        if (IsResting == isResting)
+        if (IsQuiesced == isQuiesced)
             return;
-        IsResting = isResting;
-        protocol.Outbox.Add(new QuiesceChanged { Term = protocol.Term, IsQuiesced = isResting });
+        IsQuiesced = isQuiesced;
+        protocol.Outbox.Add(new QuiesceChanged { Term = protocol.Term, IsQuiesced = isQuiesced });
     }
 }

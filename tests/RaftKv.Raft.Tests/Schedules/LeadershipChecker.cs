@@ -6,7 +6,7 @@ using RaftKv.Raft.Tests.Harness;
 namespace RaftKv.Raft.Tests.Schedules;
 
 /// <summary>Checks elections, leases and reads from the messages alone: votes, heartbeat rounds and read index requests.</summary>
-internal sealed class Leadership(bool leases)
+internal sealed class LeadershipChecker(bool leases)
 {
     private const int ElectionTicks = 10;
 

@@ -1,7 +1,7 @@
 namespace RaftKv.Raft.Tests.Schedules;
 
 /// <summary>Occasionally steers a schedule toward states that uniformly random steps rarely reach.</summary>
-internal interface ITemper
+internal interface IScheduleBias
 {
-    void Bend();
+    void Steer();
 }

@@ -4,14 +4,14 @@ using RaftKv.Raft.Tests.Harness;
 namespace RaftKv.Raft.Tests.Schedules;
 
 /// <summary>Partitions leaders while they accept commands, and reconnects them after other members have led (Raft figures 7 and 8).</summary>
-internal sealed class DeposingTemper(DrawnGroup group, Faults faults) : ITemper
+internal sealed class DeposedLeaderBias(RandomGroup group, Faults faults) : IScheduleBias
 {
     private static readonly MessageKind[] ElectionKinds =
         [MessageKind.PreVoteRequest, MessageKind.PreVoteResponse, MessageKind.VoteRequest, MessageKind.VoteResponse];
 
     private TestMember? _deposed;
 
-    public void Bend()
+    public void Steer()
     {
         int dice = group.Random.Next(100);
         TestMember? leader = group.World.Leader();

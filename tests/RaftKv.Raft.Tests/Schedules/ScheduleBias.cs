@@ -1,7 +1,7 @@
 namespace RaftKv.Raft.Tests.Schedules;
 
 /// <summary>The rare states that a random schedule is steered toward.</summary>
-internal enum Temper
+internal enum ScheduleBias
 {
     /// <summary>No bias.</summary>
     Even,
