@@ -14,8 +14,8 @@ internal sealed class Housekeeper(MvccStore owner, TreeStore store, bool shrinks
     private const int FutileRoundsMax = 3;
 
     private readonly HistorySweeper _sweeper = new(owner.Writer);
-    private readonly ChangeCutter _cutter = new(store, owner.Writer);
-    private readonly LeafSettler _settler = new(store, owner.Waiting);
+    private readonly ChangeCompactor _compactor = new(store, owner.Writer);
+    private readonly WaitingVersionMerger _merger = new(store, owner.Waiting);
     private long _lastSlice;       // the last slice's transaction number
     private uint _pagesMin = uint.MaxValue;     // the smallest file size after a round, since the last sweep
     private int _futileRounds;
@@ -26,7 +26,7 @@ internal sealed class Housekeeper(MvccStore owner, TreeStore store, bool shrinks
         && _lastSlice > store.Durable.Transaction && store.Shrinker.IsWorthCheckpoint(store.SinceDurable.Pages);
 
     /// <summary>Whether there is maintenance work to do.</summary>
-    public bool IsDue => SweepDue || ShrinkDue || _settler.IsDue(store.Current);
+    public bool IsDue => SweepDue || ShrinkDue || _merger.IsDue(store.Current);
 
     /// <summary>Whether pages should be moved toward the start of the file.</summary>
     public bool ShrinkDue => !WaitsForRest && (_isInRound || (store.Shrinker.IsDue && MayBeginRound));
@@ -49,7 +49,7 @@ internal sealed class Housekeeper(MvccStore owner, TreeStore store, bool shrinks
             return false;
         using MvccWriteTransaction batch = owner.BeginSlice();
         if (batch.Versions.Format >= StoreFormat.Carrying)
-            _cutter.Step(batch.Transaction, batch.Versions, changesMax);
+            _compactor.Step(batch.Transaction, batch.Versions, changesMax);
         else
             _sweeper.Step(batch.Transaction, batch.Versions, changesMax);
         Commit(batch);
@@ -61,12 +61,12 @@ internal sealed class Housekeeper(MvccStore owner, TreeStore store, bool shrinks
     /// <summary>Merges waiting versions into their leaves in a separate batch, if too many are waiting. Returns true if it ran a batch.</summary>
     public bool Settle(int versionsMax)
     {
-        if (!_settler.IsDue(store.Current))
+        if (!_merger.IsDue(store.Current))
             return false;
         using MvccWriteTransaction batch = owner.BeginSlice();
-        _settler.Step(batch.Transaction, batch.Versions, versionsMax);
+        _merger.Step(batch.Transaction, batch.Versions, versionsMax);
         batch.Commit(owner.Applied);
-        _settler.GoOn();
+        _merger.GoOn();
         return true;
     }
 
@@ -74,7 +74,7 @@ internal sealed class Housekeeper(MvccStore owner, TreeStore store, bool shrinks
     public bool Shrink(int pagesMax)
     {
         using MvccWriteTransaction batch = owner.BeginSlice();
-        // RestingShrinker calls this on another thread, so update all round state while the batch holds the write lock.
+        // IdleShrinker calls this on another thread, so update all round state while the batch holds the write lock.
         bool goesOn = _isInRound = store.Shrinker.Step(batch.Transaction, pagesMax);
         if (!goesOn)
         {

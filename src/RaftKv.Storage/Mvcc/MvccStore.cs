@@ -37,7 +37,7 @@ public sealed class MvccStore : IDisposable
         Eraser = new KeyEraser(store, Writer, Waiting);
         Blobs = new BlobWriter(store);
         _housekeeper = new Housekeeper(this, store, shrinksAtRest: options.WritesAhead);
-        Resting = new RestingShrinker(this, options.RestMilliseconds);
+        Resting = new IdleShrinker(this, options.RestMilliseconds);
     }
 
     /// <summary>The newest revision; 1 in a fresh store.</summary>
@@ -89,7 +89,7 @@ public sealed class MvccStore : IDisposable
 
     internal BlobWriter Blobs { get; }
 
-    internal RestingShrinker Resting { get; }
+    internal IdleShrinker Resting { get; }
 
     internal TreeStore Trees => _store;
 
@@ -126,7 +126,7 @@ public sealed class MvccStore : IDisposable
     /// <exception cref="StorageCorruptException">A page is damaged.</exception>
     public bool TryGet(ReadOnlySpan<byte> key, out KeyValueEntry found)
     {
-        PageReader reader = _store.BeginLook(out TreeState state);
+        PageReader reader = _store.BeginLookup(out TreeState state);
         try
         {
             reader.Pin();

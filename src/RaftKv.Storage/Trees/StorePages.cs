@@ -29,7 +29,7 @@ internal sealed class StorePages : IDisposable
         DurableTransaction = FrozenTransaction = meta.Transaction;
         _current = new TreeState(meta.Transaction, meta.Trees, meta.Marks);
         WriterReader = new PageReader(Cache, Readers, Readers.Acquire());
-        Spiller = new PageSpiller(file, Cache, writesAhead ? new PageAhead(file, Cache) : null);
+        Spiller = new PageSpiller(file, Cache, writesAhead ? new BackgroundPageWriter(file, Cache) : null);
         _isHeld = Spiller.Holds;
     }
 

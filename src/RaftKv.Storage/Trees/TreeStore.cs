@@ -81,7 +81,7 @@ internal sealed class TreeStore : IDisposable
     /// <summary>
     /// Like <see cref="BeginRead"/>, for a single lookup. The reader belongs to the slot and is reused, so it must not escape the call.
     /// </summary>
-    public PageReader BeginLook(out TreeState state)
+    public PageReader BeginLookup(out TreeState state)
     {
         ReaderSlot slot = Announce(out state);
         PageReader reader = slot.Looking ??= new PageReader(Cache, Pages.Readers, slot);
@@ -224,8 +224,8 @@ internal sealed class TreeStore : IDisposable
     /// <inheritdoc cref="Checkpointer.Pace"/>
     public void Pace(long bytesMax) => _checkpointer.Pace(bytesMax);
 
-    /// <inheritdoc cref="WriterGate.LetWaiterPass"/>
-    public void LetWaiterPass() => _writing.LetWaiterPass();
+    /// <inheritdoc cref="WriterGate.YieldToWaiter"/>
+    public void YieldToWaiter() => _writing.YieldToWaiter();
 
     /// <summary>Closes the store without a checkpoint. The memory is freed when the last reader ends.</summary>
     public void Dispose()

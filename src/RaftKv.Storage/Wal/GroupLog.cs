@@ -29,10 +29,10 @@ internal sealed class GroupLog(long group)
     public uint States { get; set; }
 
     /// <summary>Whether a release has not been written to the log yet.</summary>
-    public bool ReleaseIsNews { get; set; }
+    public bool HasUnwrittenRelease { get; set; }
 
     /// <summary>Whether the group exists only because of a release that has not been written yet.</summary>
-    public bool IsToBeTold => ReleaseIsNews && Entries == 0 && States == 0;
+    public bool ExistsOnlyByRelease => HasUnwrittenRelease && Entries == 0 && States == 0;
 
     /// <summary>The oldest segment that recovery needs in order to find this group's entries, or the maximum value if the group has none.</summary>
     public long OldestSegment

@@ -215,7 +215,7 @@ public class MvccShrinkTests
             waiter.Start();
             Assert.True(SpinWait.SpinUntil(() => waiter.ThreadState == ThreadState.WaitSleepJoin, patience));
         }
-        store.Trees.LetWaiterPass();
+        store.Trees.YieldToWaiter();
         bool hasPassed;
         using (store.BeginSlice())
             hasPassed = waiter.Join(patience);

@@ -38,12 +38,12 @@ public sealed class Lz4BlockCodecTests
     [Fact]
     public void Blocks_that_the_first_build_wrote_are_restored()
     {
-        Assert.True(KeptBlocks.All.Count > 20);
-        foreach ((int length, string hash, byte[] block) in KeptBlocks.All)
+        Assert.True(GoldenBlocks.All.Count > 20);
+        foreach ((int length, string hash, byte[] block) in GoldenBlocks.All)
         {
             byte[] back = new byte[length];
             Assert.True(Lz4BlockCodec.Instance.TryDecompress(block, back), $"{length} bytes");
-            Assert.Equal(hash, KeptBlocks.HashOf(back));
+            Assert.Equal(hash, GoldenBlocks.HashOf(back));
         }
     }
 

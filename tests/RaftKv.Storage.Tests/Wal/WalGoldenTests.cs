@@ -34,7 +34,7 @@ public sealed class WalGoldenTests
     public void This_version_writes_the_same_bytes_as_the_kept_log()
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
-        using (WriteAheadLog log = WriteAheadLog.Open(disk.Root, Options(new KeptBlocks())))
+        using (WriteAheadLog log = WriteAheadLog.Open(disk.Root, Options(new GoldenBlocks())))
             Write(log);
         string description;
         SimulatedDisk copy = new(new SplittableRandom(2));
@@ -69,7 +69,7 @@ public sealed class WalGoldenTests
         log.Release(7, 100);
         log.Append(WalWorld.With(batch => batch.SetState(7, "second state"u8)));
         byte[] dense = new byte[62_000];
-        new SplittableFill(9).Fill(dense);
+        new IncompressibleBytes(9).Fill(dense);
         dense.AsSpan(3000).Clear();
         dense.AsSpan(3000)[0] = 1;
         for (int i = 0; i < 62_000; i += 16)

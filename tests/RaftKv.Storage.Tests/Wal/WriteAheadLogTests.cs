@@ -171,7 +171,7 @@ public sealed class WriteAheadLogTests
     {
         SimulatedDisk disk = WalWorld.Disk();
         byte[] large = new byte[300_000];
-        new SplittableFill(3).Fill(large);
+        new IncompressibleBytes(3).Fill(large);
         using (WriteAheadLog log = WalWorld.Open(disk))
         {
             log.Append(WalWorld.With(batch => batch.AddEntry(1, 1, 1, 0, large)));
@@ -247,7 +247,7 @@ public sealed class WriteAheadLogTests
         SimulatedDisk disk = WalWorld.Disk();
         byte[] plain = new byte[20_000];
         byte[] dense = new byte[20_000];
-        new SplittableFill(4).Fill(dense);
+        new IncompressibleBytes(4).Fill(dense);
         WalBatch batch = WalWorld.With(b =>
         {
             b.AddEntry(1, 1, 1, 0, "small"u8);
@@ -315,7 +315,7 @@ public sealed class WriteAheadLogTests
         log.Append(WalWorld.Entry(1, 1, 1, "a"));
         disk.CapacityBytes = disk.UsedBytes;
         byte[] large = new byte[WalWorld.SegmentBytes];
-        new SplittableFill(5).Fill(large);
+        new IncompressibleBytes(5).Fill(large);
         Assert.Throws<StorageFullException>(() => log.Append(WalWorld.With(batch => batch.AddEntry(1, 2, 1, 0, large))));
         log.Append(WalWorld.Entry(1, 2, 1, "small"));
         Assert.Throws<StorageFullException>(() => log.Append(WalWorld.With(batch => batch.AddEntry(1, 3, 1, 0, large))));
@@ -332,7 +332,7 @@ public sealed class WriteAheadLogTests
         disk.CapacityBytes = disk.UsedBytes + WalWorld.SegmentBytes;
         int last = 0;
         byte[] entry = new byte[1000];
-        new SplittableFill(5).Fill(entry);
+        new IncompressibleBytes(5).Fill(entry);
         void Append() => log.Append(WalWorld.With(batch => batch.AddEntry(1, ++last, 1, 0, entry)));
         while (log.HasRoom)
             Append();
@@ -358,7 +358,7 @@ public sealed class WriteAheadLogTests
         using LateQuotaDirectory directory = new(disk.Root);
         using WriteAheadLog log = WriteAheadLog.Open(directory, WalWorld.Options);
         byte[] large = new byte[WalWorld.SegmentBytes / 2];
-        new SplittableFill(5).Fill(large);
+        new IncompressibleBytes(5).Fill(large);
         log.Append(WalWorld.With(batch => batch.AddEntry(1, 1, 1, 0, large)));
         directory.IsExceeded = true;
         Assert.Throws<StorageFullException>(() => log.Append(WalWorld.With(batch => batch.AddEntry(1, 2, 1, 0, large))));

@@ -52,7 +52,7 @@ internal sealed class HistorySweeper(VersionWriter writer)
         _room = changesMax;
         for (bool any = revisions.SeekAtMost(place); any; any = revisions.MovePrevious())
         {
-            if (_keysLength >= ChangeCutter.KeyBytesMax)
+            if (_keysLength >= ChangeCompactor.KeyBytesMax)
                 return;
             versions.Reader.Pin();
             revisions.CopyKey(place);

@@ -10,7 +10,7 @@ namespace RaftKv.Storage.Mvcc;
 /// </summary>
 /// <remarks>
 /// <para>The versions written between roughly two checkpoints form a generation, which is stored contiguously in key order. Its pages are built in
-/// memory and written about once. They are dropped together after <see cref="LeafSettler"/> has completed a full round.</para>
+/// memory and written about once. They are dropped together after <see cref="WaitingVersionMerger"/> has completed a full round.</para>
 /// <para>The version in such a key's leaf is stale and is never read. The change that replaced it has a copy. Neither the stale nor the waiting
 /// version may use an overflow run, because the run would have two owners.</para>
 /// </remarks>

@@ -24,21 +24,21 @@ internal sealed unsafe class DirtyPages(Lock cacheLock, PageTable table, FrameSu
     /// <summary>Whether dirty pages are close to their limit, so that background writes should start.</summary>
     public bool AreMany => Volatile.Read(ref _count) > frames.DirtyPagesMax - frames.DirtyPagesMax / SlackShare;
 
-    /// <summary>Hands pages to <see cref="PageAhead"/> for writing. Writer only, between two changes.</summary>
+    /// <summary>Hands pages to <see cref="BackgroundPageWriter"/> for writing. Writer only, between two changes.</summary>
     public void Leave(List<uint> pages)
     {
         lock (cacheLock)
         {
             foreach (uint page in pages)
-                table.Find(page)->Dirty = PageEntry.OnItsWay;
+                table.Find(page)->Dirty = PageEntry.BeingWritten;
         }
     }
 
     /// <summary>Whether a page is queued for a background write, and has not been changed since.</summary>
-    public bool IsOnItsWay(uint page)
+    public bool IsBeingWritten(uint page)
     {
         lock (cacheLock)
-            return table.Find(page)->Dirty == PageEntry.OnItsWay;
+            return table.Find(page)->Dirty == PageEntry.BeingWritten;
     }
 
     /// <summary>
@@ -46,7 +46,7 @@ internal sealed unsafe class DirtyPages(Lock cacheLock, PageTable table, FrameSu
     /// </summary>
     public void Recall(uint page)
     {
-        table.Find(page)->Dirty = PageEntry.OnlyHere;
+        table.Find(page)->Dirty = PageEntry.InMemoryOnly;
         _unwritten.Enqueue(page);
     }
 
@@ -58,9 +58,9 @@ internal sealed unsafe class DirtyPages(Lock cacheLock, PageTable table, FrameSu
             foreach (uint page in pages)
             {
                 PageEntry* entry = table.Find(page);
-                if (entry->Dirty != PageEntry.OnItsWay)
+                if (entry->Dirty != PageEntry.BeingWritten)
                     continue;
-                entry->Dirty = PageEntry.OnlyHere;
+                entry->Dirty = PageEntry.InMemoryOnly;
                 _notWritten.Enqueue(page);
             }
         }
@@ -154,6 +154,6 @@ internal sealed unsafe class DirtyPages(Lock cacheLock, PageTable table, FrameSu
     private bool IsDirty(uint page)
     {
         PageEntry* entry = table.Find(page);
-        return entry != null && Volatile.Read(ref entry->Dirty) == PageEntry.OnlyHere;
+        return entry != null && Volatile.Read(ref entry->Dirty) == PageEntry.InMemoryOnly;
     }
 }

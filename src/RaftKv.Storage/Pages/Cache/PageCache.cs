@@ -124,7 +124,7 @@ internal sealed unsafe class PageCache : IDisposable
     {
         PageEntry* entry = _frames.Entry(page, frame);
         Invariant.Check(entry->Frame == 0);
-        *entry = new PageEntry { Dirty = PageEntry.OnlyHere, Referenced = 1 };
+        *entry = new PageEntry { Dirty = PageEntry.InMemoryOnly, Referenced = 1 };
         Dirty.Add(page, isChange: true);
         Volatile.Write(ref entry->Frame, frame);
         return (byte*)frame;
@@ -139,7 +139,7 @@ internal sealed unsafe class PageCache : IDisposable
     public bool TryHold(uint page, byte* frame, bool isChange)
     {
         PageEntry* known = Table.Find(page);
-        if (known != null && Volatile.Read(ref known->Dirty) == PageEntry.OnlyHere)
+        if (known != null && Volatile.Read(ref known->Dirty) == PageEntry.InMemoryOnly)
             return true;
         lock (_lock)
         {
@@ -151,7 +151,7 @@ internal sealed unsafe class PageCache : IDisposable
                 Dirty.Recall(page);
                 return true;
             }
-            entry->Dirty = PageEntry.OnlyHere;
+            entry->Dirty = PageEntry.InMemoryOnly;
             Dirty.Add(page, isChange);
             return true;
         }

@@ -6,8 +6,8 @@ namespace RaftKv.Storage.Pages;
 [StructLayout(LayoutKind.Sequential, Size = 16)]
 internal struct PageEntry
 {
-    public const byte OnlyHere = 1;
-    public const byte OnItsWay = 2;
+    public const byte InMemoryOnly = 1;
+    public const byte BeingWritten = 2;
 
     /// <summary>Address of the page's frame; 0 when it is not cached. Unlinked before the frame is retired.</summary>
     public long Frame;
@@ -21,7 +21,8 @@ internal struct PageEntry
     public byte Written;
 
     /// <summary>
-    /// <see cref="OnlyHere"/> while the only copy is in memory, and <see cref="OnItsWay"/> during a background write. A dirty frame is never evicted.
+    /// <see cref="InMemoryOnly"/> while the only copy is in memory, and <see cref="BeingWritten"/> during a background write.
+    /// A dirty frame is never evicted.
     /// </summary>
     public byte Dirty;
 

@@ -34,7 +34,7 @@ internal sealed unsafe class PageSeals(Lock cacheLock, PageTable table, FrameSup
     {
         lock (cacheLock)
         {
-            if (table.Find(page)->Dirty == PageEntry.OnItsWay)
+            if (table.Find(page)->Dirty == PageEntry.BeingWritten)
                 MarkSpilled(page, checksum);
         }
     }

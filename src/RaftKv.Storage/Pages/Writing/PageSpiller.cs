@@ -13,7 +13,7 @@ internal sealed unsafe class PageSpiller : IDisposable
 
     private readonly PageFile _file;
     private readonly PageCache _cache;
-    private readonly PageAhead? _ahead;
+    private readonly BackgroundPageWriter? _ahead;
     private long _pagesRefused;      // the file's page count at the last attempt to grow it in the background
     private readonly PageStaging _staging;
     private readonly List<uint> _pages = [];
@@ -29,7 +29,7 @@ internal sealed unsafe class PageSpiller : IDisposable
     /// <param name="file">The file.</param>
     /// <param name="cache">The cache.</param>
     /// <param name="ahead">The background writer, which is used while memory suffices. Null to write synchronously.</param>
-    public PageSpiller(PageFile file, PageCache cache, PageAhead? ahead)
+    public PageSpiller(PageFile file, PageCache cache, BackgroundPageWriter? ahead)
     {
         _file = file;
         _cache = cache;

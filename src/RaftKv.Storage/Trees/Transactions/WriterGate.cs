@@ -29,7 +29,7 @@ internal sealed class WriterGate
     {
         for (bool more = true; more;)
         {
-            LetWaiterPass();
+            YieldToWaiter();
             Enter();
             try
             {
@@ -45,7 +45,7 @@ internal sealed class WriterGate
     /// <summary>
     /// Waits until a waiting thread, if there is one, has acquired the lock. This keeps a caller that locks repeatedly from starving the others.
     /// </summary>
-    public void LetWaiterPass()
+    public void YieldToWaiter()
     {
         int turns = Volatile.Read(ref _turns);
         while (Volatile.Read(ref _waiting) > 0 && Volatile.Read(ref _turns) == turns)

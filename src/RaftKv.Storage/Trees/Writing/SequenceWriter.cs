@@ -6,7 +6,7 @@ namespace RaftKv.Storage.Trees;
 /// Inserts new entries in key order, several leaves' worth at a time, so that each leaf is found and built only once. If they do not fit, the entries
 /// after the insertion point move to their own leaf.
 /// </summary>
-internal sealed class SequenceWriter(int pageSizeBytes, NodeBuilder builder, TreePath path, NodeSpreader spreader)
+internal sealed class SequenceWriter(int pageSizeBytes, NodeBuilder builder, TreePath path, NodeSplitter splitter)
 {
     // Fewer entries are faster to insert one by one.
     private const int TogetherMin = 4;
@@ -32,7 +32,7 @@ internal sealed class SequenceWriter(int pageSizeBytes, NodeBuilder builder, Tre
         if (index > 0 && added.Length >= TogetherMin && Merge(leaf, added) is > 0 and int merged)
             return merged;
         Note(added[..1]);
-        spreader.Insert(path.Depth, index, added[..1]);
+        splitter.Insert(path.Depth, index, added[..1]);
         return 1;
     }
 
@@ -62,9 +62,9 @@ internal sealed class SequenceWriter(int pageSizeBytes, NodeBuilder builder, Tre
         int behind = before - index;
         Span<NodeEntry> rest = _entries.AsSpan(_entries.Length - behind);
         _entries.AsSpan(index, behind).CopyTo(rest);
-        Span<int> cuts = stackalloc int[NodeSpreader.PagesMax + 1];
+        Span<int> cuts = stackalloc int[NodeSplitter.PagesMax + 1];
         cuts.Clear();
-        int pieces = behind > 0 ? NodeSpreader.PagesMax - 1 : NodeSpreader.PagesMax;
+        int pieces = behind > 0 ? NodeSplitter.PagesMax - 1 : NodeSplitter.PagesMax;
         int end = Pack(index, added[..Math.Min(added.Length, _entries.Length - before)], cuts[..(pieces + 1)], out int full);
         int count = end - index;
         Note(added[..count]);
@@ -79,7 +79,7 @@ internal sealed class SequenceWriter(int pageSizeBytes, NodeBuilder builder, Tre
         cuts[pieces] = end;
         if (behind > 0)
             cuts[++pieces] = all.Length;
-        spreader.Spread(path.Depth, all, cuts[..(pieces + 1)], full);
+        splitter.Spread(path.Depth, all, cuts[..(pieces + 1)], full);
         return count;
     }
 
@@ -102,7 +102,7 @@ internal sealed class SequenceWriter(int pageSizeBytes, NodeBuilder builder, Tre
                 _merged[length++] = added[next++];
             _merged[length++] = NodeEntry.FromPage(leaf, own);
         }
-        Span<int> cuts = stackalloc int[NodeSpreader.PagesMax + 1];
+        Span<int> cuts = stackalloc int[NodeSplitter.PagesMax + 1];
         cuts.Clear();
         if (Pack(0, _merged.AsSpan(0, length), cuts, out int full) < length)
             return 0;
@@ -111,7 +111,7 @@ internal sealed class SequenceWriter(int pageSizeBytes, NodeBuilder builder, Tre
         if (full == 0)
             builder.Build(leaf, _entries.AsSpan(0, length), leaf.Number, 0, path.Transaction.Number);
         else
-            spreader.Spread(path.Depth, _entries.AsSpan(0, length), cuts[..(full + 2)], full: 0);
+            splitter.Spread(path.Depth, _entries.AsSpan(0, length), cuts[..(full + 2)], full: 0);
         return count;
     }
 

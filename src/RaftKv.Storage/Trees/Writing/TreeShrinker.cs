@@ -10,7 +10,7 @@ namespace RaftKv.Storage.Trees;
 /// A round walks every tree's branches once, and each slice resumes where the last ended. The round moves all pages whose number exceeds the count of
 /// pages in use when it began. Leaves are read only if they may reference overflow runs.
 /// <para>The pages that puts replaced between the last two checkpoints will be reused before the next, so they are not surplus. Otherwise a store
-/// under load would move pages after every checkpoint, and write more for that than for the puts. <see cref="Mvcc.RestingShrinker"/> releases them
+/// under load would move pages after every checkpoint, and write more for that than for the puts. <see cref="Mvcc.IdleShrinker"/> releases them
 /// when the load ends.</para>
 /// </remarks>
 internal sealed class TreeShrinker(StorePages store, TreePath path)

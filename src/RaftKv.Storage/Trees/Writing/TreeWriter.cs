@@ -10,7 +10,7 @@ internal sealed unsafe class TreeWriter : IDisposable
 {
     private readonly int _pageSizeBytes;
     private readonly NodeBuilder _builder;
-    private readonly NodeSpreader _spreader;
+    private readonly NodeSplitter _splitter;
     private readonly SequenceWriter _sequences;
     private readonly NodeMerger _merger;
     private readonly RangeDeleter _deleter;
@@ -20,10 +20,10 @@ internal sealed unsafe class TreeWriter : IDisposable
     public TreeWriter(int pageSizeBytes)
     {
         _pageSizeBytes = pageSizeBytes;
-        _builder = new NodeBuilder(pageSizeBytes, NodeSpreader.PagesMax);
+        _builder = new NodeBuilder(pageSizeBytes, NodeSplitter.PagesMax);
         Path = new TreePath(_builder);
-        _spreader = new NodeSpreader(pageSizeBytes, _builder, Path);
-        _sequences = new SequenceWriter(pageSizeBytes, _builder, Path, _spreader);
+        _splitter = new NodeSplitter(pageSizeBytes, _builder, Path);
+        _sequences = new SequenceWriter(pageSizeBytes, _builder, Path, _splitter);
         _merger = new NodeMerger(pageSizeBytes, _builder, Path);
         _deleter = new RangeDeleter(_builder, Path, _merger);
     }
@@ -103,7 +103,7 @@ internal sealed unsafe class TreeWriter : IDisposable
         fixed (byte* keyAt = key, valueAt = value, runAt = keyRun)
         {
             byte* run = inlineLength < key.Length ? runAt : null;
-            _spreader.Insert(Path.Depth, _index, [NodeEntry.FromBytes(keyAt, inlineLength, run, valueAt, value.Length, info)]);
+            _splitter.Insert(Path.Depth, _index, [NodeEntry.FromBytes(keyAt, inlineLength, run, valueAt, value.Length, info)]);
         }
     }
 

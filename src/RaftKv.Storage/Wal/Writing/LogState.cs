@@ -6,7 +6,7 @@ internal sealed class LogState(RecoveredLog recovered)
     // A shared empty instance, which saves most writes a 1 KB allocation.
     private readonly LogHousekeeping _noNews = new();
 
-    private bool _releaseIsNews;
+    private bool _hasUnwrittenRelease;
 
     // The oldest segment to keep for the groups' states, until a new segment has repeated them.
     private long _keptFrom = recovered.HasDamagedStart ? recovered.Oldest : long.MaxValue;
@@ -34,8 +34,8 @@ internal sealed class LogState(RecoveredLog recovered)
             return;
         GroupLog group = known ?? Group(number);
         group.ReleaseThrough(throughIndex);
-        group.ReleaseIsNews = true;
-        _releaseIsNews = true;
+        group.HasUnwrittenRelease = true;
+        _hasUnwrittenRelease = true;
     }
 
     /// <summary>Switches to a new segment, whose first write repeats the groups' states.</summary>
@@ -46,19 +46,19 @@ internal sealed class LogState(RecoveredLog recovered)
     }
 
     /// <summary>Takes the records for the releases since the last write.</summary>
-    public LogHousekeeping TakeNews()
+    public LogHousekeeping TakeHousekeeping()
     {
-        if (!_releaseIsNews)
+        if (!_hasUnwrittenRelease)
             return _noNews;
         LogHousekeeping news = new();
-        _releaseIsNews = false;
+        _hasUnwrittenRelease = false;
         long oldest = Math.Min(_keptFrom, Segments[^1].Header.Sequence);
         foreach (GroupLog group in Groups.Values)
         {
             oldest = Math.Min(oldest, group.OldestSegment);
-            if (!group.ReleaseIsNews)
+            if (!group.HasUnwrittenRelease)
                 continue;
-            group.ReleaseIsNews = false;
+            group.HasUnwrittenRelease = false;
             news.Released.Add(group);
             news.Batch.Add(RecordType.Release, group.Group, group.First - 1, 0, 0, []);
         }
@@ -73,11 +73,11 @@ internal sealed class LogState(RecoveredLog recovered)
     }
 
     /// <summary>Marks releases as unwritten again after a failed write, so that the next write includes them.</summary>
-    public void ReturnNews(LogHousekeeping news)
+    public void ReturnHousekeeping(LogHousekeeping news)
     {
         foreach (GroupLog group in news.Released)
-            group.ReleaseIsNews = true;
-        _releaseIsNews |= news.Released.Count > 0;
+            group.HasUnwrittenRelease = true;
+        _hasUnwrittenRelease |= news.Released.Count > 0;
     }
 
     /// <summary>Makes durable records visible.</summary>

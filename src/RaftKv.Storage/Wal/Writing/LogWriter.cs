@@ -72,11 +72,11 @@ internal sealed class LogWriter : IDisposable
         LogHousekeeping news;
         lock (_state.Gate)
         {
-            news = _state.TakeNews();
+            news = _state.TakeHousekeeping();
             foreach (AppendRequest request in requests)
                 Accept(request);
             if (_batches.Count == 0)
-                _state.ReturnNews(news);
+                _state.ReturnHousekeeping(news);
         }
 
         if (_batches.Count == 0)
@@ -88,7 +88,7 @@ internal sealed class LogWriter : IDisposable
         catch
         {
             lock (_state.Gate)
-                _state.ReturnNews(news);
+                _state.ReturnHousekeeping(news);
             throw;
         }
     }
@@ -214,7 +214,7 @@ internal sealed class LogWriter : IDisposable
         {
             block.Add(RecordType.SegmentStart, 0, _state.OldestWritten, _tail.SealChecksum, 0, []);
             // Skip groups that exist only through an unwritten release. They can appear after the space for this block was computed.
-            foreach (GroupLog group in _state.Groups.Values.Where(group => !group.IsToBeTold))
+            foreach (GroupLog group in _state.Groups.Values.Where(group => !group.ExistsOnlyByRelease))
                 block.AddGroup(group);
         }
 

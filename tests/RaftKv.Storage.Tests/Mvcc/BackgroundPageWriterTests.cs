@@ -7,7 +7,7 @@ using RaftKv.Testing.Disk;
 namespace RaftKv.Storage.Tests.Mvcc;
 
 /// <summary>Tests background page writes. The writer must not wait for them, and correctness must not depend on them.</summary>
-public class PageAheadTests
+public class BackgroundPageWriterTests
 {
     private const int Keys = 3000;
     private const int KeysPerBatch = 100;

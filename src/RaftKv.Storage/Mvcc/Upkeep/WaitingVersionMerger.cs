@@ -14,7 +14,7 @@ namespace RaftKv.Storage.Mvcc;
 /// <para>The list of waiting keys is moved from one tree to another in the same way. The first tree stays small, so checkpoints write little of it.
 /// Each page of the second tree receives many keys at once.</para>
 /// </remarks>
-internal sealed class LeafSettler(TreeStore store, WaitingVersions waiting)
+internal sealed class WaitingVersionMerger(TreeStore store, WaitingVersions waiting)
 {
     // The average number of waiting versions per leaf. A leaf has twice as many when the round reaches it.
     private const int WaitingPerLeaf = 3;

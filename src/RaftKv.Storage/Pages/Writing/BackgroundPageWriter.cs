@@ -10,7 +10,7 @@ namespace RaftKv.Storage.Pages;
 /// A page with a write in flight is not reused (<see cref="Holds"/>). The writer may still change the page, which makes the write meaningless and
 /// leaves the page dirty. A page also stays dirty if its write fails. The error is reported when a foreground write retries it.
 /// </remarks>
-internal sealed unsafe class PageAhead : IDisposable
+internal sealed unsafe class BackgroundPageWriter : IDisposable
 {
     private readonly object _turn = new();
     private readonly PageFile _file;
@@ -25,7 +25,7 @@ internal sealed unsafe class PageAhead : IDisposable
     private ExceptionDispatchInfo? _defect;     // an unexpected error, rethrown to the writer because this thread has no caller
     private bool _isClosed;
 
-    public PageAhead(PageFile file, PageCache cache)
+    public BackgroundPageWriter(PageFile file, PageCache cache)
     {
         _file = file;
         _cache = cache;
@@ -129,7 +129,7 @@ internal sealed unsafe class PageAhead : IDisposable
             NodePage copy = _staging.Stage(page);
             Buffer.MemoryCopy(_cache.FrameOf(page), copy.At, _cache.PageSizeBytes, _cache.PageSizeBytes);
             // Skip the seal if the writer changed the page, because the copy may then be torn.
-            if (_cache.Dirty.IsOnItsWay(page))
+            if (_cache.Dirty.IsBeingWritten(page))
                 _cache.Seals.Seal(copy);
         }
         _staging.Write();

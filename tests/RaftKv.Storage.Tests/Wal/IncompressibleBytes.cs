@@ -3,7 +3,7 @@ using RaftKv.Raft;
 namespace RaftKv.Storage.Tests.Wal;
 
 /// <summary>Incompressible bytes that depend only on a seed.</summary>
-internal sealed class SplittableFill(ulong seed)
+internal sealed class IncompressibleBytes(ulong seed)
 {
     private readonly SplittableRandom _random = new(seed);
 

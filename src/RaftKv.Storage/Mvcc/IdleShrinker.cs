@@ -11,7 +11,7 @@ namespace RaftKv.Storage.Mvcc;
 /// A busy store pays nothing. Pages move only if puts, at their recent rate, would need more than <see cref="PausesMin"/> pauses to fill the surplus.
 /// Moving stops as soon as the load returns. If the file does not shrink, for example because of an old reader, the pauses grow.
 /// </remarks>
-internal sealed class RestingShrinker(MvccStore store, int pauseMilliseconds) : IDisposable
+internal sealed class IdleShrinker(MvccStore store, int pauseMilliseconds) : IDisposable
 {
     private const int PausesMin = 64;
     private const int PauseGrowthMax = 1024;
@@ -59,7 +59,7 @@ internal sealed class RestingShrinker(MvccStore store, int pauseMilliseconds) : 
             {
                 if (Shrinker.PagesMade > pagesMadeMax)
                     return true;
-                store.Trees.LetWaiterPass();
+                store.Trees.YieldToWaiter();
             }
             while (!_isClosed && store.ShrinkStep(PagesPerSlice));
         }

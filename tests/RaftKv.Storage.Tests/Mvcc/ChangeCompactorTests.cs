@@ -7,7 +7,7 @@ namespace RaftKv.Storage.Tests.Mvcc;
 /// <summary>
 /// In a store whose changes carry their replaced versions, compaction removes all compacted data and nothing that is still readable.
 /// </summary>
-public class ChangeCutterTests
+public class ChangeCompactorTests
 {
     private const int Never = int.MaxValue;
 

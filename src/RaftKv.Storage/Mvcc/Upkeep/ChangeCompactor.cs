@@ -11,7 +11,7 @@ namespace RaftKv.Storage.Mvcc;
 /// A change's history entries are removed with it: format 2 entries, versions that were too large to carry, tombstones and milestones. A slice is
 /// safe to repeat after a crash, because removed entries are not found again.
 /// </remarks>
-internal sealed class ChangeCutter(TreeStore store, VersionWriter writer)
+internal sealed class ChangeCompactor(TreeStore store, VersionWriter writer)
 {
     // The backlog at which slices double in size. Removing one change for each new change would never catch up. With a small backlog, larger slices
     // would only cause earlier checkpoints.

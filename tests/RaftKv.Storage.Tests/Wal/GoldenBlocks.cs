@@ -8,7 +8,7 @@ namespace RaftKv.Storage.Tests.Wal;
 /// <summary>
 /// The LZ4 blocks that the first build wrote. Other encoders may validly find different matches, so byte-exact log comparisons use these blocks.
 /// </summary>
-internal sealed class KeptBlocks : IBlockCodec
+internal sealed class GoldenBlocks : IBlockCodec
 {
     /// <summary>One item per line: the content's length, the start of its SHA-256, and the block.</summary>
     public static IReadOnlyList<(int Length, string Hash, byte[] Block)> All { get; } =

@@ -7,7 +7,7 @@ namespace RaftKv.Storage.Trees;
 /// An entry at the very end of a full leaf starts a new leaf, so that ascending loads produce full pages. Any other full leaf first redistributes to
 /// up to two siblings (B*, Knuth 6.2.4). Branches split in the middle.
 /// </remarks>
-internal sealed unsafe class NodeSpreader(int pageSizeBytes, NodeBuilder builder, TreePath path)
+internal sealed unsafe class NodeSplitter(int pageSizeBytes, NodeBuilder builder, TreePath path)
 {
     /// <summary>The most pages that one split or redistribution produces.</summary>
     public const int PagesMax = 3;
