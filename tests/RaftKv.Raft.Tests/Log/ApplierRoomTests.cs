@@ -6,7 +6,7 @@ namespace RaftKv.Raft.Tests.Log;
 public sealed class ApplierRoomTests
 {
     [Fact]
-    public void Entries_kept_back_for_want_of_room_follow_once_earlier_ones_are_applied()
+    public void Entries_delayed_by_the_apply_limit_are_handed_out_once_earlier_entries_are_applied()
     {
         RaftOptions options = new() { Self = new NodeId(1), ApplyBytesMax = 1 };
         RaftCore core = new(options, new RaftRestore { Configuration = Configuration.Of(1) }, new SplittableRandom(1));

@@ -9,7 +9,7 @@ public sealed class EntryLimitsTests
     private static readonly EntryLimits Roomy = new(1 << 20, 1 << 20, 1 << 20);
 
     [Fact]
-    public void A_leader_refuses_proposals_while_too_much_is_on_its_way_to_the_disk()
+    public void A_leader_rejects_proposals_while_too_many_bytes_wait_for_the_disk()
     {
         RaftCore core = Sole();
         core.Limit(Roomy with { UnwrittenBytes = 100 });
@@ -23,7 +23,7 @@ public sealed class EntryLimitsTests
     }
 
     [Fact]
-    public void A_follower_without_room_takes_entries_for_lost_and_goes_on_hearing_its_leader()
+    public void A_follower_without_room_drops_entries_but_keeps_its_leader()
     {
         RaftCore core = new(new RaftOptions { Self = new NodeId(2) }, new RaftRestore { Configuration = Configuration.Of(1, 2, 3) }, new(1));
         core.Limit(Roomy with { UnwrittenBytes = 0 });
@@ -35,7 +35,7 @@ public sealed class EntryLimitsTests
     }
 
     [Fact]
-    public void Entries_that_wait_for_a_stuck_machine_leave_memory_and_are_read_back_for_it()
+    public void Entries_waiting_for_a_stalled_state_machine_are_evicted_and_read_back_later()
     {
         RaftCore core = Sole();
         core.Limit(new EntryLimits(0, 3000, 1 << 20));
@@ -52,7 +52,7 @@ public sealed class EntryLimitsTests
     }
 
     [Fact]
-    public void Entries_held_back_follow_as_soon_as_more_may_be_handed_out()
+    public void Delayed_entries_are_handed_out_as_soon_as_the_apply_limit_is_raised()
     {
         RaftCore core = Sole();
         core.Limit(Roomy with { ApplyBytes = 1 });
@@ -66,7 +66,7 @@ public sealed class EntryLimitsTests
     }
 
     [Fact]
-    public void A_page_stays_as_it_is_until_it_was_applied_though_its_Ready_was_handed_back()
+    public void Entries_to_apply_stay_valid_after_their_Ready_is_returned()
     {
         RaftCore core = Sole();
         core.Limit(Roomy with { WindowBytes = 0 });

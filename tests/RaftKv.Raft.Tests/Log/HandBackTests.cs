@@ -8,7 +8,7 @@ namespace RaftKv.Raft.Tests.Log;
 public sealed class HandBackTests
 {
     [Fact]
-    public void A_Ready_that_was_handed_back_shows_nothing_any_more()
+    public void Reading_a_returned_Ready_throws()
     {
         RaftCore core = NewCore();
         Ready ready = TakeCampaign(core);
@@ -20,7 +20,7 @@ public sealed class HandBackTests
     }
 
     [Fact]
-    public void A_message_whose_Ready_was_handed_back_is_neither_received_nor_encoded()
+    public void A_message_of_a_returned_Ready_cannot_be_received_or_encoded()
     {
         RaftCore core = NewCore();
         Ready ready = TakeCampaign(core);
@@ -33,7 +33,7 @@ public sealed class HandBackTests
     }
 
     [Fact]
-    public void A_Ready_goes_back_once_and_to_the_core_that_made_it()
+    public void A_Ready_can_be_returned_only_once_and_only_to_its_own_core()
     {
         RaftCore core = NewCore();
         Ready ready = TakeCampaign(core);
@@ -43,7 +43,7 @@ public sealed class HandBackTests
     }
 
     [Fact]
-    public void Handing_back_is_optional_and_in_any_order()
+    public void Readys_can_be_returned_in_any_order_or_not_at_all()
     {
         RaftCore core = NewSole();
         List<Ready> kept = [];

@@ -10,7 +10,7 @@ public sealed class InstallationTests
     private static readonly MessageHeader Header = new(default, new NodeId(1), new NodeId(2), new Term(1));
 
     [Fact]
-    public void What_was_acknowledged_but_not_handed_out_before_state_came_is_written_before_the_acknowledgement_leaves()
+    public void Unwritten_entries_after_an_installed_snapshot_are_persisted_before_they_are_acknowledged()
     {
         RaftCore core = new(new RaftOptions { Self = new NodeId(2), Audit = true }, new RaftRestore { Configuration = Group }, new(1));
         Assert.Equal(ReceiveStatus.Accepted, core.Receive(Entries(1, 2, 3)));
@@ -30,7 +30,7 @@ public sealed class InstallationTests
     }
 
     [Fact]
-    public void State_is_left_out_for_a_witness_by_a_change_that_is_committed_and_by_no_other()
+    public void A_witness_skips_the_snapshot_data_only_if_its_role_is_committed()
     {
         Configuration group = Configuration.Of(1, 3);
         RaftCore core = new(new RaftOptions { Self = new NodeId(2) }, new RaftRestore { Configuration = group }, new(1));

@@ -7,7 +7,7 @@ namespace RaftKv.Raft.Tests.Log;
 public sealed class LogAuditTests
 {
     [Fact]
-    public void A_payload_that_is_written_to_after_it_was_proposed_faults_the_member()
+    public void Modifying_a_payload_after_proposing_it_faults_the_member()
     {
         RaftCore core = NewLeader(audit: true);
         byte[] payload = [1, 2, 3];
@@ -24,7 +24,7 @@ public sealed class LogAuditTests
     }
 
     [Fact]
-    public void Without_the_audit_nobody_looks()
+    public void A_modified_payload_is_not_detected_without_the_audit()
     {
         RaftCore core = NewLeader(audit: false);
         byte[] payload = [1, 2, 3];
@@ -36,7 +36,7 @@ public sealed class LogAuditTests
     }
 
     [Fact]
-    public void A_committed_entry_that_is_replaced_is_found()
+    public void The_audit_detects_a_replaced_committed_entry()
     {
         RaftLog log = LogOf(1, 1, 2);
         LogAudit audit = new();
@@ -60,7 +60,7 @@ public sealed class LogAuditTests
     }
 
     [Fact]
-    public void A_configuration_that_no_entry_carries_is_found()
+    public void The_audit_detects_a_configuration_without_a_log_entry()
     {
         RaftLog log = LogOf(1, 1);
         ConfigurationHistory history = new(new RaftRestore { Configuration = Configuration.Of(1) });

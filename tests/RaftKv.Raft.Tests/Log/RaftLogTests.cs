@@ -7,7 +7,7 @@ namespace RaftKv.Raft.Tests.Log;
 public sealed class RaftLogTests
 {
     [Fact]
-    public void An_entry_replaced_while_its_write_is_under_way_is_durable_only_after_the_second_write()
+    public void An_entry_replaced_while_its_write_is_in_flight_is_durable_only_after_the_second_write()
     {
         RaftLog log = NewLog();
         Append(log, 1, 3);
@@ -35,7 +35,7 @@ public sealed class RaftLogTests
     }
 
     [Fact]
-    public void A_slice_holds_at_least_one_entry_and_no_more_bytes_than_allowed_beyond_it()
+    public void A_slice_respects_its_byte_limit_but_has_at_least_one_entry()
     {
         RaftLog log = NewLog();
         Append(log, 1, 10);
@@ -47,7 +47,7 @@ public sealed class RaftLogTests
     }
 
     [Fact]
-    public void The_window_forgets_old_entries_only_when_they_are_durable_and_may_go()
+    public void The_window_evicts_only_entries_that_are_durable_and_no_longer_needed()
     {
         RaftLog log = NewLog();
         Append(log, 1, 3 * EntryChunk.EntriesMax);
@@ -63,7 +63,7 @@ public sealed class RaftLogTests
     }
 
     [Fact]
-    public void Entries_that_are_not_committed_count_also_when_the_window_has_forgotten_them()
+    public void Uncommitted_bytes_include_entries_evicted_from_the_window()
     {
         RaftLog log = NewLog();
         Append(log, 1, 10);
@@ -79,7 +79,7 @@ public sealed class RaftLogTests
     }
 
     [Fact]
-    public void Long_entries_are_forgotten_a_few_at_a_time()
+    public void Large_entries_are_evicted_a_few_at_a_time()
     {
         RaftLog log = NewLog();
         log.WantWindow(4096);
@@ -92,7 +92,7 @@ public sealed class RaftLogTests
     }
 
     [Fact]
-    public void Entries_that_lie_apart_in_memory_are_written_in_one_piece()
+    public void Entries_that_span_chunks_are_written_as_one_batch()
     {
         RaftLog log = NewLog();
         Append(log, 1, EntryChunk.EntriesMax - 2);

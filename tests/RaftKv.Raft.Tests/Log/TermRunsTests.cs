@@ -8,7 +8,7 @@ namespace RaftKv.Raft.Tests.Log;
 public sealed class TermRunsTests
 {
     [Fact]
-    public void Runs_answer_like_a_plain_list_of_terms_under_appends_truncations_and_compactions() =>
+    public void Term_runs_match_a_plain_list_after_appends_truncations_and_compactions() =>
         Prop.ForAll<int[]>(ArbMap.Default.ArbFor<int[]>(), AgreesWithList).QuickCheckThrowOnFailure();
 
     [Fact]

@@ -32,7 +32,7 @@ public sealed class ChangerTests
     [InlineData("voters=(1 2) addresses=(1:a:1 2:b:2)", "r2", "voters=(1) addresses=(1:a:1)")]
     [InlineData("voters=(1)", "a2@b:2", "UnknownMember")]
     [InlineData("voters=(1)", "j2@(", "InvalidAddress")]
-    public void A_simple_change_moves_at_most_one_voter(string before, string changes, string after)
+    public void A_simple_change_adds_or_removes_at_most_one_voter(string before, string changes, string after)
     {
         ChangeError error = Changer.Simple(Configuration.Parse(before), Parse(changes), out Configuration next);
         Assert.Equal(after, error == ChangeError.None ? next.ToString() : error.ToString());
@@ -47,7 +47,7 @@ public sealed class ChangerTests
     [InlineData("voters=(1 2)", "r1 r2", "NoVoterLeft")]
     [InlineData("voters=(1)&&(1 2)", "v3", "AlreadyJoint")]
     [InlineData("voters=()", "v3", "NoVoterLeft")]
-    public void A_joint_configuration_holds_the_old_voters_beside_the_new(string before, string changes, string after)
+    public void A_joint_configuration_has_both_the_old_and_the_new_voters(string before, string changes, string after)
     {
         ChangeError error = Changer.EnterJoint(Configuration.Parse(before), true, Parse(changes), out Configuration next);
         Assert.Equal(after, error == ChangeError.None ? next.ToString() : error.ToString());
@@ -59,7 +59,7 @@ public sealed class ChangerTests
     [InlineData("voters=(1)&&(1 2) incarnations=(1:7 2:8)", "voters=(1) incarnations=(1:7)")]
     [InlineData("voters=(1)&&(1 2) addresses=(1:a:1 2:b:2)", "voters=(1) addresses=(1:a:1)")]
     [InlineData("voters=(1 2)", "NotJoint")]
-    public void Leaving_a_joint_configuration_drops_the_old_voters_and_seats_the_demoted_ones(string before, string after)
+    public void Leaving_a_joint_configuration_drops_the_old_voters_and_makes_demoted_voters_learners(string before, string after)
     {
         ChangeError error = Changer.LeaveJoint(Configuration.Parse(before), out Configuration next);
         Assert.Equal(after, error == ChangeError.None ? next.ToString() : error.ToString());
@@ -73,7 +73,7 @@ public sealed class ChangerTests
     [InlineData("voters=(1) format=1.2", 2, 1, "NoNewerFormat")]
     [InlineData("voters=(1)", 0, 2, "NoNewerFormat")]
     [InlineData("voters=(1)&&(1 2)", 1, 2, "AlreadyJoint")]
-    public void The_format_only_rises_and_takes_nothing_else_with_it(string before, int library, int machine, string after)
+    public void Raising_the_format_requires_a_newer_format_and_changes_nothing_else(string before, int library, int machine, string after)
     {
         ChangeError error = Changer.Raise(Configuration.Parse(before), new LogFormat(library, machine), out Configuration next);
         Assert.Equal(after, error == ChangeError.None ? next.ToString() : error.ToString());
@@ -82,7 +82,7 @@ public sealed class ChangerTests
     [Theory]
     [InlineData("voters=(1) format=1.2", "v2", "voters=(1 2) format=1.2")]
     [InlineData("voters=(1 2) learners=(3) format=2.1", "r3", "voters=(1 2) format=2.1")]
-    public void Whoever_comes_or_goes_the_format_stays(string before, string changes, string after)
+    public void A_membership_change_keeps_the_format(string before, string changes, string after)
     {
         Assert.Equal(ChangeError.None, Changer.Simple(Configuration.Parse(before), Parse(changes), out Configuration next));
         Assert.Equal(after, next.ToString());
@@ -92,9 +92,9 @@ public sealed class ChangerTests
     }
 
     [Fact]
-    public void Entering_and_leaving_joint_ends_where_a_simple_change_would()
+    public void A_joint_change_has_the_same_result_as_a_simple_change()
     {
-        Rounds.ForSeeds(5_000, nameof(Entering_and_leaving_joint_ends_where_a_simple_change_would), seed =>
+        Rounds.ForSeeds(5_000, nameof(A_joint_change_has_the_same_result_as_a_simple_change), seed =>
         {
             SplittableRandom random = new(seed);
             Configuration configuration = RandomConfiguration(random);
@@ -116,7 +116,7 @@ public sealed class ChangerTests
     }
 
     [Fact]
-    public void Every_quorum_before_a_change_meets_every_quorum_after_it()
+    public void Every_quorum_before_a_change_overlaps_every_quorum_after_it()
     {
         SplittableRandom random = new(3);
         for (int round = 0; round < 500; round++)

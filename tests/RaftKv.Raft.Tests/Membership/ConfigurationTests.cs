@@ -13,7 +13,7 @@ public sealed class ConfigurationTests
     [InlineData("voters=(1 2)&&(1 3) addresses=(1:db1.example:7000 3:[::1]:80) autoleave")]
     [InlineData("voters=(1 2) format=1.2")]
     [InlineData("voters=(1)&&(2) incarnations=(1:7) addresses=(2:a:1) format=65535.1 autoleave")]
-    public void A_configuration_printed_and_parsed_is_the_same(string text)
+    public void A_configuration_round_trips_through_text_and_bytes(string text)
     {
         Configuration configuration = Configuration.Parse(text);
         Assert.Equal(text, configuration.ToString());
@@ -44,11 +44,11 @@ public sealed class ConfigurationTests
     [InlineData("voters=(9223372036854775808)")]
     [InlineData("voters=(1) incarnations=(1:9223372036854775808)")]
     [InlineData("voters=(1) format=9223372036854775808.1")]
-    public void A_text_that_is_no_configuration_is_refused(string text) =>
+    public void Invalid_configuration_text_is_rejected(string text) =>
         Assert.Throws<FormatException>(() => Configuration.Parse(text));
 
     [Fact]
-    public void Bytes_that_are_no_configuration_are_refused()
+    public void Invalid_configuration_bytes_are_rejected()
     {
         byte[] bytes = ConfigurationCodec.Encode(Configuration.Parse("voters=(1 2 3)&&(3 4) learners=(5) autoleave"));
         byte[] addressed = ConfigurationCodec.Encode(Configuration.Parse("voters=(1 2) addresses=(1:db1:80 2:db2:80)"));
@@ -66,7 +66,7 @@ public sealed class ConfigurationTests
     }
 
     [Fact]
-    public void A_configuration_of_the_first_format_has_the_bytes_that_it_had_before_there_were_formats()
+    public void A_configuration_of_the_first_format_keeps_its_original_encoding()
     {
         Configuration configuration = Configuration.Parse("voters=(1 2) learners=(3) incarnations=(1:77) addresses=(1:db1:80)");
         const string Bytes = "0100"
@@ -79,7 +79,7 @@ public sealed class ConfigurationTests
     }
 
     [Fact]
-    public void A_configuration_of_a_later_format_says_so_after_its_flags()
+    public void A_later_format_is_encoded_after_the_flags()
     {
         Configuration configuration = Configuration.Parse("voters=(1) format=2.258");
         const string Bytes = "0200" + "02000201" + "01000100000000000000" + "000000000000000000000000";
@@ -90,7 +90,7 @@ public sealed class ConfigurationTests
     }
 
     [Fact]
-    public void A_configuration_with_an_identity_has_it_after_its_format()
+    public void The_group_identity_is_encoded_after_the_format()
     {
         Configuration configuration = Configuration.Parse("voters=(1) format=3.1 identity=77 changed");
         const string Bytes = "0302" + "03000100" + "4D00000000000000" + "01000100000000000000" + "000000000000000000000000";
@@ -106,7 +106,7 @@ public sealed class ConfigurationTests
     [InlineData("0200" + "00000200")]
     [InlineData("0200" + "0200")]
     [InlineData("0300" + "02000200")]
-    public void Bytes_whose_format_is_none_or_has_another_form_are_refused(string start)
+    public void An_invalid_or_non_canonical_format_encoding_is_rejected(string start)
     {
         byte[] bytes = Convert.FromHexString(start + "01000100000000000000" + "000000000000000000000000");
         Assert.False(ConfigurationCodec.TryDecode(bytes, out _));

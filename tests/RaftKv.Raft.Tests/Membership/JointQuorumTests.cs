@@ -22,7 +22,7 @@ public sealed class JointQuorumTests
     }
 
     [Fact]
-    public void An_election_is_decided_exactly_when_no_vote_to_come_could_change_it()
+    public void An_election_is_decided_exactly_when_the_missing_votes_cannot_change_it()
     {
         foreach (Configuration configuration in AllConfigurations())
         {
@@ -35,7 +35,7 @@ public sealed class JointQuorumTests
     }
 
     [Fact]
-    public void Two_winning_sets_of_one_configuration_share_a_voter()
+    public void Any_two_quorums_of_a_configuration_share_a_voter()
     {
         foreach (Configuration configuration in AllConfigurations())
         {

@@ -11,7 +11,7 @@ public sealed class LogFormatTests
     [InlineData("1.2 2.3", "1.1", false)]
     [InlineData("1.1 1.3", "2.1", false)]
     [InlineData("1.1 1.1", "1.1", true)]
-    public void A_range_covers_what_lies_between_in_both_numbers(string range, string format, bool covers) =>
+    public void A_range_covers_a_format_if_both_of_its_numbers_are_in_range(string range, string format, bool covers) =>
         Assert.Equal(covers, FormatText.ParseRange(range).Covers(FormatText.Parse(format)));
 
     [Theory]
@@ -29,7 +29,7 @@ public sealed class LogFormatTests
     [InlineData("0.1 1.1")]
     [InlineData("1.2 2.1")]
     [InlineData("1.1 1.65536")]
-    public void A_range_goes_up_within_the_numbers_there_are(string range)
+    public void A_descending_or_out_of_bounds_range_is_invalid(string range)
     {
         Assert.False(FormatText.ParseRange(range).IsValid);
         RaftOptions options = new() { Self = new NodeId(1), Formats = FormatText.ParseRange(range) };

@@ -27,7 +27,7 @@ public sealed class BadInputTests
 
     [Theory]
     [MemberData(nameof(States))]
-    public void What_cannot_be_is_refused_and_counted_and_changes_nothing(string state, string story)
+    public void An_impossible_message_is_rejected_and_counted_and_changes_nothing(string state, string story)
     {
         Assert.NotEmpty(state);
         RaftCore core = Play(story);
@@ -52,7 +52,7 @@ public sealed class BadInputTests
     /// </summary>
     [Theory]
     [MemberData(nameof(States))]
-    public void What_may_be_never_breaks_a_member_and_what_is_refused_touches_neither_log_nor_commit(string state, string story)
+    public void A_corrupted_message_never_faults_a_member_and_if_rejected_changes_neither_log_nor_commit_index(string state, string story)
     {
         Assert.NotEmpty(state);
         foreach (Message sample in MessageSamples.All)

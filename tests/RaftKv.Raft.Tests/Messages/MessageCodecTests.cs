@@ -21,7 +21,7 @@ public sealed class MessageCodecTests
     }
 
     [Fact]
-    public void A_message_written_and_read_back_is_written_the_same_again()
+    public void A_decoded_message_encodes_to_the_same_bytes()
     {
         foreach (Message message in MessageSamples.All)
         {
@@ -33,7 +33,7 @@ public sealed class MessageCodecTests
     }
 
     [Fact]
-    public void The_bytes_of_every_kind_are_the_golden_ones()
+    public void Every_kind_of_message_encodes_to_its_golden_bytes()
     {
         StringBuilder text = new();
         foreach (Message message in MessageSamples.All)
@@ -68,8 +68,8 @@ public sealed class MessageCodecTests
     }
 
     [Fact]
-    public void Mutated_bytes_are_refused_or_read_as_a_message_that_is_written_the_same_again() =>
-        Rounds.ForSeeds(20_000, nameof(Mutated_bytes_are_refused_or_read_as_a_message_that_is_written_the_same_again), seed =>
+    public void Mutated_bytes_are_rejected_or_round_trip_unchanged() =>
+        Rounds.ForSeeds(20_000, nameof(Mutated_bytes_are_rejected_or_round_trip_unchanged), seed =>
         {
             SplittableRandom random = new(seed);
             byte[] bytes = Write(MessageSamples.All[random.Next(MessageSamples.All.Count)]);

@@ -11,7 +11,7 @@ public sealed class ProposalDeduplicatorTests
     [InlineData(65_536)]
     [InlineData(long.MaxValue - 1)]
     [InlineData(long.MaxValue)]
-    public void Any_number_is_taken_once(long requestId)
+    public void Any_request_ID_is_accepted_only_once(long requestId)
     {
         RequestWindow window = new();
         Assert.True(window.TryTake(requestId));
@@ -19,7 +19,7 @@ public sealed class ProposalDeduplicatorTests
     }
 
     [Fact]
-    public void The_largest_numbers_are_taken_one_after_the_other()
+    public void The_largest_request_IDs_are_accepted_without_overflow()
     {
         RequestWindow window = new();
         for (long requestId = long.MaxValue - 3; requestId > 0; requestId++)
@@ -28,7 +28,7 @@ public sealed class ProposalDeduplicatorTests
     }
 
     [Fact]
-    public void A_run_that_goes_on_is_remembered_however_many_others_have_come_and_gone()
+    public void An_active_session_is_not_evicted_by_newer_sessions()
     {
         ProposalDeduplicator taken = new();
         Assert.True(taken.TryTake(new NodeId(2), session: 0, requestId: 0));

@@ -11,7 +11,7 @@ public sealed class RepeatedProposalTests
     private static readonly NodeId Proposer = new(2);
 
     [Fact]
-    public void What_a_leader_has_taken_is_not_called_refused_once_it_has_stepped_down()
+    public void A_former_leader_does_not_reject_a_duplicate_of_a_proposal_that_it_appended()
     {
         RaftCore core = Elected();
         Assert.Equal([(7, ProposeStatus.Appended)], Answers(core, Request(7)));
@@ -23,7 +23,7 @@ public sealed class RepeatedProposalTests
     }
 
     [Fact]
-    public void Who_never_led_in_the_term_says_so()
+    public void A_member_that_never_led_the_term_responds_with_NotLeader()
     {
         RaftRestore restored = new() { Configuration = Configuration.Of(1, 2, 3), HardState = new HardState(new Term(1), new NodeId(3), default) };
         RaftCore core = new(new RaftOptions { Self = new NodeId(1) }, restored, new(1));

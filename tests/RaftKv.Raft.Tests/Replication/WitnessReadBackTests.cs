@@ -15,7 +15,7 @@ public sealed class WitnessReadBackTests
     /// for member 2.
     /// </summary>
     [Fact]
-    public void A_witness_is_sent_no_more_of_them_than_a_data_voter_holds()
+    public void A_witness_is_sent_entries_from_disk_only_up_to_what_a_data_voter_has()
     {
         List<Entry> disk = [];
         RaftCore core = Elected(disk);

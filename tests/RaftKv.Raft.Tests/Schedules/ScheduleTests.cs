@@ -9,7 +9,7 @@ public sealed class ScheduleTests
 {
     [Long]
     [Fact]
-    public void Random_schedules_keep_every_claim_and_make_progress_once_healed()
+    public void Random_schedules_keep_every_invariant_and_make_progress_once_healed()
     {
         long elections = 0;
         long commits = 0;
@@ -17,7 +17,7 @@ public sealed class ScheduleTests
         long snapshots = 0;
         long wipes = 0;
         long formats = 0;
-        Rounds.ForSeeds(2000, nameof(Random_schedules_keep_every_claim_and_make_progress_once_healed), seed =>
+        Rounds.ForSeeds(2000, nameof(Random_schedules_keep_every_invariant_and_make_progress_once_healed), seed =>
         {
             Schedule schedule = ShrunkTrace.Run(seed);
             elections += schedule.Claims.ElectionCount;

@@ -23,14 +23,14 @@ public sealed class TraceTests
 
     [Theory]
     [MemberData(nameof(Files))]
-    public void A_trace_tells_its_story_in_comments(string file)
+    public void Every_trace_starts_with_a_comment(string file)
     {
         string first = File.ReadLines(Path.Combine(Folder(), file + ".txt")).First();
         Assert.StartsWith("# ", first, StringComparison.Ordinal);
     }
 
     [Fact]
-    public void The_documentation_leads_past_every_trace_and_nothing_else()
+    public void The_README_lists_exactly_the_existing_traces()
     {
         string tour = File.ReadAllText(Path.Combine(Folder(), "README.md"));
         IEnumerable<string> named = tour.Split('`').Where((_, place) => place % 2 == 1).Order(StringComparer.Ordinal);

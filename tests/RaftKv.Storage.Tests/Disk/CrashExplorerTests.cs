@@ -33,7 +33,7 @@ public sealed class CrashExplorerTests
     }
 
     [Fact]
-    public void Too_many_combinations_are_bounded_and_hold_the_extremes()
+    public void Too_many_combinations_are_sampled_and_the_sample_includes_the_extremes()
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
         disk.WriteFile("data", new byte[64 * 512]);

@@ -7,7 +7,7 @@ namespace RaftKv.Storage.Tests.Disk;
 public sealed class Crc32CTests
 {
     [Fact]
-    public void The_examples_of_the_specification_hold()
+    public void The_checksum_matches_the_examples_of_the_specification()
     {
         Assert.Equal(0x8A9136AAu, Crc32C.Compute(new byte[32]));
         Assert.Equal(0x62A8AB43u, Crc32C.Compute(Enumerable.Repeat((byte)0xFF, 32).ToArray()));
@@ -16,7 +16,7 @@ public sealed class Crc32CTests
     }
 
     [Fact]
-    public void Every_length_and_every_split_gives_the_sum_of_the_bit_by_bit_definition()
+    public void The_checksum_matches_the_bitwise_definition_for_every_length_and_split()
     {
         SplittableRandom random = new(1);
         byte[] data = new byte[8000];
@@ -31,7 +31,7 @@ public sealed class Crc32CTests
     }
 
     [Fact]
-    public void Another_salt_gives_another_sum()
+    public void A_different_salt_gives_a_different_checksum()
     {
         HashSet<uint> sums = [];
         for (uint salt = 0; salt < 10_000; salt++)

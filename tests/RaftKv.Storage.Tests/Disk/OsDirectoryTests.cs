@@ -11,7 +11,7 @@ public sealed class OsDirectoryTests : IDisposable
     public OsDirectoryTests() => Directory.CreateDirectory(_path);
 
     [Fact]
-    public void What_is_written_and_flushed_is_read_back_by_a_second_handle()
+    public void Flushed_data_is_readable_through_a_second_handle()
     {
         using IStorageDirectory directory = OsDirectory.Open(_path);
         using (IStorageFile file = directory.Create("data"))
@@ -30,7 +30,7 @@ public sealed class OsDirectoryTests : IDisposable
     }
 
     [Fact]
-    public void What_was_sent_on_its_way_in_pieces_and_flushed_once_is_read_back()
+    public void Data_written_back_in_parts_and_flushed_once_is_readable()
     {
         using IStorageDirectory directory = OsDirectory.Open(_path);
         const int pieceBytes = 10_000;
@@ -53,7 +53,7 @@ public sealed class OsDirectoryTests : IDisposable
     }
 
     [Fact]
-    public void Behind_the_end_of_what_was_written_are_zeros()
+    public void Bytes_after_the_written_end_are_zero()
     {
         using IStorageDirectory directory = OsDirectory.Open(_path);
         using IStorageFile file = directory.Create("data");
@@ -75,7 +75,7 @@ public sealed class OsDirectoryTests : IDisposable
     }
 
     [Fact]
-    public void A_write_past_the_end_extends_the_file_and_a_read_past_it_is_damage_at_the_end()
+    public void A_write_past_the_end_extends_the_file_and_a_read_past_the_end_reports_damage()
     {
         using IStorageDirectory directory = OsDirectory.Open(_path);
         using IStorageFile file = directory.Create("data");
@@ -113,7 +113,7 @@ public sealed class OsDirectoryTests : IDisposable
     }
 
     [Fact]
-    public void Creating_what_exists_and_opening_what_does_not_are_refused()
+    public void Creating_an_existing_file_or_opening_a_missing_file_fails()
     {
         using IStorageDirectory directory = OsDirectory.Open(_path);
         directory.Create("here").Dispose();
@@ -135,7 +135,7 @@ public sealed class OsDirectoryTests : IDisposable
 
     // The released build locks the same file through .NET.
     [Fact]
-    public void The_lock_and_the_one_that_dotnet_takes_keep_each_other_out()
+    public void The_directory_lock_and_the_dotnet_file_lock_exclude_each_other()
     {
         using IStorageDirectory directory = OsDirectory.Open(_path);
         string file = Path.Combine(_path, "LOCK");
@@ -167,7 +167,7 @@ public sealed class OsDirectoryTests : IDisposable
     }
 
     [Fact]
-    public void A_lock_that_the_system_does_not_give_is_refused_in_words()
+    public void A_lock_error_from_the_system_is_reported_with_a_clear_message()
     {
         const int noLocksAvailable = 37;
         StorageException refusal = DirectoryLock.Refusal("/data", noLocksAvailable);
@@ -176,7 +176,7 @@ public sealed class OsDirectoryTests : IDisposable
     }
 
     [Fact]
-    public void Whether_a_file_exists_is_an_error_when_it_cannot_be_told()
+    public void Exists_throws_if_existence_cannot_be_determined()
     {
         Requires.NoWine("Wine reports a name that is too long as not found.");
         using IStorageDirectory directory = OsDirectory.Open(_path);
@@ -188,7 +188,7 @@ public sealed class OsDirectoryTests : IDisposable
     }
 
     [Fact]
-    public void A_file_that_is_there_but_cannot_be_opened_is_not_taken_for_none()
+    public void A_file_that_cannot_be_opened_is_not_treated_as_missing()
     {
         Requires.SymbolicLinks();
         using IStorageDirectory directory = OsDirectory.Open(_path);
@@ -215,7 +215,7 @@ public sealed class OsDirectoryTests : IDisposable
     }
 
     [Fact]
-    public void A_file_that_is_read_can_be_renamed_over_and_is_read_on()
+    public void An_open_file_stays_readable_after_a_rename_replaces_it()
     {
         Requires.NoWine("Wine cannot rename over an open file.");
         using IStorageDirectory directory = OsDirectory.Open(_path);
@@ -244,7 +244,7 @@ public sealed class OsDirectoryTests : IDisposable
     }
 
     [Fact]
-    public void What_is_made_can_be_read_by_its_owner_alone()
+    public void New_files_and_directories_are_readable_only_by_their_owner()
     {
         if (OperatingSystem.IsWindows())
         {
@@ -265,7 +265,7 @@ public sealed class OsDirectoryTests : IDisposable
     }
 
     [Fact]
-    public void Processors_with_32_bits_or_big_endian_numbers_are_refused_in_a_sentence()
+    public void A_32_bit_or_big_endian_processor_is_rejected_with_a_clear_message()
     {
         Assert.Null(SupportedProcessor.Refusal(8, isLittleEndian: true));
         Assert.Contains("64-bit", SupportedProcessor.Refusal(4, isLittleEndian: true), StringComparison.Ordinal);
@@ -274,7 +274,7 @@ public sealed class OsDirectoryTests : IDisposable
 
     // The system would kill a process that exceeds its file size limit.
     [Fact]
-    public void A_file_that_would_grow_past_the_limit_of_the_process_finds_no_room()
+    public void Exceeding_the_process_file_size_limit_is_reported_as_a_full_disk()
     {
         string path = Path.Combine(_path, "data");
         using OsFile file = new(path, File.OpenHandle(path, FileMode.CreateNew, FileAccess.ReadWrite), lengthMax: 1000);
@@ -287,7 +287,7 @@ public sealed class OsDirectoryTests : IDisposable
 
     // A size that no file system supports causes an error that .NET reports as an invalid argument.
     [Fact]
-    public void A_file_that_no_file_system_can_hold_finds_no_room()
+    public void Exceeding_the_maximum_file_size_is_reported_as_a_full_disk()
     {
         Requires.NoWine("Wine reports a length that is too large as a lack of memory.");
         using IStorageDirectory directory = OsDirectory.Open(_path);
@@ -297,7 +297,7 @@ public sealed class OsDirectoryTests : IDisposable
     }
 
     [Fact]
-    public void The_error_that_Windows_gives_for_such_a_file_means_no_room_too()
+    public void The_Windows_error_for_an_oversized_file_is_reported_as_a_full_disk()
     {
         ArgumentOutOfRangeException error = new(paramName: "length");
         Assert.True(OsErrors.IsFromTheSystem(error));

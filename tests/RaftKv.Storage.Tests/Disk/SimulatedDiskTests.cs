@@ -52,7 +52,7 @@ public sealed class SimulatedDiskTests
     }
 
     [Fact]
-    public void Names_that_were_not_flushed_may_be_lost_and_a_rename_is_whole_or_not_at_all()
+    public void Unflushed_names_may_be_lost_and_a_rename_is_atomic()
     {
         HashSet<string> seen = [];
         for (ulong seed = 0; seed < 200; seed++)
@@ -70,7 +70,7 @@ public sealed class SimulatedDiskTests
     }
 
     [Fact]
-    public void What_a_failed_flush_dropped_is_still_read_but_no_later_flush_writes_it()
+    public void Data_dropped_by_a_failed_flush_stays_readable_but_never_becomes_durable()
     {
         bool everLost = false;
         for (ulong seed = 0; seed < 50; seed++)

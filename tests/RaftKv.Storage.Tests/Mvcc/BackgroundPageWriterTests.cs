@@ -20,7 +20,7 @@ public class BackgroundPageWriterTests
     };
 
     [Fact]
-    public void Batches_go_on_while_the_device_holds_up_a_page()
+    public void Batches_continue_while_a_background_write_is_stalled()
     {
         using var hangs = new ManualResetEventSlim();
         using var goesOn = new ManualResetEventSlim();
@@ -49,7 +49,7 @@ public class BackgroundPageWriterTests
     }
 
     [Fact]
-    public void After_a_crash_the_store_is_the_last_checkpoint_or_the_one_under_way()
+    public void After_a_crash_the_store_equals_the_last_or_the_running_checkpoint()
     {
         long operations = Run(long.MaxValue);
         Assert.True(operations > 100, $"only {operations} operations");
@@ -58,7 +58,7 @@ public class BackgroundPageWriterTests
     }
 
     [Fact]
-    public void Large_values_begin_their_way_to_the_device_in_pieces_and_never_beside_a_flush()
+    public void Large_values_are_written_back_in_parts_and_never_during_a_flush()
     {
         using var hangs = new ManualResetEventSlim();
         using var goesOn = new ManualResetEventSlim(initialState: true);

@@ -60,7 +60,7 @@ public class ChangeCompactorTests
     }
 
     [Fact]
-    public void What_is_far_behind_is_caught_up_with_while_as_much_is_put_as_is_to_be_removed()
+    public void Compaction_clears_a_large_backlog_while_puts_continue_at_the_rate_of_its_slices()
     {
         using MvccStore store = Open(raised: true);
         PutOften(store, 120_000);
@@ -86,7 +86,7 @@ public class ChangeCompactorTests
     });
 
     [Fact]
-    public void All_changes_of_the_compacted_revision_stay_readable_also_those_replaced_inside_it()
+    public void All_changes_of_the_compacted_revision_stay_readable_even_if_replaced_within_it()
     {
         using MvccStore store = Open(raised: true);
         Commit(store, batch => batch.Put(Key, [0]));
@@ -104,7 +104,7 @@ public class ChangeCompactorTests
     }
 
     [Fact]
-    public void What_one_revision_deletes_gives_its_space_back_when_that_revision_is_compacted()
+    public void Compacting_the_revision_of_a_deletion_frees_the_deleted_data()
     {
         using MvccStore store = Open(raised: true);
         for (int i = 0; i < 2000; i++)
@@ -145,7 +145,7 @@ public class ChangeCompactorTests
     }
 
     [Fact]
-    public void A_file_is_of_the_format_that_every_release_reads_until_the_format_is_raised()
+    public void A_file_keeps_the_format_that_every_release_reads_until_the_format_is_raised()
     {
         var disk = new SimulatedDisk(new SplittableRandom(1));
         using MvccStore store = MvccStore.Open(disk.Root, Options);

@@ -22,14 +22,14 @@ public class DiskFullTests
     };
 
     [Fact]
-    public void On_a_full_disk_of_any_size_the_store_is_cleared_from_its_reserve_and_goes_on()
+    public void On_a_full_disk_of_any_size_the_store_uses_its_reserve_to_free_space_and_continues()
     {
         for (int i = 0; i < Capacities; i++)
             Run(FirstCapacityBytes + i * CapacityStepBytes);
     }
 
     [Fact]
-    public void When_the_disk_fills_at_any_operation_the_store_is_cleared_from_its_reserve_and_goes_on()
+    public void When_the_disk_fills_at_any_operation_the_store_uses_its_reserve_to_free_space_and_continues()
     {
         var options = new MvccOptions { PageSizeBytes = 1024, CacheBytes = 1 << 20, CheckpointBytes = 2000 };
         for (long fullAt = OperationsToOpen; ; fullAt++)

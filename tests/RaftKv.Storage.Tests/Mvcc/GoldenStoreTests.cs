@@ -18,7 +18,7 @@ public class GoldenStoreTests
     [InlineData(2)]
     [InlineData(3)]
     [InlineData(4)]
-    public void A_store_of_each_format_is_read_as_it_was_written_and_goes_on(int version)
+    public void A_store_of_each_format_opens_with_its_data_and_accepts_writes(int version)
     {
         string golden = Path.Combine(Path.GetDirectoryName(ThisFile())!, $"GoldenStore{version}.txt");
         if (version == PresentVersion && Environment.GetEnvironmentVariable("RAFTKV_REWRITE") == "1")

@@ -11,7 +11,7 @@ public class HistorySweeperTests
     private static readonly byte[] Key = [1];
 
     [Fact]
-    public void All_changes_of_the_compacted_revision_stay_readable_also_those_replaced_inside_it()
+    public void All_changes_of_the_compacted_revision_stay_readable_even_if_replaced_within_it()
     {
         using MvccStore store = MvccStore.Open(new SimulatedDisk(new SplittableRandom(1)).Root, Options);
         Commit(store, batch => batch.Put(Key, [0]));
@@ -83,7 +83,7 @@ public class HistorySweeperTests
     [InlineData(1)]
     [InlineData(3)]
     [InlineData(7)]
-    public void A_deletion_goes_last_so_that_no_slice_brings_back_what_it_deleted(int changesMax)
+    public void A_tombstone_is_removed_last_so_that_no_slice_resurrects_its_key(int changesMax)
     {
         using MvccStore store = MvccStore.Open(new SimulatedDisk(new SplittableRandom(1)).Root, Options);
         for (byte i = 0; i < 20; i++)
@@ -133,7 +133,7 @@ public class HistorySweeperTests
     [Theory]
     [InlineData(4)]
     [InlineData(5)]
-    public void The_hash_of_a_store_without_keys_does_not_depend_on_what_is_swept(long compacted)
+    public void The_hash_of_a_store_without_keys_does_not_depend_on_sweep_progress(long compacted)
     {
         using MvccStore store = MvccStore.Open(new SimulatedDisk(new SplittableRandom(1)).Root, Options);
         for (byte value = 0; value < 3; value++)

@@ -33,7 +33,7 @@ public class KeyEraserTests(ITestOutputHelper output)
     [Theory]
     [InlineData(1)]
     [InlineData(3)]
-    public void Deleting_many_keys_looks_for_a_leaf_once_for_many_of_them(int rounds)
+    public void Deleting_a_range_needs_far_fewer_descents_than_keys(int rounds)
     {
         const int keys = 20_000;
         using MvccStore store = Open(new SplittableRandom(1), 4096);

@@ -14,7 +14,7 @@ public class LimitedRangeTests
     [InlineData(0)]
     [InlineData(60)]
     [InlineData(int.MaxValue)]
-    public void A_count_in_the_past_is_the_number_of_pairs_that_were_there(int raisesFormatAt)
+    public void A_count_at_a_past_revision_equals_the_number_of_keys_at_that_revision(int raisesFormatAt)
     {
         var random = new SplittableRandom((ulong)raisesFormatAt);
         using MvccStore store = MvccStore.Open(new SimulatedDisk(random.Fork("disk")).Root, new MvccOptions { PageSizeBytes = 1024 });
@@ -35,7 +35,7 @@ public class LimitedRangeTests
     }
 
     [Fact]
-    public void A_page_of_the_recent_past_does_not_read_the_rest_of_its_range()
+    public void A_limited_read_at_a_recent_revision_does_not_scan_the_rest_of_the_range()
     {
         var disk = new SimulatedDisk(new SplittableRandom(1));
         using MvccStore store = MvccStore.Open(disk.Root, new MvccOptions { CacheBytes = 1 << 20 });
@@ -56,7 +56,7 @@ public class LimitedRangeTests
     [InlineData(RangeTarget.Version, RangeOrder.Descending)]
     [InlineData(RangeTarget.ModRevision, RangeOrder.Ascending)]
     [InlineData(RangeTarget.Value, RangeOrder.Descending)]
-    public void A_limit_gives_the_beginning_of_what_is_sorted_and_filtered(RangeTarget target, RangeOrder order)
+    public void A_limit_applies_after_sorting_and_filtering(RangeTarget target, RangeOrder order)
     {
         var random = new SplittableRandom(2);
         using MvccStore store = MvccStore.Open(new SimulatedDisk(random.Fork("disk")).Root, new MvccOptions());

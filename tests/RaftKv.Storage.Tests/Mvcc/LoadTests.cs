@@ -8,7 +8,7 @@ namespace RaftKv.Storage.Tests.Mvcc;
 public class LoadTests
 {
     [Fact]
-    public void A_store_loaded_from_another_ones_versions_is_equal_to_it_and_goes_on()
+    public void A_store_loaded_from_exported_versions_equals_its_source_and_accepts_writes()
     {
         for (ulong seed = 1; seed <= 8; seed++)
         {
@@ -39,7 +39,7 @@ public class LoadTests
 
     [Long]
     [Fact]
-    public void The_versions_of_a_store_are_the_same_in_the_order_in_which_they_lie()
+    public void An_unsorted_read_returns_the_same_versions_as_a_sorted_read()
     {
         for (ulong seed = 1; seed <= 24; seed++)
         {

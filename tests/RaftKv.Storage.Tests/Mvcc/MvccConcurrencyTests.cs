@@ -19,7 +19,7 @@ public class MvccConcurrencyTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_view_shows_whole_batches_while_writes_evictions_and_checkpoints_go_on(bool writesAhead)
+    public void A_view_shows_only_whole_batches_during_writes_evictions_and_checkpoints(bool writesAhead)
     {
         var disk = new SimulatedDisk(new SplittableRandom(1));
         var options = new MvccOptions { PageSizeBytes = 1024, CacheBytes = CacheBytes, WritesAhead = writesAhead, RestMilliseconds = 1 };

@@ -10,24 +10,24 @@ public class MvccCrashImageTests(ITestOutputHelper output)
 {
     [Long]
     [Fact]
-    public void Every_crash_state_of_a_run_is_the_last_checkpoint_or_the_one_under_way()
+    public void Every_crash_state_equals_the_last_or_the_running_checkpoint()
         => ExploreSeeds(firstSeed: 0, seeds: 2, new CrashRunShape(Steps: 24, Keys: 40, ValueBytesMax: 60, StatesMax: 32), statesMin: 3000);
 
     [Long]
     [Fact]
-    public void Every_crash_state_of_a_run_with_large_values_is_the_last_checkpoint_or_the_one_under_way()
+    public void Every_crash_state_with_large_values_equals_the_last_or_the_running_checkpoint()
         => ExploreSeeds(firstSeed: 100, seeds: 2, new CrashRunShape(Steps: 16, Keys: 25, ValueBytesMax: 250, StatesMax: 24),
             statesMin: 2000);
 
     [Long]
     [Fact]
-    public void Every_crash_state_while_a_file_shrinks_is_the_last_checkpoint_or_the_one_under_way()
+    public void Every_crash_state_while_the_file_shrinks_equals_the_last_or_the_running_checkpoint()
         => ExploreSeeds(firstSeed: 200, seeds: 2, new CrashRunShape(Steps: 10, Keys: 50, ValueBytesMax: 120, StatesMax: 24, Empties: true),
             statesMin: 1000);
 
     [Long]
     [Fact]
-    public void Every_crash_state_while_a_full_disk_is_cleared_from_the_reserve_is_the_last_checkpoint_or_the_one_under_way()
+    public void Every_crash_state_while_a_full_disk_is_cleared_equals_the_last_or_the_running_checkpoint()
         => ExploreSeeds(firstSeed: 300, seeds: 2, new CrashRunShape(Steps: 8, Keys: 50, ValueBytesMax: 120, StatesMax: 24, Fills: true),
             statesMin: 1000);
 

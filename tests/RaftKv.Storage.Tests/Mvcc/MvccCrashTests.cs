@@ -11,7 +11,7 @@ public class MvccCrashTests
     private static readonly MvccOptions Options = new() { PageSizeBytes = 1024, CacheBytes = 1 << 20, CheckpointBytes = 6000 };
 
     [Fact]
-    public void After_a_crash_at_any_operation_the_store_is_the_last_checkpoint_or_the_one_under_way()
+    public void After_a_crash_at_any_operation_the_store_equals_the_last_or_the_running_checkpoint()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(2); seed++)
         {

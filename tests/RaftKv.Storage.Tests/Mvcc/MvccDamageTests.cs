@@ -31,7 +31,7 @@ public class MvccDamageTests
     }
 
     [Fact]
-    public void A_page_of_an_earlier_checkpoint_in_the_place_of_a_later_one_is_reported()
+    public void A_stale_page_from_an_earlier_checkpoint_is_reported()
     {
         (SimulatedDisk disk, VersionModel model) = Filled(11);
         byte[] whole = disk.ReadFile("store.db");

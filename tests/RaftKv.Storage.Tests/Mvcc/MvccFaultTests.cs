@@ -13,7 +13,7 @@ public class MvccFaultTests
 
     [Long]
     [Fact]
-    public void On_a_full_disk_reads_go_on_and_writes_do_once_there_is_room()
+    public void On_a_full_disk_reads_continue_and_writes_resume_once_there_is_space()
     {
         for (long fullFrom = 4; RunFull(fullFrom); fullFrom++)
         {

@@ -14,7 +14,7 @@ public class MvccReplayTests
 
     [Long]
     [Fact]
-    public void Commands_in_few_large_batches_leave_what_a_batch_for_each_leaves()
+    public void Commands_give_the_same_store_in_large_batches_as_in_one_batch_each()
     {
         for (ulong seed = 1; seed <= 6; seed++)
         {
@@ -35,7 +35,7 @@ public class MvccReplayTests
     }
 
     [Fact]
-    public void A_dropped_batch_leaves_no_put_to_the_next()
+    public void A_rolled_back_batch_leaks_no_put_into_the_next_batch()
     {
         using MvccStore store = MvccStore.Open(new SimulatedDisk(new SplittableRandom(1)).Root, Options);
         using (MvccWriteTransaction dropped = store.BeginWrite())
@@ -52,7 +52,7 @@ public class MvccReplayTests
     }
 
     [Fact]
-    public void A_batch_whose_puts_met_damage_can_only_be_dropped()
+    public void A_batch_whose_puts_hit_a_damaged_page_can_only_be_rolled_back()
     {
         var disk = new SimulatedDisk(new SplittableRandom(1));
         using (MvccStore store = MvccStore.Open(disk.Root, Options))
@@ -76,7 +76,7 @@ public class MvccReplayTests
     }
 
     [Fact]
-    public void A_checkpoint_is_due_by_the_pages_that_a_replay_would_read()
+    public void Pages_that_a_replay_would_read_count_toward_the_next_checkpoint()
     {
         var options = new MvccOptions { PageSizeBytes = 1024, CacheBytes = 8 << 20, CheckpointBytes = 32 << 10 };
         using MvccStore store = MvccStore.Open(new SimulatedDisk(new SplittableRandom(1)).Root, options);
@@ -92,7 +92,7 @@ public class MvccReplayTests
     }
 
     [Fact]
-    public void A_writer_that_leaves_a_checkpoint_behind_is_slowed_down_and_goes_on()
+    public void A_writer_that_outpaces_a_checkpoint_is_throttled_but_not_blocked()
     {
         using ManualResetEventSlim hangs = new();
         using ManualResetEventSlim goOn = new();

@@ -46,7 +46,7 @@ public class MvccShrinkTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Idle_time_is_enough_to_give_space_back_and_the_work_ends(bool underReader)
+    public void Idle_maintenance_shrinks_the_file_and_then_stops(bool underReader)
     {
         var disk = new SimulatedDisk(new SplittableRandom(1));
         var model = new VersionModel();
@@ -72,7 +72,7 @@ public class MvccShrinkTests
     }
 
     [Fact]
-    public void What_a_reader_kept_is_given_back_without_a_write_when_the_store_is_told_to_look_again()
+    public void ShrinkAgain_releases_space_that_a_reader_had_pinned_without_a_write()
     {
         var disk = new SimulatedDisk(new SplittableRandom(1));
         var model = new VersionModel();
@@ -96,7 +96,7 @@ public class MvccShrinkTests
     }
 
     [Fact]
-    public void At_rest_the_store_gives_back_what_it_keeps_free_under_load_and_writes_hardly_more_pages_than_it_has()
+    public void An_idle_store_releases_its_surplus_pages_and_writes_less_than_twice_its_size()
     {
         var disk = new SimulatedDisk(new SplittableRandom(1));
         using MvccStore store = MvccStore.Open(disk.Root, new MvccOptions { PageSizeBytes = 1024, CacheBytes = 16 << 20, ReserveBytes = 0 });
@@ -115,7 +115,7 @@ public class MvccShrinkTests
     }
 
     [Fact]
-    public void A_thread_of_the_store_sees_to_that_when_nobody_calls_it()
+    public void A_background_thread_shrinks_an_idle_store_without_further_calls()
     {
         var disk = new SimulatedDisk(new SplittableRandom(1));
         var options = new MvccOptions { PageSizeBytes = 1024, CacheBytes = 16 << 20, ReserveBytes = 0, WritesAhead = true, RestMilliseconds = 10 };
@@ -129,7 +129,7 @@ public class MvccShrinkTests
     }
 
     [Fact]
-    public void A_reader_in_the_way_ends_the_attempt_and_the_next_one_succeeds_without_it()
+    public void Shrinking_gives_up_while_a_reader_pins_pages_and_succeeds_after_the_reader_ends()
     {
         var disk = new SimulatedDisk(new SplittableRandom(1));
         using MvccStore store = MvccStore.Open(disk.Root, new MvccOptions { PageSizeBytes = 1024, CacheBytes = 16 << 20, ReserveBytes = 0 });
@@ -144,7 +144,7 @@ public class MvccShrinkTests
     }
 
     [Fact]
-    public void Large_values_stay_where_they_are_while_the_store_is_busy_and_an_interrupted_round_is_finished_at_rest()
+    public void Large_values_do_not_move_under_load_and_an_interrupted_round_finishes_when_idle()
     {
         var disk = new SimulatedDisk(new SplittableRandom(1));
         var options = new MvccOptions { PageSizeBytes = 1024, ReserveBytes = 0, WritesAhead = true, RestMilliseconds = Timeout.Infinite };
@@ -172,7 +172,7 @@ public class MvccShrinkTests
     [Theory]
     [InlineData(400, 20_000)]
     [InlineData(8000, 1000)]
-    public void A_slice_reads_little_however_large_the_values_and_however_many_leaves_have_nothing_to_move(int keys, int valueBytes)
+    public void A_shrink_slice_reads_little_regardless_of_value_size_and_leaf_count(int keys, int valueBytes)
     {
         var disk = new SimulatedDisk(new SplittableRandom(1));
         var options = new MvccOptions { PageSizeBytes = 1024, ReserveBytes = 0 };
@@ -204,7 +204,7 @@ public class MvccShrinkTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_look_for_room_or_a_check_gets_its_turn_between_two_slices(bool checks)
+    public void KeepHeadroom_and_Check_can_run_between_two_slices(bool checks)
     {
         var disk = new SimulatedDisk(new SplittableRandom(1));
         using MvccStore store = MvccStore.Open(disk.Root, new MvccOptions());

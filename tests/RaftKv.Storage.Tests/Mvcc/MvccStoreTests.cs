@@ -30,7 +30,7 @@ public class MvccStoreTests
     }
 
     [Fact]
-    public void A_key_put_after_its_deletion_begins_a_new_life()
+    public void A_key_put_after_its_deletion_is_created_again()
     {
         using MvccStore store = Open();
         Put(store, 1, 1);
@@ -49,7 +49,7 @@ public class MvccStoreTests
     [Theory]
     [InlineData(0, 10)]
     [InlineData(10, 0)]
-    public void A_batch_of_changes_has_one_revision_however_little_is_asked_for(long bytesMax, int changesMax)
+    public void A_change_batch_contains_one_whole_revision_even_with_the_smallest_limits(long bytesMax, int changesMax)
     {
         using MvccStore store = Open();
         Put(store, 1, 1);
@@ -88,7 +88,7 @@ public class MvccStoreTests
     }
 
     [Fact]
-    public void Filters_count_everything_and_sorting_orders_by_any_field()
+    public void Filters_do_not_affect_the_count_and_ranges_sort_by_any_field()
     {
         using MvccStore store = Open();
         foreach (byte key in new byte[] { 3, 1, 2, 5, 4 })
@@ -103,7 +103,7 @@ public class MvccStoreTests
     }
 
     [Fact]
-    public void A_page_of_keys_tells_how_long_the_values_are_and_whether_more_follow_without_counting_them()
+    public void A_keys_only_page_reports_value_lengths_and_More_without_counting_the_range()
     {
         using MvccStore store = Open();
         using (MvccWriteTransaction batch = store.BeginWrite())
@@ -134,7 +134,7 @@ public class MvccStoreTests
     }
 
     [Fact]
-    public void A_key_at_the_limit_is_taken_and_one_over_it_is_refused_with_nothing_changed()
+    public void A_key_at_the_size_limit_is_accepted_and_a_longer_key_is_rejected_without_changes()
     {
         using MvccStore store = Open();
         var longest = new byte[MvccStore.KeyBytesMax];
@@ -168,7 +168,7 @@ public class MvccStoreTests
     }
 
     [Fact]
-    public void A_blob_is_replaced_deleted_and_kept_over_reopening()
+    public void A_blob_can_be_replaced_and_deleted_and_survives_reopening()
     {
         using (MvccStore store = Open())
         {
@@ -191,7 +191,7 @@ public class MvccStoreTests
     }
 
     [Fact]
-    public void Revisions_that_are_skipped_are_never_used_and_what_was_before_them_can_be_compacted()
+    public void Skipped_revisions_are_never_used_and_earlier_revisions_can_be_compacted()
     {
         using MvccStore store = Open();
         for (byte value = 1; value <= 5; value++)

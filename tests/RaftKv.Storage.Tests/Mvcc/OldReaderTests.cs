@@ -14,7 +14,7 @@ public class OldReaderTests
     private const int Puts = 4000;
 
     [Fact]
-    public void Puts_beside_a_view_neither_make_the_file_longer_nor_ask_for_checkpoints()
+    public void Puts_during_an_open_view_neither_grow_the_file_nor_trigger_checkpoints()
     {
         (int checkpoints, long bytes) = Run(views: 0);
         (int beside, long bytesBeside) = Run(views: 1);
@@ -23,7 +23,7 @@ public class OldReaderTests
     }
 
     [Fact]
-    public void Views_of_several_ages_keep_what_they_see()
+    public void Views_of_different_ages_keep_their_snapshots()
     {
         (_, long bytes) = Run(views: 0);
         (_, long bytesBeside) = Run(views: 4);

@@ -10,7 +10,7 @@ public class PointReadTests
     private static readonly MvccOptions Options = new() { PageSizeBytes = 1024, CacheBytes = 1 << 20 };
 
     [Fact]
-    public void A_key_is_found_as_a_transaction_finds_it()
+    public void A_point_read_returns_the_same_version_as_a_transaction()
     {
         SplittableRandom random = new(1);
         using MvccStore store = MvccStore.Open(new SimulatedDisk(random.Fork("disk")).Root, Options);
@@ -26,7 +26,7 @@ public class PointReadTests
     }
 
     [Fact]
-    public void It_allocates_what_it_returns()
+    public void A_point_read_allocates_only_its_result()
     {
         using MvccStore store = Filled();
         store.TryGet("key"u8, out _);
@@ -53,7 +53,7 @@ public class PointReadTests
     }
 
     [Fact]
-    public void A_closed_store_refuses()
+    public void A_point_read_on_a_closed_store_throws()
     {
         MvccStore store = Filled();
         store.Dispose();

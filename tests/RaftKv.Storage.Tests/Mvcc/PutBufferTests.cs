@@ -8,7 +8,7 @@ namespace RaftKv.Storage.Tests.Mvcc;
 public class PutBufferTests
 {
     [Fact]
-    public void Puts_come_by_key_and_those_of_one_key_as_they_came()
+    public void Puts_are_sorted_by_key_and_then_by_arrival()
     {
         var buffer = new PutBuffer();
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(200); seed++)
@@ -38,7 +38,7 @@ public class PutBufferTests
     }
 
     [Fact]
-    public void What_does_not_fit_a_few_megabytes_does_not_wait()
+    public void The_buffer_accepts_only_a_few_megabytes_of_puts()
     {
         var buffer = new PutBuffer();
         Assert.False(PutBuffer.MayWait(1, 1 << 20));
@@ -54,7 +54,7 @@ public class PutBufferTests
     }
 
     [Fact]
-    public void Keys_that_differ_only_far_behind_come_in_order()
+    public void Keys_that_differ_only_near_their_end_are_sorted_correctly()
     {
         var buffer = new PutBuffer();
         foreach (string key in (string[])["b/long/name/2", "a/long/name/3", "b/long/name/1", "a/long/name/1", "b/long/name/2", "a/long/name/2"])
@@ -64,7 +64,7 @@ public class PutBufferTests
     }
 
     [Fact]
-    public void The_memory_of_a_large_batch_serves_the_next_one_and_no_small_one()
+    public void The_buffer_of_a_large_batch_is_reused_only_by_large_batches()
     {
         var memory = new BatchMemory();
         memory.Reserve(0, 3 << 20);

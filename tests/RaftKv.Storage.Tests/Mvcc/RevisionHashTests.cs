@@ -10,7 +10,7 @@ namespace RaftKv.Storage.Tests.Mvcc;
 public class RevisionHashTests
 {
     [Fact]
-    public void The_hash_is_etcds_whatever_the_pages_are_and_however_far_compaction_got()
+    public void The_hash_matches_etcd_regardless_of_page_layout_and_sweep_progress()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(10); seed++)
         {
@@ -43,7 +43,7 @@ public class RevisionHashTests
     }
 
     [Fact]
-    public void Without_a_live_key_the_hash_is_that_of_what_compaction_keeps_swept_or_not()
+    public void Without_a_live_key_the_hash_covers_the_versions_that_compaction_keeps()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(10); seed++)
         {
@@ -67,7 +67,7 @@ public class RevisionHashTests
     }
 
     [Fact]
-    public void Records_that_do_not_fit_memory_together_are_summed_part_by_part()
+    public void Records_that_exceed_the_memory_limit_are_hashed_in_several_passes()
     {
         var random = new Random(1);
         byte[][] records = [.. Enumerable.Range(0, 500).Select(_ => RandomBytes(random))];
@@ -98,7 +98,7 @@ public class RevisionHashTests
     }
 
     [Fact]
-    public void A_revision_that_is_compacted_or_to_come_has_no_hash()
+    public void A_compacted_or_future_revision_has_no_hash()
     {
         using MvccStore store = MvccStore.Open(new SimulatedDisk(new SplittableRandom(1)).Root, new MvccOptions());
         using (MvccWriteTransaction batch = store.BeginWrite())

@@ -28,7 +28,7 @@ public sealed class RunReaderTests : IDisposable
     [Theory]
     [InlineData(0)]
     [InlineData(37)]
-    public void Values_of_all_sizes_beside_each_other_are_whole(int limit)
+    public void Adjacent_values_of_all_sizes_are_read_correctly(int limit)
     {
         SplittableRandom random = new(2);
         int[] sizes = [0, 100, 3000, 4096, 4097, 16_384, 16_385, 70_000];
@@ -37,7 +37,7 @@ public sealed class RunReaderTests : IDisposable
     }
 
     [Fact]
-    public void A_damaged_value_among_sound_ones_is_refused_with_its_place()
+    public void A_damaged_value_among_intact_values_is_reported_with_its_offset()
     {
         byte[][] values = Put([4000, 4000, 4000, 4000]);
         string file = _store.Trees.File.Name;

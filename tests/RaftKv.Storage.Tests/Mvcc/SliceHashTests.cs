@@ -9,7 +9,7 @@ namespace RaftKv.Storage.Tests.Mvcc;
 public class SliceHashTests
 {
     [Fact]
-    public void Equal_histories_have_equal_slices_whatever_the_pages_are_and_however_far_compaction_got()
+    public void Equal_histories_have_equal_slices_regardless_of_page_layout_and_sweep_progress()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(10); seed++)
         {
@@ -32,7 +32,7 @@ public class SliceHashTests
     }
 
     [Fact]
-    public void A_value_that_differs_shows_in_its_slice_of_the_keys_and_one_of_the_past_in_that_of_the_history()
+    public void A_different_current_value_changes_a_key_slice_and_a_different_past_value_a_history_slice()
     {
         using MvccStore sound = Written("value", "newer");
         using MvccStore otherPast = Written("valuf", "newer");
@@ -44,7 +44,7 @@ public class SliceHashTests
     }
 
     [Fact]
-    public void A_place_that_is_gone_or_means_nothing_is_a_place_all_the_same()
+    public void A_stale_or_invalid_slice_start_is_accepted()
     {
         using MvccStore one = Filled(3, 1024, (_, _) => { });
         using MvccStore other = Filled(3, 4096, (_, _) => { });
@@ -61,7 +61,7 @@ public class SliceHashTests
     [Theory]
     [InlineData(5)]
     [InlineData(10_000)]
-    public void What_is_hashed_is_fixed(int valueBytes)
+    public void The_hashed_bytes_have_a_fixed_format(int valueBytes)
     {
         byte[] value = [.. Enumerable.Range(0, valueBytes).Select(i => (byte)i)];
         using MvccStore store = MvccStore.Open(new SimulatedDisk(new SplittableRandom(1)).Root, new MvccOptions());
@@ -89,7 +89,7 @@ public class SliceHashTests
     }
 
     [Fact]
-    public void A_slice_of_no_bytes_has_one_entry()
+    public void A_slice_with_a_limit_of_zero_bytes_has_one_entry()
     {
         using MvccStore store = Written("past", "present");
         using MvccReadTransaction view = store.BeginRead();

@@ -12,7 +12,7 @@ public sealed class SlowVisitorTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void The_writer_goes_through_several_times_the_cache_while_a_visitor_stands_still(bool isSorted)
+    public void A_paused_visitor_does_not_block_writes_of_several_times_the_cache_size(bool isSorted)
     {
         var disk = new SimulatedDisk(new SplittableRandom(1));
         using MvccStore store = MvccStore.Open(disk.Root, new MvccOptions { CacheBytes = 1 << 20 });

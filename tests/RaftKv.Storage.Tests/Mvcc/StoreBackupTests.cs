@@ -12,7 +12,7 @@ public class StoreBackupTests
 
     [Long]
     [Fact]
-    public void A_backup_read_in_pieces_beside_writes_checkpoints_and_shrinking_is_the_checkpoint_it_began_from()
+    public void A_backup_read_during_writes_checkpoints_and_shrinking_equals_its_starting_checkpoint()
     {
         for (ulong seed = 1; seed <= 8; seed++)
         {

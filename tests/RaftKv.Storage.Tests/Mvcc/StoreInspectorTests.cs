@@ -9,7 +9,7 @@ namespace RaftKv.Storage.Tests.Mvcc;
 public class StoreInspectorTests
 {
     [Fact]
-    public void A_directory_without_a_store_is_named_and_stays_empty()
+    public void A_directory_without_a_store_is_reported_and_stays_empty()
     {
         var disk = new SimulatedDisk(new SplittableRandom(1));
         Assert.Contains("holds no store.db", Assert.Throws<ArgumentException>(() => StoreInspector.Inspect(disk.Root)).Message,
@@ -19,7 +19,7 @@ public class StoreInspectorTests
     }
 
     [Fact]
-    public void What_the_last_checkpoint_holds_is_told_and_no_byte_changes()
+    public void Inspection_reports_the_last_checkpoint_and_changes_nothing()
     {
         (SimulatedDisk disk, VersionModel model, StorePosition position) = Make();
         byte[] before = disk.ReadFile("store.db");

@@ -19,7 +19,7 @@ public class StoreSalvageTests(ITestOutputHelper output)
     private static readonly byte[] Blob = [7];
 
     [Fact]
-    public void An_undamaged_store_salvages_to_an_equal_one()
+    public void Salvaging_an_undamaged_store_gives_an_equal_store()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(6); seed++)
         {
@@ -74,7 +74,7 @@ public class StoreSalvageTests(ITestOutputHelper output)
     [Theory]
     [InlineData(0)]
     [InlineData(4096)]
-    public void With_one_meta_damaged_the_other_checkpoint_is_salvaged_and_the_meta_named(long offset)
+    public void With_one_meta_page_damaged_the_other_checkpoint_is_salvaged_and_the_loss_is_reported(long offset)
     {
         var (disk, models) = Filled(2);
         disk.Corrupt(Name, offset + 20);
@@ -95,7 +95,7 @@ public class StoreSalvageTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void A_file_that_ends_early_or_cannot_be_read_in_places_gives_what_is_left()
+    public void The_readable_data_of_a_truncated_or_partly_unreadable_file_is_salvaged()
     {
         var (disk, models) = Filled(3);
         byte[] whole = disk.ReadFile(Name);
@@ -111,7 +111,7 @@ public class StoreSalvageTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void The_reported_ranges_and_numbers_of_history_are_those_of_the_versions_that_cannot_be_read()
+    public void The_reported_history_losses_match_the_unreadable_versions()
     {
         var (disk, _) = Filled(1);
         byte[] whole = disk.ReadFile(Name);
@@ -150,7 +150,7 @@ public class StoreSalvageTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public void A_directory_that_holds_a_store_is_no_target()
+    public void A_target_directory_that_contains_a_store_is_rejected()
     {
         var (disk, _) = Filled(1);
         byte[] before = disk.ReadFile(Name);

@@ -12,7 +12,7 @@ public class WaitingVersionsTests
     private static readonly MvccOptions AtOnce = new() { PageSizeBytes = 1024, CacheBytes = 1 << 20, SettledBytesMax = long.MaxValue };
 
     [Fact]
-    public void Stores_that_have_settled_differently_show_and_digest_the_same()
+    public void Stores_with_different_waiting_versions_have_equal_reads_and_digests()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(10); seed++)
         {
@@ -40,7 +40,7 @@ public class WaitingVersionsTests
     }
 
     [Fact]
-    public void What_waited_settles_and_leaves_nothing_behind_once_the_leaves_fit_the_memory()
+    public void All_waiting_versions_are_merged_once_the_leaves_fit_in_memory()
     {
         var disk = new SimulatedDisk(new SplittableRandom(1));
         string before;

@@ -15,25 +15,26 @@ public class WriteCostTests(ITestOutputHelper output)
     [InlineData(2, 1.9)]
     [InlineData(3, 0.11)]
     [InlineData(4, 0.11)]
-    public void A_put_over_a_key_of_a_store_that_fits_in_memory_writes_few_pages(int format, double pagesMax)
+    public void An_overwrite_in_a_store_that_fits_in_memory_writes_few_pages(int format, double pagesMax)
         => ExpectPages(format, Keys, pagesMax);
 
     [Theory]
     [InlineData(3, 1.5)]
     [InlineData(4, 0.5)]
-    public void A_put_over_a_key_of_a_store_that_does_not_writes_half_a_page_where_leaves_wait(int format, double pagesMax)
+    public void An_overwrite_in_a_store_larger_than_memory_writes_half_a_page_with_waiting_versions(int format, double pagesMax)
         => ExpectPages(format, 10 * Keys, pagesMax);
 
     // Only key names move between trees then. The versions keep waiting.
     [Fact]
-    public void It_writes_little_more_when_more_keys_wait_than_may_be_named_in_one_tree()
+    public void An_overwrite_writes_little_more_when_the_waiting_keys_overflow_their_first_tree()
         => ExpectPages(format: 4, 10 * Keys, pagesMax: 0.45, lateKeysMax: Keys / 3);
 
     // As in a member, which finishes each compaction while it waits for the next batch.
     [Theory]
     [InlineData(2000)]
     [InlineData(Keys)]
-    public void It_writes_no_more_when_there_is_time_to_tidy_between_batches(int keys) => ExpectPages(format: 4, keys, pagesMax: 0.11, idles: true);
+    public void Maintenance_between_batches_does_not_increase_the_bytes_written(int keys) =>
+        ExpectPages(format: 4, keys, pagesMax: 0.11, idles: true);
 
     [Theory]
     [InlineData(3000)]

@@ -26,7 +26,7 @@ public sealed unsafe class PageCacheTests : IDisposable
     public void Dispose() => _cache.Dispose();
 
     [Fact]
-    public void The_frame_of_a_replaced_page_goes_back_when_no_view_reaches_it_and_not_before()
+    public void The_frame_of_a_replaced_page_is_freed_only_when_no_view_can_reach_it()
     {
         using BTreeStore store = BTreeStore.Open(new SimulatedDisk(new SplittableRandom(1)).Root, PageSizeBytes, 2 << 20);
         for (byte key = 0; key < 100; key++)
@@ -47,7 +47,7 @@ public sealed unsafe class PageCacheTests : IDisposable
     }
 
     [Fact]
-    public void A_page_is_unloaded_once_it_is_written_and_its_frame_is_the_next_to_be_taken()
+    public void A_page_is_unloaded_once_it_is_written_and_its_frame_is_reused_first()
     {
         byte* frame = _cache.Create(Child, _writer);
         NewLeaf(frame);
@@ -61,7 +61,7 @@ public sealed unsafe class PageCacheTests : IDisposable
     }
 
     [Fact]
-    public void A_branch_that_was_spilled_keeps_its_frame_and_takes_the_checksums_that_will_be_forgotten()
+    public void A_spilled_branch_keeps_its_frame_and_is_sealed_before_its_child_checksums_are_discarded()
     {
         NewLeaf(_cache.Create(Child, _writer));
         _cache.Seals.MarkWritten(Child, 7);

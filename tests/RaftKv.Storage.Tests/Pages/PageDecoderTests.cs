@@ -38,7 +38,7 @@ public unsafe class PageDecoderTests
     }
 
     [Fact]
-    public void A_meta_with_any_byte_changed_is_not_taken()
+    public void A_meta_page_with_any_byte_changed_is_rejected()
     {
         var meta = new MetaPage
         {
@@ -57,7 +57,7 @@ public unsafe class PageDecoderTests
     }
 
     [Fact]
-    public void A_meta_of_a_later_format_is_refused_by_name()
+    public void A_meta_page_of_a_later_format_is_rejected_with_its_version()
     {
         var bytes = new byte[MetaPage.Bytes];
         new MetaPage
@@ -72,7 +72,7 @@ public unsafe class PageDecoderTests
     }
 
     [Fact]
-    public void A_free_list_comes_back_as_it_was_and_arbitrary_bytes_are_refused_or_fit()
+    public void A_free_list_round_trips_and_arbitrary_bytes_are_rejected_or_match_the_page_count()
     {
         var random = new SplittableRandom(2);
         for (int round = 0; round < Seeds.QuickRounds(2000); round++)

@@ -6,7 +6,7 @@ namespace RaftKv.Storage.Tests.Pages;
 public class PageRunSearchTests
 {
     [Fact]
-    public void The_lowest_run_is_found_whatever_was_freed_and_taken_before()
+    public void The_lowest_free_run_is_found_after_any_frees_and_allocations()
     {
         Random random = new(1);
         PageBitmap free = new(700);

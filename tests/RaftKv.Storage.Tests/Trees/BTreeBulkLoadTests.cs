@@ -11,7 +11,7 @@ public class BTreeBulkLoadTests
     private const int PageBytes = 1024;
 
     [Fact]
-    public void A_loaded_tree_holds_what_was_loaded_and_takes_changes()
+    public void A_bulk_loaded_tree_has_all_entries_and_accepts_changes()
     {
         for (ulong seed = 1; seed <= 6; seed++)
         {
@@ -54,7 +54,7 @@ public class BTreeBulkLoadTests
     }
 
     [Fact]
-    public void A_key_out_of_order_is_refused_with_its_position_and_the_load_goes_on()
+    public void A_key_out_of_order_is_rejected_with_its_position_and_the_load_continues()
     {
         using BTreeStore store = BTreeStore.Open(new SimulatedDisk(new SplittableRandom(1)).Root);
         using (BTreeBulkLoad load = store.BeginBulkLoad())
@@ -87,7 +87,7 @@ public class BTreeBulkLoadTests
     }
 
     [Fact]
-    public void Every_crash_state_of_a_load_is_the_empty_store_or_all_of_it()
+    public void Every_crash_state_of_a_load_is_either_empty_or_complete()
     {
         var random = new SplittableRandom(3);
         var disk = new SimulatedDisk(random.Fork("disk"));

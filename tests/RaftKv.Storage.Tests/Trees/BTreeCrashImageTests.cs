@@ -19,7 +19,7 @@ public class BTreeCrashImageTests(ITestOutputHelper output)
 
     [Long]
     [Fact]
-    public void Every_crash_state_of_a_run_is_the_last_checkpoint_or_the_one_under_way()
+    public void Every_crash_state_equals_the_last_or_the_running_checkpoint()
     {
         long states = 0;
         for (ulong seed = 1; seed <= (ulong)Seeds.Rounds(2); seed++)

@@ -11,7 +11,7 @@ public class BTreeCursorTests
     private const int Keys = 2000;
 
     [Fact]
-    public void A_cursor_that_stands_nowhere_has_neither_key_nor_value()
+    public void A_cursor_without_a_position_has_no_key_or_value()
     {
         using BTreeStore store = Open(new SimulatedDisk(new SplittableRandom(1)));
         using BTreeReadTransaction view = store.BeginRead();
@@ -30,7 +30,7 @@ public class BTreeCursorTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void A_move_that_could_not_read_passes_no_key_by(bool forward)
+    public void A_move_that_fails_to_read_skips_no_key(bool forward)
     {
         var disk = new SimulatedDisk(new SplittableRandom(1));
         Open(disk).Dispose();
@@ -80,7 +80,7 @@ public class BTreeCursorTests
     }
 
     [Fact]
-    public void A_seek_that_could_not_read_the_rest_of_a_key_leaves_the_cursor_nowhere()
+    public void A_seek_that_fails_to_read_a_long_key_leaves_the_cursor_without_a_position()
     {
         var disk = new SimulatedDisk(new SplittableRandom(1));
         using BTreeStore store = Open(disk);

@@ -40,7 +40,7 @@ public class BTreeModelTests
     }
 
     [Fact]
-    public void Puts_in_random_order_leave_pages_that_take_less_than_a_third_more_than_the_bytes_put()
+    public void Puts_in_random_order_have_less_than_a_third_of_space_overhead()
     {
         const int keys = 20_000;
         var random = new SplittableRandom(1);

@@ -9,7 +9,7 @@ namespace RaftKv.Storage.Tests.Trees;
 public class BTreeStoreTests
 {
     [Fact]
-    public void A_key_at_the_limit_is_taken_and_one_over_it_is_refused_with_nothing_changed()
+    public void A_key_at_the_size_limit_is_accepted_and_a_longer_key_is_rejected_without_changes()
     {
         var disk = new SimulatedDisk(new SplittableRandom(1));
         var longest = new byte[BTreeStore.KeyBytesMax];
@@ -62,7 +62,7 @@ public class BTreeStoreTests
     [InlineData(1000, 0)]
     [InlineData(65536, 0)]
     [InlineData(4096, -1)]
-    public void A_page_size_or_reserve_that_cannot_be_is_refused_and_makes_no_file(int pageSizeBytes, long reserveBytes)
+    public void An_invalid_page_size_or_reserve_is_rejected_and_creates_no_file(int pageSizeBytes, long reserveBytes)
     {
         var disk = new SimulatedDisk(new SplittableRandom(1));
         Assert.Throws<ArgumentOutOfRangeException>(() => BTreeStore.Open(disk.Root, pageSizeBytes, 1 << 20, reserveBytes));
@@ -70,7 +70,7 @@ public class BTreeStoreTests
     }
 
     [Fact]
-    public void A_large_value_and_the_rest_of_a_key_that_cannot_be_read_are_reported_as_defects()
+    public void Unreadable_overflow_runs_of_values_and_keys_are_reported_as_defects()
     {
         var disk = new SimulatedDisk(new SplittableRandom(1));
         using BTreeStore store = BTreeStore.Open(disk.Root, 1024, 1 << 20);
@@ -89,7 +89,7 @@ public class BTreeStoreTests
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
-    public void A_range_is_deleted_without_reading_leaves_that_refer_to_no_run(int largeValues)
+    public void A_range_deletion_does_not_read_leaves_without_overflow_runs(int largeValues)
     {
         const int keys = 20_000;
         var disk = new SimulatedDisk(new SplittableRandom(1));

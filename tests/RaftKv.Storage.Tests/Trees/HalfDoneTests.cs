@@ -14,19 +14,19 @@ public class HalfDoneTests
     private static readonly MvccOptions Options = new() { PageSizeBytes = 1024, CacheBytes = 1 << 20 };
 
     [Fact]
-    public void A_put() => InTheTree(transaction => transaction.Put(Key(Keys / 2), new byte[2000]));
+    public void A_failed_put_can_only_be_rolled_back() => InTheTree(transaction => transaction.Put(Key(Keys / 2), new byte[2000]));
 
     [Fact]
-    public void A_deletion() => InTheTree(transaction => transaction.Delete(Key(Keys / 2)));
+    public void A_failed_deletion_can_only_be_rolled_back() => InTheTree(transaction => transaction.Delete(Key(Keys / 2)));
 
     [Fact]
-    public void A_range_that_is_deleted() => InTheTree(transaction => transaction.DeleteRange(Key(Keys / 4), Key(Keys / 2)));
+    public void A_failed_range_deletion_can_only_be_rolled_back() => InTheTree(transaction => transaction.DeleteRange(Key(Keys / 4), Key(Keys / 2)));
 
     [Fact]
-    public void A_put_too_large_to_wait() => InABatch(batch => batch.Put(Key(Keys / 2), new byte[1 << 20]));
+    public void A_failed_unbuffered_put_can_only_be_rolled_back() => InABatch(batch => batch.Put(Key(Keys / 2), new byte[1 << 20]));
 
     [Fact]
-    public void Puts_that_waited() => InABatch(batch =>
+    public void Failed_buffered_puts_can_only_be_rolled_back() => InABatch(batch =>
     {
         batch.Put(Key(Keys / 4), [1]);
         batch.Put(Key(Keys / 2), [2]);
@@ -34,10 +34,10 @@ public class HalfDoneTests
     });
 
     [Fact]
-    public void A_range_that_is_deleted_with_history() => InABatch(batch => batch.DeleteRange(Key(Keys / 4), Key(Keys / 2)));
+    public void A_failed_range_deletion_with_history_can_only_be_rolled_back() => InABatch(batch => batch.DeleteRange(Key(Keys / 4), Key(Keys / 2)));
 
     [Fact]
-    public void A_blob() => InABatch(batch => batch.PutBlob([1], new byte[2000]));
+    public void A_failed_blob_put_can_only_be_rolled_back() => InABatch(batch => batch.PutBlob([1], new byte[2000]));
 
     private static void InTheTree(Action<BTreeWriteTransaction> change)
     {

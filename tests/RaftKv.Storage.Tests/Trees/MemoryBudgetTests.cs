@@ -74,7 +74,7 @@ public class MemoryBudgetTests
     }
 
     [Fact]
-    public void A_cursor_that_stands_idle_keeps_its_page_and_no_other()
+    public void An_idle_cursor_pins_only_its_own_page()
     {
         var random = new SplittableRandom(3);
         using BTreeStore store = Load(random);
@@ -103,7 +103,7 @@ public class MemoryBudgetTests
     }
 
     [Fact]
-    public void Views_kept_open_over_many_checkpoints_read_what_was_there_and_keep_no_memory()
+    public void Views_open_across_many_checkpoints_keep_their_snapshots_and_pin_no_memory()
     {
         for (ulong seed = 1; seed <= 3; seed++)
         {
@@ -145,7 +145,7 @@ public class MemoryBudgetTests
     }
 
     [Fact]
-    public void An_access_that_asks_for_more_than_there_is_fails_and_the_next_goes_on()
+    public void An_access_that_exceeds_the_cache_fails_and_the_next_access_succeeds()
     {
         var random = new SplittableRandom(4);
         using BTreeStore store = Load(random);
@@ -161,7 +161,7 @@ public class MemoryBudgetTests
     }
 
     [Fact]
-    public void Who_finds_all_memory_in_the_hand_of_an_older_access_waits_until_it_ends()
+    public void An_access_waits_while_an_older_access_pins_all_memory()
     {
         var random = new SplittableRandom(5);
         using BTreeStore store = Load(random);

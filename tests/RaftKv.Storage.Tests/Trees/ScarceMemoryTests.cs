@@ -16,7 +16,7 @@ public class ScarceMemoryTests
     private const int ValueBytes = 100;
 
     [Fact]
-    public void A_checkpoint_that_found_no_memory_is_whole_when_it_is_tried_again()
+    public void A_checkpoint_that_ran_out_of_memory_is_complete_when_retried()
     {
         int failures = 0;
         for (int writesBefore = 0; writesBefore < 8; writesBefore++)

@@ -65,7 +65,7 @@ public sealed class SealTests
     }
 
     [Fact]
-    public void A_check_beside_a_checkpoint_finds_the_checksum_of_every_page()
+    public void A_check_during_a_checkpoint_finds_the_checksum_of_every_page()
     {
         const int keys = 20_000;    // progress is reported every 1,024 pages
         var disk = new SimulatedDisk(new SplittableRandom(1));

@@ -76,7 +76,7 @@ public class SpillTests
     }
 
     [Fact]
-    public void Crash_states_of_a_run_that_spills_are_the_last_checkpoint_or_the_one_under_way()
+    public void Every_crash_state_with_spilled_pages_equals_the_last_or_the_running_checkpoint()
     {
         var random = new SplittableRandom(5);
         var disk = new SimulatedDisk(random.Fork("disk"));

@@ -9,7 +9,7 @@ public sealed class LeftoverTests
     private const int SectorBytes = 512;
 
     [Fact]
-    public void A_torn_write_never_comes_back_to_life_behind_an_append_of_the_same_bytes()
+    public void A_torn_write_never_reappears_after_an_append_of_the_same_bytes()
     {
         SimulatedDisk disk = WalWorld.Disk();
         WriteTogether(disk, Large(1), Large(2));
@@ -28,7 +28,7 @@ public sealed class LeftoverTests
     }
 
     [Fact]
-    public void A_write_that_failed_never_comes_back_to_life_behind_an_append_of_the_same_bytes()
+    public void A_failed_write_never_reappears_after_an_append_of_the_same_bytes()
     {
         SimulatedDisk disk = WalWorld.Disk();
         bool lie = false;

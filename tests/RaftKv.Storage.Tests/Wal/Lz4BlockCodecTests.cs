@@ -9,7 +9,7 @@ namespace RaftKv.Storage.Tests.Wal;
 public sealed class Lz4BlockCodecTests
 {
     [Fact]
-    public void A_length_that_runs_past_all_numbers_is_no_block()
+    public void A_block_whose_length_overflows_is_rejected()
     {
         const int ones = (int.MaxValue - 15) / 255;
         byte[] block = new byte[4 + ones + 17];
@@ -20,7 +20,7 @@ public sealed class Lz4BlockCodecTests
     }
 
     [Fact]
-    public void Blocks_of_every_kind_and_length_come_back()
+    public void Blocks_of_every_kind_and_length_round_trip()
     {
         SplittableRandom random = new(1);
         for (int round = 0; round < Seeds.QuickRounds(800); round++)
@@ -48,7 +48,7 @@ public sealed class Lz4BlockCodecTests
     }
 
     [Fact]
-    public void A_block_of_no_bytes_has_one()
+    public void An_empty_block_compresses_to_one_byte()
     {
         byte[] block = new byte[1];
         Assert.Equal(1, Lz4BlockCodec.Instance.Compress([], block));
@@ -58,7 +58,7 @@ public sealed class Lz4BlockCodecTests
     }
 
     [Fact]
-    public void What_does_not_fit_is_not_compressed()
+    public void Compression_fails_if_the_result_does_not_fit()
     {
         byte[] block = Draw(new SplittableRandom(2), 0, 5000);
         Assert.Equal(0, Lz4BlockCodec.Instance.Compress(block, new byte[4500]));

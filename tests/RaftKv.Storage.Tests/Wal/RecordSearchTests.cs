@@ -12,7 +12,7 @@ public class RecordSearchTests
     [InlineData(0)]
     [InlineData(1)]
     [InlineData(255)]
-    public void Every_record_is_found_wherever_it_stands(int filling)
+    public void A_record_is_found_at_any_offset(int filling)
     {
         var random = new SplittableRandom(1);
         for (int at = 0; at <= 1024 - RecordHeader.Bytes; at += RecordHeader.AlignmentBytes)
@@ -25,7 +25,7 @@ public class RecordSearchTests
     }
 
     [Fact]
-    public void Where_no_record_can_be_the_search_ends_before_less_than_a_header()
+    public void Without_a_possible_record_the_search_stops_where_no_header_fits()
     {
         var random = new SplittableRandom(2);
         for (int length = 0; length < 300; length++)

@@ -9,7 +9,7 @@ public sealed class SegmentReadingTests
     private static WalOptions Beside => new() { SegmentBytes = WalWorld.SegmentBytes, Identity = WalWorld.Options.Identity };
 
     [Fact]
-    public void Damage_in_a_segment_that_is_read_beside_is_told_as_without()
+    public void Damage_is_reported_identically_with_and_without_background_reading()
     {
         SimulatedDisk disk = WriteThreeSegments();
         disk.Corrupt(SegmentHeader.FileName(2), WalWorld.SegmentBytes / 2);
@@ -20,7 +20,7 @@ public sealed class SegmentReadingTests
     }
 
     [Fact]
-    public void What_goes_wrong_while_a_segment_is_read_beside_is_told_to_who_opens_the_log()
+    public void An_error_in_a_background_segment_read_is_thrown_by_Open()
     {
         SimulatedDisk disk = WriteThreeSegments();
         string second = SegmentHeader.FileName(2);

@@ -10,7 +10,7 @@ public sealed class StoredLogTests
 {
     [Long]
     [Fact]
-    public void A_log_in_a_store_does_what_the_built_in_one_does_and_keeps_it_through_power_cuts()
+    public void A_log_in_a_custom_store_matches_the_built_in_log_and_survives_power_failures()
     {
         for (ulong seed = 1; seed <= 30; seed++)
         {
@@ -41,7 +41,7 @@ public sealed class StoredLogTests
     public void An_empty_store_holds_no_log() => Assert.Null(WriteAheadLog.OpenExisting(new JournalStore(WalWorld.Disk().Root)));
 
     [Fact]
-    public void Entries_that_vanished_or_changed_places_are_reported_and_never_returned()
+    public void Missing_or_misplaced_entries_are_reported_and_never_returned()
     {
         using JournalStore store = Filled();
         byte[][] entries = [.. store.Read(0, 1, 6)];
@@ -60,7 +60,7 @@ public sealed class StoredLogTests
     }
 
     [Fact]
-    public void A_group_whose_hard_state_is_damaged_is_doubtful_and_its_entries_go_with_its_next_write()
+    public void A_group_with_a_damaged_hard_state_is_doubtful_and_its_next_write_removes_its_old_entries()
     {
         using JournalStore store = Filled();
         store.WriteHardState(0, [1, 2, 3]);

@@ -58,7 +58,7 @@ public sealed class WalCorruptionTests
     }
 
     [Fact]
-    public void A_missing_segment_is_named()
+    public void A_missing_segment_is_reported_by_name()
     {
         SimulatedDisk disk = WalWorld.Disk();
         using (WriteAheadLog log = WalWorld.Open(disk))
@@ -107,7 +107,7 @@ public sealed class WalCorruptionTests
     }
 
     [Fact]
-    public void A_sound_record_that_does_not_follow_the_one_before_is_damage()
+    public void An_intact_record_that_breaks_the_checksum_chain_is_damage()
     {
         (SimulatedDisk disk, string file, int _) = WriteLog(close: true);
         byte[] content = disk.ReadFile(file);
@@ -123,7 +123,7 @@ public sealed class WalCorruptionTests
     }
 
     [Fact]
-    public void Records_of_an_earlier_use_of_a_file_never_count()
+    public void Old_records_in_a_reused_file_are_ignored()
     {
         SimulatedDisk disk = WalWorld.Disk();
         using (WriteAheadLog log = WalWorld.Open(disk))

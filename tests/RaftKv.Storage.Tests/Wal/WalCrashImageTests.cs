@@ -10,7 +10,7 @@ public sealed class WalCrashImageTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Every_crash_state_of_a_run_holds_all_acknowledged_batches_and_no_half_of_one(bool isAhead)
+    public void Every_crash_state_has_all_acknowledged_batches_and_no_partial_batch(bool isAhead)
     {
         long states = 0;
         for (ulong seed = 0; seed < (ulong)Seeds.Rounds(3); seed++)

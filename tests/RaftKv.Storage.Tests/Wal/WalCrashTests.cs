@@ -22,7 +22,7 @@ public sealed class WalCrashTests
     }
 
     [Fact]
-    public void A_crash_at_any_operation_loses_no_acknowledged_batch_and_shows_no_half_of_one()
+    public void A_crash_at_any_operation_loses_no_acknowledged_batch_and_leaves_no_partial_batch()
     {
         for (ulong seed = 0; seed < (ulong)Seeds.QuickRounds(3); seed++)
         {
@@ -37,7 +37,7 @@ public sealed class WalCrashTests
     }
 
     [Fact]
-    public void Crash_after_crash_also_while_opening_loses_nothing()
+    public void Repeated_crashes_lose_nothing_even_during_recovery()
     {
         for (ulong seed = 0; seed < (ulong)Seeds.QuickRounds(60); seed++)
         {

@@ -16,7 +16,7 @@ public sealed class WalDamageAfterwardsTests
     };
 
     [Fact]
-    public void Repaired_entries_are_there_still_when_the_segments_behind_the_damaged_one_are_released()
+    public void Repaired_entries_survive_the_release_of_segments_after_the_damaged_segment()
     {
         SimulatedDisk disk = Write(out int inFirst);
         foreach (WalRecordInfo record in WalInspector.Records(disk.Root, disk.Files()[0]).Where(record => record.Type == "Entry"))
@@ -36,7 +36,7 @@ public sealed class WalDamageAfterwardsTests
     }
 
     [Fact]
-    public void Lost_entries_do_not_count_as_released_when_what_was_before_them_is()
+    public void Releasing_earlier_entries_does_not_release_lost_entries()
     {
         SimulatedDisk disk = Write(out int inFirst);
         string first = disk.Files()[0];
@@ -56,7 +56,7 @@ public sealed class WalDamageAfterwardsTests
     }
 
     [Fact]
-    public void A_state_outlives_the_release_of_its_segment_when_the_next_ones_start_is_damaged()
+    public void A_state_survives_the_release_of_its_segment_if_the_next_segment_has_a_damaged_start()
     {
         SimulatedDisk disk = WalWorld.Disk();
         int last = 0;
@@ -85,7 +85,7 @@ public sealed class WalDamageAfterwardsTests
     }
 
     [Fact]
-    public void A_segment_of_which_no_record_is_left_whole_is_damage_when_a_later_write_began()
+    public void A_segment_without_intact_records_is_damage_if_a_later_write_began()
     {
         SimulatedDisk disk = WalWorld.Disk();
         WriteAheadLog log = WalWorld.Open(disk);
@@ -113,7 +113,7 @@ public sealed class WalDamageAfterwardsTests
     }
 
     [Fact]
-    public void An_append_behind_a_damaged_last_record_makes_no_new_damage()
+    public void An_append_after_a_damaged_last_record_causes_no_new_damage()
     {
         SimulatedDisk disk = WalWorld.Disk();
         WriteAheadLog log = WalWorld.Open(disk);
@@ -136,7 +136,7 @@ public sealed class WalDamageAfterwardsTests
     }
 
     [Fact]
-    public void A_group_lost_from_the_start_of_the_oldest_segment_is_not_taken_for_told()
+    public void A_group_lost_from_the_start_of_the_oldest_segment_is_not_treated_as_accounted_for()
     {
         SimulatedDisk disk = WalWorld.Disk();
         using (WriteAheadLog log = WalWorld.Open(disk))
@@ -182,7 +182,7 @@ public sealed class WalDamageAfterwardsTests
     }
 
     [Fact]
-    public void A_last_batch_of_which_the_device_refuses_a_record_is_not_taken_for_a_torn_one()
+    public void A_last_batch_with_an_unreadable_record_is_not_treated_as_a_torn_write()
     {
         SimulatedDisk disk = WalWorld.Disk();
         WriteAheadLog log = WriteAheadLog.Open(disk.Root, Keep);
@@ -198,7 +198,7 @@ public sealed class WalDamageAfterwardsTests
     }
 
     [Fact]
-    public void A_missing_first_segment_costs_the_entries_it_held()
+    public void A_missing_first_segment_loses_the_entries_it_held()
     {
         SimulatedDisk disk = Write(out int inFirst);
         disk.Root.Delete(disk.Files()[0]);

@@ -16,7 +16,7 @@ public sealed class WalDamageTests
     };
 
     [Fact]
-    public void A_damaged_payload_costs_that_entry_only_and_its_tag_is_still_known()
+    public void A_damaged_payload_loses_only_its_entry_and_keeps_the_tag()
     {
         (SimulatedDisk disk, string file) = WriteTen();
         WalRecordInfo fourth = Find(disk, file, index: 4);
@@ -35,7 +35,7 @@ public sealed class WalDamageTests
     }
 
     [Fact]
-    public void Several_records_gone_cost_exactly_their_entries()
+    public void Several_destroyed_records_lose_exactly_their_entries()
     {
         (SimulatedDisk disk, string file) = WriteTen();
         Wipe(disk, file, Find(disk, file, index: 3).Offset, Find(disk, file, index: 6).Offset);
@@ -54,7 +54,7 @@ public sealed class WalDamageTests
     }
 
     [Fact]
-    public void What_the_device_cannot_read_is_damage_like_any_other_and_its_neighbours_are_read()
+    public void An_unreadable_sector_is_damage_and_its_neighbors_are_still_read()
     {
         (SimulatedDisk disk, string file) = WriteTen(bytes: 3000);
         WalRecordInfo fourth = Find(disk, file, index: 4);
@@ -76,7 +76,7 @@ public sealed class WalDamageTests
     }
 
     [Fact]
-    public void A_log_whose_end_cannot_be_read_is_not_taken_for_a_torn_one()
+    public void An_unreadable_end_of_the_log_is_not_treated_as_a_torn_write()
     {
         (SimulatedDisk disk, string file) = WriteTen();
         WalRecordInfo last = Find(disk, file, index: 10);
@@ -86,7 +86,7 @@ public sealed class WalDamageTests
     }
 
     [Fact]
-    public void A_device_that_refuses_everything_is_not_read_to_the_end()
+    public void Recovery_stops_early_on_a_device_that_fails_every_read()
     {
         SimulatedDisk disk = WalWorld.Disk();
         using (WriteAheadLog log = WriteAheadLog.Open(disk.Root, new WalOptions { SegmentBytes = 1 << 20, PreparesAhead = false }))
@@ -98,7 +98,7 @@ public sealed class WalDamageTests
     }
 
     [Fact]
-    public void Lost_entries_that_are_put_back_are_whole_again_and_no_longer_reported()
+    public void Repaired_entries_are_readable_and_no_longer_reported_as_lost()
     {
         (SimulatedDisk disk, string file) = WriteTen();
         Wipe(disk, file, Find(disk, file, index: 3).Offset, Find(disk, file, index: 6).Offset);
@@ -129,7 +129,7 @@ public sealed class WalDamageTests
     }
 
     [Fact]
-    public void A_repaired_entry_keeps_its_new_segment_and_frees_the_old_one_in_its_turn()
+    public void A_repaired_entry_survives_reopening_after_earlier_entries_are_released()
     {
         SimulatedDisk disk = WalWorld.Disk();
         using (WriteAheadLog log = WalWorld.Open(disk))
@@ -150,7 +150,7 @@ public sealed class WalDamageTests
     }
 
     [Fact]
-    public void A_replacement_that_was_lost_takes_what_it_replaced_with_it()
+    public void A_lost_replacement_does_not_restore_the_entries_that_it_replaced()
     {
         (SimulatedDisk disk, string file) = WriteTen(log =>
         {
@@ -186,7 +186,7 @@ public sealed class WalDamageTests
     }
 
     [Fact]
-    public void A_missing_segment_costs_exactly_the_entries_it_held()
+    public void A_missing_segment_loses_exactly_the_entries_it_held()
     {
         SimulatedDisk disk = WalWorld.Disk();
         using (WriteAheadLog log = WalWorld.Open(disk))
@@ -238,7 +238,7 @@ public sealed class WalDamageTests
     }
 
     [Fact]
-    public void Whatever_is_damaged_before_the_last_segment_each_entry_is_right_or_reported_lost()
+    public void After_any_damage_before_the_last_segment_each_entry_is_correct_or_reported_lost()
     {
         for (ulong seed = 0; seed < (ulong)Seeds.QuickRounds(150); seed++)
         {
@@ -265,7 +265,7 @@ public sealed class WalDamageTests
     }
 
     [Fact]
-    public void Whatever_is_damaged_a_group_that_is_not_doubtful_lost_no_more_than_was_reported()
+    public void After_any_damage_a_group_that_is_not_doubtful_has_only_the_reported_losses()
     {
         int doubtful = 0;
         int certain = 0;

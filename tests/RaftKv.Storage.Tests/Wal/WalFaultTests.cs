@@ -11,7 +11,7 @@ public sealed class WalFaultTests
     [InlineData(DiskFault.Full)]
     [InlineData(DiskFault.Fail)]
     [InlineData(DiskFault.FailAfter)]
-    public void A_write_that_fails_at_any_position_fails_its_batch_only_and_the_log_goes_on(DiskFault fault)
+    public void A_write_error_at_any_position_fails_only_its_batch_and_the_log_continues(DiskFault fault)
     {
         for (long position = 1; ; position++)
         {
@@ -80,7 +80,7 @@ public sealed class WalFaultTests
     }
 
     [Fact]
-    public void Readers_go_on_and_appenders_wait_while_a_flush_hangs()
+    public void Readers_continue_and_appenders_wait_while_a_flush_hangs()
     {
         SimulatedDisk disk = WalWorld.Disk();
         using WriteAheadLog log = WalWorld.Open(disk);

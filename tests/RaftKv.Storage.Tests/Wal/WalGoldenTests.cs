@@ -31,7 +31,7 @@ public sealed class WalGoldenTests
     }
 
     [Fact]
-    public void This_version_writes_the_same_bytes_as_the_kept_log()
+    public void This_version_writes_the_same_bytes_as_the_golden_log()
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
         using (WriteAheadLog log = WriteAheadLog.Open(disk.Root, Options(new GoldenBlocks())))

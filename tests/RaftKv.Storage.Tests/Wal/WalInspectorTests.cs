@@ -17,7 +17,7 @@ public sealed class WalInspectorTests
     }
 
     [Fact]
-    public void Segments_groups_and_progress_are_told_and_no_byte_changes()
+    public void Verification_reports_segments_groups_and_progress_and_changes_nothing()
     {
         SimulatedDisk disk = WalWorld.Disk();
         using (WriteAheadLog log = WalWorld.Open(disk))
@@ -57,7 +57,7 @@ public sealed class WalInspectorTests
     }
 
     [Fact]
-    public void A_torn_end_is_told_and_left_as_it_is()
+    public void A_torn_tail_is_reported_and_left_unchanged()
     {
         SimulatedDisk disk = WalWorld.Disk();
         WriteAheadLog log = WalWorld.Open(disk);

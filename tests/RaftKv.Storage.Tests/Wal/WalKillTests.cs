@@ -10,7 +10,7 @@ public sealed class WalKillTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void What_the_successor_of_a_killed_process_acknowledges_survives_a_power_cut(bool isAhead)
+    public void Appends_acknowledged_after_a_process_kill_survive_a_power_failure(bool isAhead)
     {
         long position = 0;
         bool reached = true;

@@ -9,7 +9,7 @@ public sealed class WalOnDiskTests : IDisposable
     private readonly string _path = Directory.CreateTempSubdirectory("raftkv-").FullName;
 
     [Fact]
-    public void A_log_on_a_real_disk_is_reopened_with_all_it_held_and_gives_released_segments_back()
+    public void A_log_on_a_real_disk_reopens_with_all_entries_and_frees_released_segments()
     {
         WalOptions options = new() { SegmentBytes = WalWorld.SegmentBytes };
         byte[] payload = new byte[1000];
@@ -44,7 +44,7 @@ public sealed class WalOnDiskTests : IDisposable
     [Theory]
     [InlineData(4000, true)]
     [InlineData(20_000, false)]
-    public void Short_writes_find_their_space_written_before_and_long_ones_are_written_once(int payloadBytes, bool isWrittenAhead)
+    public void Space_is_zeroed_ahead_of_short_writes_but_not_of_long_writes(int payloadBytes, bool isWrittenAhead)
     {
         const int Entries = 150;
         Assert.SkipUnless(OperatingSystem.IsLinux(), "Only Linux tells which part of a file was written.");

@@ -32,7 +32,7 @@ public sealed class WriteAheadLogTests
     }
 
     [Fact]
-    public void A_large_batch_that_brings_a_segments_start_along_is_read_back()
+    public void A_large_batch_written_together_with_a_segment_start_is_read_back()
     {
         SimulatedDisk disk = WalWorld.Disk();
         byte[] payload = new byte[45_000];
@@ -49,7 +49,7 @@ public sealed class WriteAheadLogTests
     }
 
     [Fact]
-    public void What_was_appended_is_read_back_before_and_after_reopening()
+    public void Appended_entries_are_read_back_before_and_after_reopening()
     {
         SimulatedDisk disk = WalWorld.Disk();
         string before;
@@ -91,7 +91,7 @@ public sealed class WriteAheadLogTests
     }
 
     [Fact]
-    public void A_gap_and_a_released_index_are_refused_and_nothing_of_the_batch_counts()
+    public void A_batch_with_a_gap_or_a_released_index_is_rejected_entirely()
     {
         using WriteAheadLog log = WalWorld.Open(WalWorld.Disk());
         log.Append(WalWorld.Entry(1, 1, 1, "a"));
@@ -126,7 +126,7 @@ public sealed class WriteAheadLogTests
     }
 
     [Fact]
-    public void States_and_bounds_survive_when_every_segment_they_were_written_in_is_given_back()
+    public void States_and_bounds_survive_the_release_of_the_segments_they_were_written_in()
     {
         SimulatedDisk disk = WalWorld.Disk();
         byte[] payload = new byte[1000];
@@ -150,7 +150,7 @@ public sealed class WriteAheadLogTests
     }
 
     [Fact]
-    public void A_release_outlives_a_refused_batch_and_travels_with_the_next_one()
+    public void A_release_survives_a_rejected_batch_and_is_written_with_the_next_batch()
     {
         SimulatedDisk disk = WalWorld.Disk();
         using (WriteAheadLog log = WalWorld.Open(disk))
@@ -213,7 +213,7 @@ public sealed class WriteAheadLogTests
     }
 
     [Fact]
-    public void A_release_of_nothing_makes_no_group_and_one_of_everything_there_can_be_is_refused()
+    public void An_empty_release_creates_no_group_and_releasing_the_maximum_index_is_rejected()
     {
         SimulatedDisk disk = WalWorld.Disk();
         using WriteAheadLog log = WalWorld.Open(disk);
@@ -225,7 +225,7 @@ public sealed class WriteAheadLogTests
     }
 
     [Fact]
-    public void Reading_stops_at_the_bytes_asked_for_but_gives_at_least_one_entry()
+    public void A_read_stops_at_its_byte_limit_but_returns_at_least_one_entry()
     {
         using WriteAheadLog log = WalWorld.Open(WalWorld.Disk());
         log.Append(WalWorld.With(batch =>
@@ -242,7 +242,7 @@ public sealed class WriteAheadLogTests
     }
 
     [Fact]
-    public void Large_payloads_are_compressed_and_come_back_as_they_were()
+    public void Large_payloads_are_compressed_and_read_back_unchanged()
     {
         SimulatedDisk disk = WalWorld.Disk();
         byte[] plain = new byte[20_000];
@@ -308,7 +308,7 @@ public sealed class WriteAheadLogTests
     }
 
     [Fact]
-    public void A_full_disk_refuses_the_batch_and_the_log_goes_on_when_there_is_room()
+    public void A_full_disk_rejects_the_batch_and_the_log_continues_when_there_is_space()
     {
         SimulatedDisk disk = WalWorld.Disk();
         using WriteAheadLog log = WalWorld.Open(disk);
@@ -325,7 +325,7 @@ public sealed class WriteAheadLogTests
     }
 
     [Fact]
-    public void Half_a_segment_before_the_log_is_full_it_says_so_and_released_segments_make_room()
+    public void HasRoom_turns_false_half_a_segment_early_and_released_segments_restore_it()
     {
         SimulatedDisk disk = WalWorld.Disk();
         using WriteAheadLog log = WalWorld.Open(disk, isAhead: true);
@@ -352,7 +352,7 @@ public sealed class WriteAheadLogTests
 
     // This is how NFS reports an exceeded quota.
     [Fact]
-    public void A_segment_whose_first_flush_finds_no_room_is_given_up_and_the_log_goes_on()
+    public void A_segment_whose_first_flush_reports_a_full_disk_is_discarded_and_the_log_continues()
     {
         SimulatedDisk disk = WalWorld.Disk();
         using LateQuotaDirectory directory = new(disk.Root);
