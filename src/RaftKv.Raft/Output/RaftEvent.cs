@@ -65,7 +65,7 @@ public sealed class QuiesceChanged : RaftEvent
     public required bool IsQuiesced { get; init; }
 }
 
-/// <summary>A message was refused; the member's state did not change.</summary>
+/// <summary>A message was refused. It may still have advanced the member's term.</summary>
 public sealed class MessageRefused : RaftEvent
 {
     /// <summary>The reason.</summary>

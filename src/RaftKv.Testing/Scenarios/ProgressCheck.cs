@@ -18,8 +18,9 @@ internal sealed class ProgressCheck(ScenarioRun run, Scenario scenario, Workload
     private const long HandOverMicrosMax = 10_000_000;
     private const long ReportMicrosMax = 1_000_000;
 
-    // The open segment, the next one, one that is partly released, and two for the entries since a checkpoint and during a transfer.
-    private const int SegmentsMax = 5;
+    // The open segment, one that is partly released, and one for the entries since a checkpoint. A transfer may hold back as much log as it has
+    // sent, and a snapshot has up to four segments' worth.
+    private const int SegmentsMax = 7;
 
     // On a slow disk one batch waits for its commit, one for its checkpoint, and the release of the third waits for the next flush.
     private const int SlowBatches = 3;
