@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
@@ -8,6 +9,7 @@ namespace RaftKv.Etcd.Gateway;
 /// Enforces a call's <c>grpc-timeout</c> in code that runs before the gRPC library or instead of it. The time runs while the request is still
 /// arriving, because the client counts it from the start of the call.
 /// </summary>
+[SuppressMessage("Design", "CA1001", Justification = "Dispose releases the source. The analyzer does not recognize that in a struct.")]
 internal readonly struct CallDeadline : IDisposable
 {
     private const string Header = "grpc-timeout";
