@@ -3,7 +3,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Backups;
 
-/// <summary>What backups and restores write to the log. Event ids are shared with the node's and never reused.</summary>
+/// <summary>Log messages for backups and restores. Event IDs share one number space with the node's, and are never reused.</summary>
 internal static partial class BackupLog
 {
     [LoggerMessage(230, LogLevel.Information, "Node {Node} saved and verified the full backup {File}")]

@@ -2,13 +2,16 @@ using System.Globalization;
 
 namespace RaftKv.Backups;
 
-/// <summary>What the name of a backup's file says (docs/format.md). A restore is planned from names alone.</summary>
-/// <param name="History">The cluster that wrote it. The upper half is inherited by clusters that are restored from it.</param>
-/// <param name="Time">When its content was read, in whole milliseconds, by the leader's wall clock.</param>
-/// <param name="From">Changes: the revision after which they begin. 0 for a full backup.</param>
-/// <param name="Revision">The last revision in it.</param>
-/// <param name="Id">Drawn for each file of changes. A full backup has that of the first changes that reach beyond it.</param>
-/// <param name="Parent">Changes: the file that they follow; 0 when they follow their full backup alone.</param>
+/// <summary>The parsed name of a backup file (docs/format.md). A restore is planned from file names alone.</summary>
+/// <param name="History">The ID of the backup history, which identifies the writing cluster. A restored cluster inherits the upper 32 bits.</param>
+/// <param name="Time">When the content was read, in whole milliseconds on the leader's wall clock.</param>
+/// <param name="From">For a change file, the revision after which its changes begin. 0 for a full backup.</param>
+/// <param name="Revision">The last revision in the file.</param>
+/// <param name="Id">
+/// The file's ID, which is random apart from the generation bits of a full backup. A full backup shares its ID with the first change file that
+/// follows it.
+/// </param>
+/// <param name="Parent">For a change file, the ID of the previous change file, or 0 if only a full backup precedes it.</param>
 internal sealed record BackupName(ulong History, DateTimeOffset Time, long From, long Revision, long Id, long Parent)
 {
     public const long IdMask = 0xFFFF_FFFF_FFFF;
@@ -18,21 +21,21 @@ internal sealed record BackupName(ulong History, DateTimeOffset Time, long From,
 
     private static readonly CultureInfo Plain = CultureInfo.InvariantCulture;
 
-    /// <summary>Times that go back by less than this are taken for a harmless difference between clocks.</summary>
+    /// <summary>A timestamp that goes back by less than this is treated as harmless clock skew.</summary>
     public static TimeSpan SkewMax { get; } = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// Of a full backup: a number that rises with each planned one, or 0 if it was unplanned. Earlier builds drew odd ids, and each of their full
-    /// backups counts as a negative generation of its own.
+    /// The sequence number of a scheduled full backup, or 0 for an unscheduled one. Earlier builds used odd IDs. Each of their full backups gets a
+    /// distinct negative generation.
     /// </summary>
     public long Generation => Id % 2 == 0 ? Id >> GenerationShift : -Id;
 
     public bool IsFull => From == 0;
 
-    /// <summary>The name as a target takes it.</summary>
+    /// <summary>Converts to the file name in the backup target.</summary>
     public static implicit operator string(BackupName name) => name.ToString();
 
-    /// <summary>Null for a name that is no backup's.</summary>
+    /// <summary>Returns null if the name is not that of a backup file.</summary>
     public static BackupName? Parse(string name)
     {
         string[] parts = name.Split('-', '.') switch
@@ -55,7 +58,7 @@ internal sealed record BackupName(ulong History, DateTimeOffset Time, long From,
 
     public static long NextGeneration(long generation) => (generation % (IdMask >> GenerationShift)) + 1;
 
-    /// <summary>An even id that is not 0.</summary>
+    /// <summary>Creates the ID of a full backup. It is even and never 0.</summary>
     public static long FullId(long generation, long random) => (generation << GenerationShift) | (random & ((1L << GenerationShift) - 4)) | 2;
 
     public static string Describe(ulong history) => history.ToString("x16", Plain);

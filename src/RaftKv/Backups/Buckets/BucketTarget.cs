@@ -2,28 +2,28 @@ using System.Net.Http.Headers;
 
 namespace RaftKv.Backups.Buckets;
 
-/// <summary>What targets in object stores have in common: uploads in parts, reads by range, deadlines and error messages.</summary>
+/// <summary>The base class of backup targets in object stores. Implements multipart uploads, range reads, timeouts and error messages.</summary>
 /// <remarks>
-/// The SDKs retry throttled and failed requests. Writes are not conditional: a name is used once, and the retry of a write whose response was lost
-/// would be refused by its own first attempt.
+/// The SDKs retry throttled and failed requests. Writes are unconditional, because each name is used only once. A conditional write would fail on
+/// retry if its first attempt succeeded but the response was lost.
 /// </remarks>
 /// <param name="bucket">The bucket's URL for messages, without any secret.</param>
 /// <param name="prefix">The folder in the bucket; may be empty.</param>
 internal abstract class BucketTarget(string bucket, string prefix) : IBackupTarget
 {
-    // The smallest part that S3 takes. Parts grow, because S3 allows 10,000 of them: that makes room for 500 GB.
+    // S3's minimum part size. S3 allows only 10,000 parts, so later parts are larger. That allows files of 500 GB.
     private const int PartBytes = 5 << 20;
     private const int PartsPerSize = 500;
     private const int CopyBytes = 64 * 1024;
 
     private const int ReadAttemptsMax = 3;
 
-    // A restore has no other deadline.
+    // This is the only timeout that applies during a restore.
     private static readonly TimeSpan RequestTimeMax = TimeSpan.FromSeconds(100);
 
     internal TimeProvider Time { get; set; } = TimeProvider.System;
 
-    /// <summary>What all keys begin with: empty, or ending in a slash.</summary>
+    /// <summary>The prefix of all object keys. It is empty or ends in a slash.</summary>
     protected string Prefix { get; } = prefix.Trim('/') is { Length: > 0 } folder ? folder + "/" : "";
 
     public async Task WriteAsync(string name, Stream content, CancellationToken cancellationToken)
@@ -84,7 +84,7 @@ internal abstract class BucketTarget(string bucket, string prefix) : IBackupTarg
     /// <summary>Lists keys directly below <see cref="Prefix"/>, and returns the token of the next page if there is one.</summary>
     protected abstract Task<(IEnumerable<string> Keys, string? Next)> ListPageAsync(string? page, CancellationToken cancellationToken);
 
-    /// <summary>The service's status and error code; null if the exception is not a response of the service.</summary>
+    /// <summary>Returns the HTTP status and error code, or null if the exception does not represent a response from the service.</summary>
     protected abstract (int Status, string? Code)? ResponseOf(Exception failure);
 
     /// <summary>Sends one request with a deadline, and reports its failure in one sentence.</summary>
@@ -165,7 +165,7 @@ internal abstract class BucketTarget(string bucket, string prefix) : IBackupTarg
                 }
                 catch (IOException) when (attempt < ReadAttemptsMax)
                 {
-                    // The connection broke after the headers, which is where the retries of the S3 SDK end.
+                    // Retry here: the S3 SDK does not retry if the connection breaks after the response headers.
                 }
             }
         },

@@ -1,12 +1,12 @@
 namespace RaftKv.Backups.Buckets;
 
 /// <summary>
-/// An object in a bucket, read range by range. It can seek, so the check for truncation fetches only a file's last bytes, and it holds no connection
-/// between reads.
+/// Reads an object in a bucket with range requests, and holds no connection between reads. The stream is seekable, so the truncation check fetches
+/// only a file's last bytes.
 /// </summary>
 internal sealed class RangeStream : Stream
 {
-    // Enough for most files of changes, and cheap when a file is opened only to see that it exists.
+    // Large enough for most change files, and cheap when a file is opened only to check that it exists.
     private const int FirstBytes = 16 * 1024;
     private const int RangeBytesMax = 4 << 20;
 

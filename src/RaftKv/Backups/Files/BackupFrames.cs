@@ -4,12 +4,12 @@ using System.Text;
 namespace RaftKv.Backups;
 
 /// <summary>
-/// The frames of a backup's file. Each checksum continues the one before, and the first that of the name, so a file that was cut, changed, put
-/// together from others or renamed is seen.
+/// Splits a backup file into checksummed frames. Each checksum is seeded with the previous one, and the first with the file name. This detects files
+/// that were truncated, modified, spliced or renamed.
 /// </summary>
 internal static class BackupFrames
 {
-    /// <summary>Most bytes in a frame.</summary>
+    /// <summary>The maximum payload size of a frame.</summary>
     public const int PayloadBytesMax = 256 * 1024;
 
     private const int HeaderBytes = 8;
@@ -17,7 +17,7 @@ internal static class BackupFrames
 
     private static ReadOnlySpan<byte> Start => "RKBK\u0001\0\0\0"u8;
 
-    /// <summary>The bytes of a file, in parts that are good until the next is asked for.</summary>
+    /// <summary>Frames the content, and returns the file in chunks. Each chunk is valid until the next is requested.</summary>
     public static IEnumerable<ReadOnlyMemory<byte>> Write(string name, IEnumerable<ReadOnlyMemory<byte>> content)
     {
         yield return Start.ToArray();
@@ -43,8 +43,8 @@ internal static class BackupFrames
         }
     }
 
-    /// <summary>The content of a file, in parts that are checked, and good until the next is asked for.</summary>
-    /// <exception cref="InvalidDataException">The file is cut or damaged; the message says where.</exception>
+    /// <summary>Returns a file's content in verified chunks. Each chunk is valid until the next is requested.</summary>
+    /// <exception cref="InvalidDataException">The file is truncated or damaged. The message includes the offset.</exception>
     public static IEnumerable<ReadOnlyMemory<byte>> Read(string name, Stream file)
     {
         byte[] header = new byte[HeaderBytes];
@@ -84,7 +84,9 @@ internal static class BackupFrames
         }
     }
 
-    /// <summary>Whether the last bytes of a file may be the empty frame. Zeros that a cut ends in are not.</summary>
+    /// <summary>
+    /// Checks whether the file appears to end with the empty final frame. Eight zero bytes do not qualify, because a truncated file may end in zeros.
+    /// </summary>
     public static bool HasEnd(Stream file)
     {
         if (file.Length < Start.Length + HeaderBytes)

@@ -1,8 +1,8 @@
 namespace RaftKv.Backups;
 
 /// <summary>
-/// The files of one cluster. Each file of changes names the one before it, so they form trees. What a deposed leader still wrote is a side
-/// branch, and no restore mixes branches. Files are ordered by revision and by these links; times only break ties.
+/// The backup files of one cluster. Each change file links to its parent, so the files form trees. Late files from a deposed leader form a side
+/// branch, and a restore never mixes branches. Files are ordered by revision and by these links. Timestamps only break ties.
 /// </summary>
 internal sealed class BackupHistory
 {
@@ -22,45 +22,45 @@ internal sealed class BackupHistory
 
     public ulong Id { get; }
 
-    /// <summary>Oldest first.</summary>
+    /// <summary>The change files, oldest first.</summary>
     public IReadOnlyList<BackupName> Changes { get; }
 
-    /// <summary>Oldest first.</summary>
+    /// <summary>The full backups, oldest first.</summary>
     public IReadOnlyList<BackupName> Fulls { get; }
 
-    /// <summary>The newest file of changes.</summary>
+    /// <summary>The newest change file.</summary>
     public BackupName Head => Changes[^1];
 
     public bool Has(BackupName changes) => _changes.ContainsKey(changes.Id);
 
-    /// <summary>The history with one more file.</summary>
+    /// <summary>Returns a copy of the history with the file added.</summary>
     public BackupHistory With(BackupName file) => new(Id, Fulls.Concat(Changes).Append(file));
 
-    /// <summary>The history without some files.</summary>
+    /// <summary>Returns a copy of the history without the given files.</summary>
     public BackupHistory Without(IEnumerable<BackupName> files) => new(Id, Fulls.Concat(Changes).Except(files));
 
-    /// <summary>A file of changes and those before it, newest first, as far as they exist.</summary>
+    /// <summary>Returns a change file and its ancestors, newest first. Stops at the first missing file.</summary>
     public IEnumerable<BackupName> Ancestry(BackupName last)
     {
         for (BackupName? file = last; file is not null; file = ParentOf(file))
             yield return file;
     }
 
-    /// <summary>The files of changes without side branches, oldest first.</summary>
+    /// <summary>Returns the change files that are not on a side branch, oldest first.</summary>
     public BackupName[] MainLine()
     {
         HashSet<BackupName> main = [.. Changes.Reverse().DistinctBy(file => _places[file.Id].Root).SelectMany(Ancestry)];
         return [.. Changes.Where(main.Contains)];
     }
 
-    /// <summary>The full backups from which a file of changes can be reached, newest first.</summary>
+    /// <summary>Returns the full backups from which a change file can be restored, newest first.</summary>
     public IEnumerable<BackupName> FullsBefore(BackupName last) => Ancestry(last).Select(FullOf).OfType<BackupName>();
 
-    /// <summary>The changes that lead from a full backup to a file, oldest first.</summary>
+    /// <summary>Returns the change files from a full backup up to <paramref name="last"/>, oldest first.</summary>
     public IReadOnlyList<BackupName> Between(BackupName full, BackupName last) =>
         [.. Ancestry(last).TakeWhile(file => file.Id != full.Id).Append(_changes[full.Id]).Reverse()];
 
-    /// <summary>Every file of changes that can be restored, oldest first, with the oldest full backup that leads to it.</summary>
+    /// <summary>Returns each restorable change file, oldest first, with the oldest full backup that it can be restored from.</summary>
     public IEnumerable<(BackupName Changes, BackupName Full)> Restorable()
     {
         Dictionary<long, BackupName> reached = [];
@@ -71,7 +71,7 @@ internal sealed class BackupHistory
         }
     }
 
-    /// <summary>Changes that follow a file which is missing, although older ones exist.</summary>
+    /// <summary>Returns the change files whose parent is missing although older files exist.</summary>
     public IEnumerable<BackupName> Orphans() =>
         Changes.Where(file => file.Parent != 0 && ParentOf(file) is null && FullOf(file) is null && Changes[0].Revision <= file.From);
 
@@ -85,7 +85,7 @@ internal sealed class BackupHistory
             foreach (BackupName child in children[next.File])
                 open.Push((child, next.Root, next.Depth + 1));
         }
-        // Only forged names form a cycle.
+        // Files that no root reaches are part of a cycle, which only forged names can form. Ignore them.
         foreach (long id in _changes.Keys.Except(_places.Keys).ToArray())
             _changes.Remove(id);
     }

@@ -1,6 +1,6 @@
 namespace RaftKv.Backups;
 
-/// <summary>The histories in a target, and which of them replaces which. No clock is involved.</summary>
+/// <summary>The backup histories in a target, and which history replaces which. Replacement is determined without clocks.</summary>
 internal sealed class BackupListing
 {
     private readonly Succession[] _successions;
@@ -16,36 +16,39 @@ internal sealed class BackupListing
         ];
     }
 
-    /// <summary>The histories that have changes, each after those that it replaces.</summary>
+    /// <summary>The histories that have change files. Each comes after the histories that it replaces.</summary>
     public IReadOnlyList<BackupHistory> Histories { get; }
 
     public BackupHistory Of(ulong id) => Histories.FirstOrDefault(history => history.Id == id) ?? new BackupHistory(id, []);
 
-    /// <summary>Whether another history has replaced it, and it has saved nothing since.</summary>
+    /// <summary>Whether another history has replaced the given one, and the given one has had no new file since.</summary>
     public bool IsReplaced(BackupHistory history) => history.Changes.Count > 0
         && Array.Exists(_successions, claim => (claim.Predecessor, claim.Head) == (history.Id, history.Head.Id)
             && Of(claim.History).Changes.Count > 0);
 
-    /// <summary>A history and those that it replaces, newest first.</summary>
+    /// <summary>Returns a history and the histories that it replaces, newest first.</summary>
     public IEnumerable<BackupHistory> Line(BackupHistory history) =>
         Histories.Where(other => other != history && Before(history.Id).Contains(other.Id)).Reverse().Prepend(history);
 
-    /// <summary>The last revision of a history that none of its successors can have used for another write.</summary>
+    /// <summary>Returns the last revision that has the same meaning in a history and in all its successors.</summary>
     public long SharedRevision(BackupHistory history) =>
         _successions.Where(claim => claim.Predecessor == history.Id).Min(static claim => (long?)claim.SharedRevision) ?? long.MaxValue;
 
-    /// <summary>The highest revision of any cluster that descends from the same one. A restore keeps one half of the id, a copy the other.</summary>
+    /// <summary>
+    /// Returns the highest revision in any history with a common ancestor. Related IDs share a half: a restore keeps the upper 32 bits, and a copied
+    /// data directory the lower 32.
+    /// </summary>
     public long NewestRevision(BackupHistory history) =>
         Closure(history.Id, id => Histories.Select(static other => other.Id).Where(other => other >> 32 == id >> 32 || (uint)other == (uint)id))
             .Max(id => Of(id).Head.Revision);
 
-    /// <summary>The claims that a new history still has to store in order to replace the one that it comes from.</summary>
+    /// <summary>Returns the succession files that a new history must still write in order to replace its origin.</summary>
     public IEnumerable<Succession> Claims(ulong successor, ulong origin, long sharedRevision)
     {
         HashSet<ulong> related = Closure(origin, id => _successions.Where(claim => claim.History == id || claim.Predecessor == id)
             .SelectMany(static claim => (ulong[])[claim.History, claim.Predecessor]).Where(other => other != successor));
         BackupHistory[] line = [.. Histories.Where(history => related.Contains(history.Id))];
-        // A restore from an earlier history replaces the later ones too, unless several of them may be in use.
+        // Restoring from an earlier history also replaces the later ones, unless several of them may still be in use.
         bool isOneLine = line.Count(history => !IsReplaced(history)) <= 1;
         return line.Where(history => (isOneLine || history.Id == origin) && !Before(successor).Contains(history.Id))
             .Select(history => new Succession(successor, history.Id, history.Head.Id, sharedRevision));
@@ -62,7 +65,7 @@ internal sealed class BackupListing
         return reached;
     }
 
-    // The history itself is included.
+    // Returns the history and all its direct and indirect predecessors.
     private HashSet<ulong> Before(ulong history) =>
         Closure(history, id => _successions.Where(claim => claim.History == id).Select(static claim => claim.Predecessor));
 }

@@ -1,8 +1,8 @@
 namespace RaftKv.Backups;
 
-/// <summary>Reads the files of a target for a restore, on a thread that may block.</summary>
-/// <param name="target">The target.</param>
-/// <param name="cancellationToken">Ends each wait, even if the target ignores it.</param>
+/// <summary>Reads files from a backup target for a restore. The methods block the calling thread.</summary>
+/// <param name="target">The backup target.</param>
+/// <param name="cancellationToken">Cancels each wait, even if the target ignores the token.</param>
 internal sealed class BackupPlace(IBackupTarget target, CancellationToken cancellationToken)
 {
     public static IBackupTarget TargetOf(string? folder, IBackupTarget? target) =>
@@ -23,7 +23,7 @@ internal sealed class BackupPlace(IBackupTarget target, CancellationToken cancel
         }
     }
 
-    /// <summary>Where it is, for messages.</summary>
+    /// <summary>Describes the target for messages.</summary>
     public override string ToString() => target.ToString() ?? "the target";
 
     private T Await<T>(Task<T> task)

@@ -5,7 +5,9 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Backups;
 
-/// <summary>The record in which the leader notes its backups, so that every member can report them and the next leader can continue.</summary>
+/// <summary>
+/// The replicated record of backup progress. The leader writes it, so that any member can report the status and the next leader can resume.
+/// </summary>
 internal sealed record BackupState
 {
     public const string RecordName = "raftkv/backup";
@@ -14,19 +16,19 @@ internal sealed record BackupState
 
     public static ReadOnlyMemory<byte> Blob { get; } = BlobNames.Record(KeyRange.Bytes(RecordName));
 
-    /// <summary>The version of the record; 0 while there is none.</summary>
+    /// <summary>The version of the record, or 0 if it does not exist yet.</summary>
     public long Version { get; init; }
 
     /// <inheritdoc cref="BackupName.History"/>
     public ulong History { get; init; }
 
-    /// <summary>The last file of changes.</summary>
+    /// <summary>The latest change file.</summary>
     public BackupName? Last { get; init; }
 
-    /// <summary>The newest full backup that was verified and leads to <see cref="Last"/>.</summary>
+    /// <summary>The newest verified full backup from which <see cref="Last"/> can be restored.</summary>
     public BackupName? Full { get; init; }
 
-    /// <summary>Digests of the leases and of the records as <see cref="Last"/> leaves them.</summary>
+    /// <summary>The digests of the lease table and the record table as of <see cref="Last"/>.</summary>
     public (long Leases, long Records) Digests { get; init; }
 
     public DateTimeOffset? LastGood { get; init; }
@@ -37,22 +39,22 @@ internal sealed record BackupState
 
     public DateTimeOffset? FailedAt { get; init; }
 
-    /// <summary>The last log entry in <see cref="Last"/>.</summary>
+    /// <summary>The index of the last log entry that <see cref="Last"/> includes.</summary>
     public long Index { get; init; }
 
-    /// <summary>The <see cref="BackupName.Generation"/> of the last planned full backup; 0 while there is none.</summary>
+    /// <summary>The <see cref="BackupName.Generation"/> of the last scheduled full backup, or 0 if there is none.</summary>
     public long Generation { get; init; }
 
-    /// <summary>For how long leaders have been saving since that backup began.</summary>
+    /// <summary>The total time that leaders have run since the last scheduled full backup began.</summary>
     public TimeSpan FullAge { get; init; }
 
-    /// <summary>The history that this one replaces, until a <see cref="Succession"/> says so; 0 for none.</summary>
+    /// <summary>The history that this history replaces. Reset to 0 once the <see cref="Succession"/> files are written.</summary>
     public ulong Origin { get; init; }
 
     /// <inheritdoc cref="Succession.SharedRevision"/>
     public long SharedRevision { get; init; }
 
-    /// <summary>A record that cannot be read counts as an empty one, after which a new history begins.</summary>
+    /// <summary>Reads the state. An unreadable record is treated as empty, which starts a new history.</summary>
     public static BackupState Read(MvccReadTransaction view)
     {
         if (view.GetBlob(Blob.Span) is not { } blob)

@@ -3,10 +3,10 @@ using RaftKv.Commands;
 
 namespace RaftKv.Backups;
 
-/// <summary>Reads the content of files of changes.</summary>
+/// <summary>Parses the content of change files.</summary>
 internal static class ChangeEntries
 {
-    /// <summary>The entries, each valid until the next is read.</summary>
+    /// <summary>Returns the entries. Each is valid until the next is read.</summary>
     /// <exception cref="InvalidDataException">The content is truncated or damaged.</exception>
     public static IEnumerable<BackupEntry> Read(IEnumerable<ReadOnlyMemory<byte>> content)
     {
@@ -26,7 +26,9 @@ internal static class ChangeEntries
             throw new InvalidDataException("it lacks its last entry");
     }
 
-    /// <summary>Whether two contents hold different writes for the revisions after one and up to another. A damaged file proves nothing.</summary>
+    /// <summary>
+    /// Whether two change files have different writes in the revision range (after, last]. Returns false if a file is damaged or missing.
+    /// </summary>
     public static bool Conflict(IEnumerable<ReadOnlyMemory<byte>> left, IEnumerable<ReadOnlyMemory<byte>> right, long after, long last)
     {
         IEnumerable<BackupEntry> Versions(IEnumerable<ReadOnlyMemory<byte>> content) => Read(content)
@@ -43,7 +45,7 @@ internal static class ChangeEntries
         }
     }
 
-    // The history may have dropped a value between the two readings.
+    // An empty value matches any value, because the store may have dropped a transient value between the two reads.
     private static bool AreSame(in BackupEntry left, in BackupEntry right) =>
         (left.Revision, left.Order, left.Lease, left.ToVersion().Version) == (right.Revision, right.Order, right.Lease, right.ToVersion().Version)
         && left.Key.Span.SequenceEqual(right.Key.Span)

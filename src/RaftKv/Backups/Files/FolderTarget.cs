@@ -2,15 +2,15 @@ using RaftKv.Storage.Disk;
 
 namespace RaftKv.Backups;
 
-/// <summary>Backups in a folder, for its owner only. Every call has ended when it returns.</summary>
+/// <summary>A backup target in a folder that only its owner can access. All methods complete synchronously.</summary>
 internal sealed class FolderTarget(string folder) : IBackupTarget
 {
-    /// <summary>What the name of a file ends with until it is whole.</summary>
+    /// <summary>The suffix of a file that is still being written.</summary>
     public const string Partial = ".partial";
 
     private const int PieceBytes = 256 * 1024;
 
-    // One flush of a whole backup would hold up the log's, where both are on one disk. Only Linux can write back without a flush.
+    // Flush in small steps, because one large flush would delay log flushes on the same disk. Only Linux can start write-back without a flush.
     private static readonly long FlushBytes = OperatingSystem.IsLinux() ? 512 << 10 : 4 << 20;
 
     private readonly string _folder = Path.GetFullPath(folder);
@@ -61,7 +61,7 @@ internal sealed class FolderTarget(string folder) : IBackupTarget
     {
         byte[] piece = new byte[PieceBytes];
         (long flushed, long evicted) = (0, 0);
-        // Whole pieces keep the writes aligned, which halves their cost in the page cache.
+        // Full buffers keep the writes aligned, which halves their cost in the page cache.
         while (content.ReadAtLeast(piece, piece.Length, throwOnEndOfStream: false) is > 0 and var read)
         {
             file.Write(file.Length, piece.AsSpan(0, read));

@@ -4,14 +4,14 @@ using RaftKv.Machine;
 namespace RaftKv.Backups;
 
 /// <summary>
-/// How a file of changes stores a <see cref="TableJournal"/>: as records of one reserved name, followed by the whole table of records. Builds that
-/// do not know the journal can restore such a file, because that table replaces every record before it.
+/// Stores a <see cref="TableJournal"/> in a change file, as records with a reserved name followed by the whole record table. Builds that predate the
+/// journal can still restore the file, because the table replaces all records before it.
 /// </summary>
 internal static class JournalEntries
 {
     private static readonly byte[] Name = KeyRange.Bytes("raftkv/journal");
 
-    /// <summary>The first entry is empty, and says that the journal is complete.</summary>
+    /// <summary>Encodes the journal. An empty first entry marks that the file has a complete journal.</summary>
     public static IEnumerable<ReadOnlyMemory<byte>> Write(IEnumerable<TableChange> changes)
     {
         BackupEntryWriter entries = new();
@@ -31,8 +31,8 @@ internal static class JournalEntries
         yield return entries.Written;
     }
 
-    /// <summary>Reads an entry that comes before the table of records; null for the first one.</summary>
-    /// <exception cref="InvalidDataException">It is not an entry of a journal.</exception>
+    /// <summary>Decodes a record entry that precedes the record table. Returns null for the empty marker.</summary>
+    /// <exception cref="InvalidDataException">The entry is not a valid journal entry.</exception>
     public static TableChange? Read(in BackupEntry entry)
     {
         if (entry.Value.IsEmpty)

@@ -1,6 +1,6 @@
 namespace RaftKv.Backups;
 
-/// <summary>Pieces that are made as they are asked for, as a stream that can only be read.</summary>
+/// <summary>A read-only, forward-only stream over lazily produced chunks.</summary>
 internal sealed class PieceStream(IEnumerator<ReadOnlyMemory<byte>> pieces) : Stream
 {
     private ReadOnlyMemory<byte> _rest;
@@ -20,7 +20,7 @@ internal sealed class PieceStream(IEnumerator<ReadOnlyMemory<byte>> pieces) : St
     {
         while (_rest.IsEmpty && pieces.MoveNext())
             _rest = pieces.Current;
-        // A target that goes on after its backup was given up must not take this for the end of the file.
+        // A target may keep reading after its backup was canceled. Throw, because returning 0 would look like the end of a complete file.
         ObjectDisposedException.ThrowIf(_isClosed, this);
         int count = Math.Min(buffer.Length, _rest.Length);
         _rest.Span[..count].CopyTo(buffer);

@@ -1,13 +1,15 @@
 namespace RaftKv.Backups;
 
-/// <summary>A file that is read once, in order. What has been read is evicted, so that a backup does not push the store out of the cache.</summary>
+/// <summary>
+/// A file that is read once, sequentially. Data is evicted from the OS cache after it is read, so that a backup does not displace the store.
+/// </summary>
 internal sealed class ReadOnceFile(string path) : FileStream(path, FileMode.Open, FileAccess.Read, FileShare.Read | FileShare.Delete)
 {
     private const int EvictedBytes = 8 << 20;
 
     private long _evictedEnd;
 
-    // FileStream passes its reads into spans on to this method if it has been derived from.
+    // In a derived class, FileStream routes Read(Span) to this overload too.
     public override int Read(byte[] buffer, int offset, int count)
     {
         int read = base.Read(buffer, offset, count);

@@ -6,15 +6,15 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Backups;
 
-/// <summary>Leases and records, which have no history: a backup holds each table whole, read in pages.</summary>
+/// <summary>Reads and writes the lease and record tables for backups. The tables have no history, so a backup contains each one in full.</summary>
 internal static class StoreTables
 {
-    /// <summary>Each may be as large as a request.</summary>
+    /// <summary>The page is small, because each record can be as large as a request.</summary>
     public const int PageRecords = 8;
 
     private const int PageLeases = 4096;
 
-    /// <summary>Lists some blobs of one view.</summary>
+    /// <summary>Lists a page of blobs from one read view.</summary>
     public delegate IReadOnlyList<NamedBlob> Lister(ReadOnlyMemory<byte> prefix, ReadOnlyMemory<byte> after, int count);
 
     public static Lister Of(MvccReadTransaction view) => (prefix, after, count) => view.ListBlobs(prefix.Span, after.Span, count);
@@ -23,7 +23,7 @@ internal static class StoreTables
         Entries(BackupEntryKind.Leases, Pages(list, BlobNames.Leases, PageLeases), static (entries, lease) =>
             entries.Lease(BlobNames.LeaseOf(lease.Name.Span), LeaseRecord.Decode(lease.Value).TimeToLive));
 
-    /// <summary>All but <see cref="BackupState"/>, which changes with each backup.</summary>
+    /// <summary>Encodes all records except <see cref="BackupState"/>, which changes with every backup.</summary>
     public static IEnumerable<ReadOnlyMemory<byte>> Records(Lister list) =>
         Entries(BackupEntryKind.Records, Pages(list, BlobNames.Record([]), PageRecords), static (entries, record) =>
         {

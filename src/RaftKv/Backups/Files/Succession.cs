@@ -2,16 +2,18 @@ using System.Globalization;
 
 namespace RaftKv.Backups;
 
-/// <summary>The name of an empty file with which a history states that it replaces another one (docs/format.md).</summary>
-/// <param name="History">The history that wrote it.</param>
-/// <param name="Predecessor">The history that it replaces.</param>
-/// <param name="Head">The id of the predecessor's last file then. A later file shows that both clusters are in use, and cancels the claim.</param>
+/// <summary>The parsed name of an empty marker file, which declares that one backup history replaces another (docs/format.md).</summary>
+/// <param name="History">The history that wrote the marker.</param>
+/// <param name="Predecessor">The replaced history.</param>
+/// <param name="Head">
+/// The ID of the predecessor's last file at that time. A later file shows that both clusters are in use, and voids the marker.
+/// </param>
 /// <param name="SharedRevision">Revisions above this one may mean different writes in the two histories.</param>
 internal sealed record Succession(ulong History, ulong Predecessor, long Head, long SharedRevision)
 {
     private static readonly CultureInfo Plain = CultureInfo.InvariantCulture;
 
-    /// <summary>Null for any other name.</summary>
+    /// <summary>Returns null if the name is not that of a succession file.</summary>
     public static Succession? Parse(string name) => name.Split('-', '.') is [var own, var other, var file, var revision, "follows"]
         && ulong.TryParse(own, NumberStyles.AllowHexSpecifier, Plain, out ulong history)
         && ulong.TryParse(other, NumberStyles.AllowHexSpecifier, Plain, out ulong predecessor)

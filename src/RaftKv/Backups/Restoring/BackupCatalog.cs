@@ -1,6 +1,8 @@
 namespace RaftKv.Backups;
 
-/// <summary>All backups in a target, and the choice of a state among them. An older or ambiguous state is never chosen silently.</summary>
+/// <summary>
+/// Lists the backups in a target, and chooses the state to restore. Fails rather than silently choosing an older or ambiguous state.
+/// </summary>
 internal sealed class BackupCatalog(BackupPlace place)
 {
     private const int ComparedFilesMax = 3;
@@ -13,14 +15,14 @@ internal sealed class BackupCatalog(BackupPlace place)
     public static RaftKvException Refusal(string message, Exception? cause = null) =>
         new(message, WriteOutcome.NotApplied, null, cause) { Error = RaftKvError.Storage };
 
-    /// <summary>The revisions that can be restored without a gap, oldest first.</summary>
+    /// <summary>Returns the contiguous ranges of restorable revisions, oldest first.</summary>
     public static List<(BackupName First, BackupName Last)> Ranges(BackupHistory history) =>
     [
         .. history.Restorable().Index().GroupBy(static reached => reached.Item.Full).OrderBy(static chain => chain.Last().Index)
             .Select(static chain => (chain.Key, chain.Last().Item.Changes)),
     ];
 
-    /// <summary>Names the newest state that needs none of some files.</summary>
+    /// <summary>Describes the newest state that can be restored without the given files, for an error message.</summary>
     public static string LastWithout(BackupHistory history, IReadOnlyCollection<BackupName> bad, long revisionMax) =>
         history.Without(bad).Restorable().LastOrDefault(reached => reached.Changes.Revision <= revisionMax).Changes is { } last
             ? $"The last state that can be restored is revision {last.Revision} of {BackupName.Describe(last.Time)}."
@@ -51,14 +53,15 @@ internal sealed class BackupCatalog(BackupPlace place)
         throw Refusal($"{place} has no {asked}. The revisions that can be restored are: {string.Join(", ", ranges.DefaultIfEmpty("none"))}.");
     }
 
-    /// <summary>The plan that another member began.</summary>
-    /// <exception cref="RaftKvException">Its files are not here.</exception>
+    /// <summary>Rebuilds the plan of a restore that an earlier leader began.</summary>
+    /// <exception cref="RaftKvException">The target lacks files that the plan needs.</exception>
     public RestorePlan Resume(BackupName last, long revision, long newest) =>
         _listing.Of(last.History) is var found && found.Has(last) && new RestorePlan(found, last, revision, newest) is var plan && plan.Fulls.Any()
             ? plan
             : throw Refusal($"The cluster has begun to restore {last}, but {place} lacks that file or one before it.");
 
-    // Best first. Leases and records change without a revision, so several files may end at one, and the last of them counts.
+    // Returns the best candidate first. Several files may end at one revision, because leases and records change without a new revision. The last of
+    // those files wins.
     private static IEnumerable<BackupName> Candidates(BackupHistory history, RestoreOptions options, DateTimeOffset now)
     {
         if (options.Time is { } time)
@@ -91,7 +94,8 @@ internal sealed class BackupCatalog(BackupPlace place)
             + $"Name one of these as the history to restore (--history, or Restore:History): {string.Join(", ", all)}.");
     }
 
-    // A cluster that was put back from a copy starts a new history, but earlier builds wrote a side branch with lower revisions and later times.
+    // A cluster whose data directories were replaced with a copy starts a new history. Earlier builds instead wrote a side branch with lower
+    // revisions and later timestamps. Detect that branch, because it makes the restore ambiguous.
     private RestorePlan RequireOneBranch(RestorePlan plan)
     {
         BackupHistory history = plan.History;

@@ -4,25 +4,25 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Backups;
 
-/// <summary>Applies files of changes to the copy of a store, up to a revision.</summary>
-/// <param name="store">The copy.</param>
+/// <summary>Applies change files to a store that was copied from a full backup, up to a given revision.</summary>
+/// <param name="store">The store being restored.</param>
 /// <param name="revision">The last revision to apply.</param>
-/// <param name="keepsHistory">Else it is compacted on the way, so that the copy is no larger than its keys.</param>
+/// <param name="keepsHistory">If false, the history is compacted during the replay, so that the store holds only current values.</param>
 internal sealed class ChangeReplay(MvccStore store, long revision, bool keepsHistory) : IDisposable
 {
     private const int BatchBytesMax = 8 << 20;
     private const int PageBlobs = 64;
 
-    // It describes the members of the cluster that was saved.
+    // This record describes the members of the old cluster, so the restore deletes it.
     private const string MemberRecord = "etcd/members";
 
-    // What the full backup has, the first file may have again.
+    // The first change file may repeat revisions that the full backup already contains.
     private readonly long _fullRevision = store.Revision;
     private MvccWriteTransaction _batch = store.BeginWrite();
     private long _batchBytes;
     private int _batchVersions;
 
-    /// <exception cref="InvalidDataException">The file is cut or damaged.</exception>
+    /// <exception cref="InvalidDataException">The file is truncated or damaged.</exception>
     public void Apply(BackupName file, IEnumerable<ReadOnlyMemory<byte>> content)
     {
         PartialFile? partial = file.Revision <= revision ? null : new PartialFile(file, revision, Math.Max(file.From, _fullRevision));
@@ -44,8 +44,8 @@ internal sealed class ChangeReplay(MvccStore store, long revision, bool keepsHis
         partial?.Complete(_batch);
     }
 
-    /// <summary>Removes what only the old cluster had a use for, and makes the state durable.</summary>
-    /// <param name="history">The old cluster's, which the new one's backups go on from.</param>
+    /// <summary>Deletes the old cluster's sessions, alarms and member list, and makes the state durable.</summary>
+    /// <param name="history">The ID of the old cluster's backup history. The new cluster derives its own from it.</param>
     public void Complete(ulong history)
     {
         if (revision > _batch.Revision)
@@ -69,7 +69,7 @@ internal sealed class ChangeReplay(MvccStore store, long revision, bool keepsHis
         _batchVersions++;
     }
 
-    // The entries of a journal look like records, and the table that follows them clears them away.
+    // Journal entries are loaded as ordinary records here. The record table that follows them clears them.
     private void TakeTable(in BackupEntry entry)
     {
         if (entry.Kind == BackupEntryKind.Leases)
@@ -93,7 +93,7 @@ internal sealed class ChangeReplay(MvccStore store, long revision, bool keepsHis
 
     private void Commit()
     {
-        // The newest revision may go on in the next batch.
+        // Do not compact the newest revision, because the next batch may add more changes to it.
         if (!keepsHistory)
             _batch.Compact(_batch.Revision - 1);
         _batch.Commit(store.Applied);

@@ -11,18 +11,19 @@ using RaftKv.Storage.Mvcc;
 namespace RaftKv.Backups;
 
 /// <summary>
-/// Keeps a member of a new cluster from opening until the backup is restored. The cluster is founded empty, in any of the usual ways. Its leader
-/// chooses the state, builds it beside its store and sends it through the log (<see cref="BackupLoader"/>); the next leader goes on with the same.
+/// Delays the opening of a new cluster's member until the backup is restored. The cluster is bootstrapped empty, as usual. The leader chooses the
+/// state, builds it in a scratch directory, and replicates it through the log (<see cref="BackupLoader"/>). After a failover, the next leader resumes
+/// with the same state.
 /// </summary>
 internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machine, KeyValueStoreOptions options, CancellationToken cancellationToken)
 {
     private const string ScratchFolder = "restore";
     private const int PieceBytesMax = 1 << 20;
 
-    // One is written to the log and one is applied, while the next is read.
+    // Pipelining: one piece is being logged and one is being applied while the next is read.
     private const int PiecesInFlightMax = 2;
 
-    // The source, the offset and the lengths.
+    // Room for the command's source, offset and length fields.
     private const int CommandOverhead = 256;
 
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(50);
@@ -30,13 +31,15 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
     private readonly int _pieceBytes = Math.Min(PieceBytesMax, options.RequestBytesMax - CommandOverhead);
     private readonly BackupThreads _threads = new(node.Time);
 
-    /// <summary>Completes once the member holds a store that may be used: at once, unless it is empty and to be restored, or half restored.</summary>
-    /// <exception cref="RaftKvException">This member leads and cannot restore, or has stopped.</exception>
+    /// <summary>
+    /// Completes when the member's store is usable. Waits only if the store is partly restored, or is empty with a restore configured.
+    /// </summary>
+    /// <exception cref="RaftKvException">This member is the leader and cannot restore the backup, or it has stopped.</exception>
     public Task CompleteAsync()
     {
         if (IsPending(out _))
             return _threads.Run(RunAsync);
-        // A cluster that was restored has a higher revision, and may keep the setting.
+        // Do not warn in a restored cluster, which may keep the setting. Its revision is at least RevisionBump.
         if (options.Restore is not null && machine.Signal.Revision is < StoreRecovery.RevisionBump and var revision)
             BackupLog.RestoreIgnored(StoreLog.Of(options), node.Status.NodeId, revision);
         return Task.CompletedTask;
@@ -102,11 +105,11 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
         }
         catch (RaftKvException passing) when (passing.Error != RaftKvError.Storage)
         {
-            // Whoever leads next goes on from what was applied.
+            // The error is transient. The next leader resumes from the last applied piece.
         }
         catch (Exception e) when (e is not (RaftKvException or OperationCanceledException))
         {
-            // The target is the application's code.
+            // The target may be application code, so it can throw any exception.
             throw BackupCatalog.Refusal($"The backup cannot be restored: {e.Message}", e);
         }
     }
@@ -133,7 +136,7 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
         Task sending = Task.CompletedTask;
         Stream(view, revision, memory.AnswerBytes, bytes =>
         {
-            // The job's own thread blocks here until there is room for the piece. A simulation cannot block, so its pieces queue up.
+            // The job's thread blocks here until fewer pieces are in flight. A simulation cannot block, so there the pieces queue up.
             for (int at = (int)Math.Clamp(sent - offset, 0, bytes.Length); at < bytes.Length; at += _pieceBytes)
             {
                 ReadOnlyMemory<byte> piece = bytes.Slice(at, Math.Min(_pieceBytes, bytes.Length - at));
@@ -155,7 +158,7 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
             BackupName.Parse(source[0])!, long.Parse(source[1], CultureInfo.InvariantCulture), long.Parse(source[2], CultureInfo.InvariantCulture));
     }
 
-    // The same bytes on whichever member builds the plan.
+    // Produces identical bytes on any member for the same plan, so that a new leader can resume at an offset.
     private void Stream(MvccReadTransaction view, long revision, long sortBytes, Action<ReadOnlyMemory<byte>> take)
     {
         BackupEntryWriter entries = new();
@@ -195,11 +198,11 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
         }
         catch (RaftKvException)
         {
-            // The store's progress shows whether it was applied. If the failure lasts, the retry reports it.
+            // The load progress in the store shows whether the piece was applied. If the failure persists, the retry reports it.
         }
     }
 
-    // The store refuses all pieces that follow a missing one, so those are retried too before any other is sent.
+    // The store rejects all pieces after a missing one. So after a retry, confirm every piece in flight before sending another.
     private async Task ConfirmAsync(Queue<(LoadCommand, Task)> inFlight, int left)
     {
         while (inFlight.Count > left)
@@ -213,7 +216,7 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
         }
     }
 
-    // A member that has lost the leadership goes on, through the leader: to build the state again would take longer.
+    // A member that has lost leadership keeps proposing through the new leader, which is faster than having that leader rebuild the state.
     private async Task RetryAsync(LoadCommand piece)
     {
         while (!IsPast(piece))
@@ -239,7 +242,7 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
     private bool IsApplied(LoadCommand piece, out LoadProgress? progress) => !IsPending(out progress)
         || (progress?.Offset >= piece.Offset + piece.Piece.Length && progress.Source.Span.SequenceEqual(piece.Source.Span));
 
-    // False only for the piece that the store expects next.
+    // Returns true if the piece was applied, and false if the store expects it next or no load has begun. Throws otherwise.
     private bool IsPast(LoadCommand piece)
     {
         if (IsApplied(piece, out LoadProgress? progress))

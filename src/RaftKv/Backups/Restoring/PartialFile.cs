@@ -7,28 +7,28 @@ using RaftKv.Storage.Mvcc;
 namespace RaftKv.Backups;
 
 /// <summary>
-/// Works out the state at a revision inside a file of changes. The file's tables show only its end, and a value that the store drops once it is
-/// replaced was saved as empty.
+/// Reconstructs the state at a revision in the middle of a change file. This needs extra work for two reasons. The file's lease and record tables
+/// show only its final state. A transient value that was already overwritten is saved as empty.
 /// </summary>
-/// <param name="file">The file.</param>
-/// <param name="revision">The revision that is restored.</param>
-/// <param name="known">The revision up to which earlier files have given the exact state.</param>
+/// <param name="file">The change file.</param>
+/// <param name="revision">The revision to restore.</param>
+/// <param name="known">The revision up to which earlier files provided the exact state.</param>
 internal sealed class PartialFile(BackupName file, long revision, long known)
 {
-    // For a lease that began and ended inside a file without a journal.
+    // The TTL assumed for a lease that was granted and expired within a file that has no journal.
     private const long UnknownLeaseMilliseconds = 5000;
 
     private readonly HashSet<long> _unknownLeases = [];
     private readonly List<TransientValues> _rules = [];
 
-    // Keys whose value is empty at the revision and was replaced later, by their bytes in hexadecimal.
+    // Keys whose value may be lost: it is empty at the target revision and was overwritten later. Maps the key, in hex, to its mod revision.
     private readonly SortedDictionary<string, long> _suspects = new(StringComparer.Ordinal);
     private bool _hasJournal;
     private bool _isInRecords;
     private int _equalRecords;
     private bool _recordsDiffer;
 
-    /// <summary>Takes each entry of the file. Versions up to the revision have been loaded already.</summary>
+    /// <summary>Processes one entry of the file. The caller has already loaded it if it is a version up to the target revision.</summary>
     public void Take(MvccWriteTransaction batch, in BackupEntry entry)
     {
         switch (entry.Kind)
@@ -71,25 +71,25 @@ internal sealed class PartialFile(BackupName file, long revision, long known)
         {
             if (key.AsSpan().StartsWith(KeyRange.Bytes(ObjectKeys.Root)))
                 throw Unknown($"'{Encoding.UTF8.GetString(key)}' was written by a member without the setting Backup, and its value is lost");
-            // For a cache no value is right, and an empty one is wrong.
+            // The value is lost. For a cache, a missing entry is correct, but an empty value would be wrong.
             batch.DeleteRange(key);
         }
     }
 
-    // The library's own records follow from the keys, or are written again when they are needed.
+    // RaftKv's own records are ignored, because they are derived from the keys or rewritten on demand.
     private static bool IsOfApplication(ReadOnlySpan<byte> record) => !record.StartsWith("raftkv/"u8) && !record.SequenceEqual("etcd/members"u8);
 
     private static int CountRecords(MvccWriteTransaction batch) =>
         StoreTables.Pages((prefix, after, count) => batch.ListBlobs(prefix.Span, after.Span, count), BlobNames.Record([]), StoreTables.PageRecords)
             .Sum(static page => page.Count(static blob => IsOfApplication(BlobNames.RecordOf(blob.Name.Span))));
 
-    // An object's counter is always empty: only its version matters.
+    // An object's counter key ("/n") is always empty and only its version matters, so it has no value to lose.
     private bool IsLost(byte[] key) => _rules.Exists(rule => key.AsSpan().StartsWith(rule.KeyPrefix.Span))
         && !(key.AsSpan().StartsWith(KeyRange.Bytes(ObjectKeys.Root)) && key.AsSpan().EndsWith("/n"u8));
 
     private void Compare(MvccWriteTransaction batch, in BackupEntry record)
     {
-        // A rule that was added after the revision has dropped values of before it too.
+        // A transient-value rule that was added after the target revision has also dropped earlier values.
         if (TransientRecords.Parse(record.Key.Span, record.Value) is { } rule)
             _rules.Add(rule);
         if (!IsOfApplication(record.Key.Span))

@@ -7,13 +7,13 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Backups;
 
-/// <summary>Makes the directory of a member of a new cluster around a restored store.</summary>
+/// <summary>Creates the data directory for a member of a new cluster from a restored store.</summary>
 internal static class RestoredDirectory
 {
-    /// <summary>If it fails, a directory that was absent or empty is left so.</summary>
-    /// <param name="options">How the member will be opened.</param>
-    /// <param name="restore">Puts the store into the given directory, and returns it open.</param>
-    /// <returns>The revision with which the member begins.</returns>
+    /// <summary>Creates the directory. If the restore fails, a directory that was absent or empty is returned to that state.</summary>
+    /// <param name="options">The options that the member will be opened with.</param>
+    /// <param name="restore">Writes the store into the given directory, and returns the open store.</param>
+    /// <returns>The member's initial revision.</returns>
     public static long Make(KeyValueStoreOptions options, Func<IStorageDirectory, MvccStore> restore)
     {
         DirectoryInfo? root = options.Storage is null && !string.IsNullOrWhiteSpace(options.DataDirectory) ? new(options.DataDirectory) : null;
@@ -25,7 +25,7 @@ internal static class RestoredDirectory
         {
             ClusterRecovery.Found(options.ForNode(), directory =>
             {
-                // The directory is known to hold nothing of value by now.
+                // Found has already checked that the directory holds no data, so a failure from here on may clean it up.
                 hasFailed = true;
                 using MvccStore store = restore(directory);
                 (revision, hasFailed) = (store.Revision, false);
@@ -40,10 +40,10 @@ internal static class RestoredDirectory
         }
     }
 
-    /// <summary>Raises the revision, notes what the member must know about its origin, and makes the store durable.</summary>
+    /// <summary>Bumps the revision, marks a single member's store as restored, and makes the store durable.</summary>
     /// <param name="store">The restored store.</param>
-    /// <param name="options">How the member will be opened.</param>
-    /// <param name="skippedRevisions">0 keeps the revision and the history.</param>
+    /// <param name="options">The options that the member will be opened with.</param>
+    /// <param name="skippedRevisions">The amount to add to the revision. 0 keeps the revision and the history.</param>
     public static MvccStore Complete(MvccStore store, KeyValueStoreOptions options, long skippedRevisions)
     {
         try
@@ -69,7 +69,7 @@ internal static class RestoredDirectory
         }
     }
 
-    // Only what a restore makes is deleted, and last of all the mark that keeps a member from starting in a half-made directory.
+    // Deletes only what a restore creates. The bootstrap marker goes after the data, because it stops a member from starting in a partial directory.
     private static void Remove(DirectoryInfo root, List<DirectoryInfo> absent, Exception failure)
     {
         try

@@ -4,15 +4,17 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Backups;
 
-/// <summary>Makes the store that a plan describes: the copy of a full backup, with the changes since.</summary>
-/// <param name="place">Where the files are.</param>
-/// <param name="plan">Which of them.</param>
-/// <param name="options">How the store is opened.</param>
-/// <param name="progress">Hears how many files of how many are done; may be null.</param>
+/// <summary>Builds the store for a restore plan: copies a full backup, then applies the change files that follow it.</summary>
+/// <param name="place">Reads the backup files.</param>
+/// <param name="plan">The files to restore.</param>
+/// <param name="options">The options for opening the store.</param>
+/// <param name="progress">Receives the number of files processed and the total number. May be null.</param>
 internal sealed class StateBuilder(BackupPlace place, RestorePlan plan, MvccOptions options, Action<long, long>? progress)
 {
-    /// <summary>Makes it, in place of a store that is there, and leaves it open.</summary>
-    /// <exception cref="RaftKvException">A file cannot be read; the message names it, and the last state that does not need it.</exception>
+    /// <summary>Builds the store and returns it open. Replaces any store in the directory.</summary>
+    /// <exception cref="RaftKvException">
+    /// A file cannot be read. The message includes the file and the last state that can be restored without it.
+    /// </exception>
     public MvccStore Build(IStorageDirectory directory, bool keepsHistory)
     {
         IReadOnlyList<BackupName> changes = plan.History.Between(CopyFull(directory), plan.Last);
@@ -36,7 +38,7 @@ internal sealed class StateBuilder(BackupPlace place, RestorePlan plan, MvccOpti
         }
     }
 
-    /// <summary>Whether an exception says that a backup's file is of no use, and not that the restore's own disk has failed.</summary>
+    /// <summary>Whether an exception indicates an unusable backup file, as opposed to a failure of the local disk.</summary>
     public static bool IsOfFile(Exception met) => met is InvalidDataException or StorageCorruptException or FileNotFoundException;
 
     private void Apply(ChangeReplay replay, BackupName file)
@@ -51,7 +53,7 @@ internal sealed class StateBuilder(BackupPlace place, RestorePlan plan, MvccOpti
         }
     }
 
-    // An older full backup leads to the same state, by more changes.
+    // If a full backup is unusable, falls back to an older one. That produces the same state with more changes to replay.
     private BackupName CopyFull(IStorageDirectory directory)
     {
         List<BackupName> bad = [];

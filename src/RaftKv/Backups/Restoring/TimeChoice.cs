@@ -1,16 +1,18 @@
 namespace RaftKv.Backups;
 
-/// <summary>Finds the last file that was saved by a given time. The order of files is certain, but their times may be wrong.</summary>
+/// <summary>
+/// Finds the last file that was saved at or before a given time. The order of the files is reliable, but their timestamps may be wrong.
+/// </summary>
 internal static class TimeChoice
 {
-    // By how much the clock of the restoring machine may be behind the members' clocks.
+    // How far the restoring machine's clock may lag behind the members' clocks.
     private static readonly TimeSpan Slack = TimeSpan.FromMinutes(1);
 
-    /// <param name="files">Oldest first.</param>
-    /// <param name="time">The time that was asked for.</param>
-    /// <param name="now">The present. A file from the future was saved by a clock that was ahead, unless the time is later too.</param>
-    /// <returns>Null if all were saved later.</returns>
-    /// <exception cref="RaftKvException">The times around it contradict the order of the files.</exception>
+    /// <param name="files">The change files, oldest first.</param>
+    /// <param name="time">The requested time.</param>
+    /// <param name="now">The current time. A file dated after it is blamed on a fast clock, unless the requested time is in the future too.</param>
+    /// <returns>The file, or null if all files were saved later.</returns>
+    /// <exception cref="RaftKvException">The timestamps near the requested time contradict the order of the files.</exception>
     public static BackupName? Choose(BackupName[] files, DateTimeOffset time, DateTimeOffset now)
     {
         bool IsAhead(BackupName file) => file.Time > now + Slack && time <= now + Slack;

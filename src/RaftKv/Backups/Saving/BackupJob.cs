@@ -5,7 +5,7 @@ using RaftKv.Storage.Mvcc;
 namespace RaftKv.Backups;
 
 /// <summary>
-/// One piece of work for the target, on its own thread. Once it is cancelled it holds nothing of the store, even if its thread hangs in the target.
+/// A unit of backup work that runs on its own thread. Canceling it releases its view of the store, even if the thread hangs in the target.
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "A thread that hangs in the target may use the token at any time.")]
 internal sealed class BackupJob
@@ -25,7 +25,7 @@ internal sealed class BackupJob
         _pace = new BackupPace(threads.Time, length => threads.Rest(length, _cancellation.Token), threads.Scheduler.Processors);
     }
 
-    /// <summary>Completes when the work has ended; null until <see cref="Start"/>.</summary>
+    /// <summary>Completes when the work has finished. Null until <see cref="Start"/> is called.</summary>
     public Task? Running { get; private set; }
 
     /// <summary>How long the work took.</summary>
@@ -35,7 +35,7 @@ internal sealed class BackupJob
 
     public TimeSpan Elapsed => _threads.Time.GetElapsedTime(_start);
 
-    /// <summary>How long it has made no progress.</summary>
+    /// <summary>The time since the job last made progress.</summary>
     public TimeSpan Stalled => _pace.Stalled;
 
     public void Start(Func<Task> work) => Running = _threads.Run(async () =>
@@ -51,7 +51,7 @@ internal sealed class BackupJob
         }
     });
 
-    /// <summary>Opens a view of the store, whose pages are not used again until <see cref="Release"/>.</summary>
+    /// <summary>Opens a view of the store. The view's pages are not reused until <see cref="Release"/> is called.</summary>
     public T Hold<T>(Func<MvccStore, T> open)
         where T : IDisposable => _reader.Use(store =>
     {
@@ -65,7 +65,7 @@ internal sealed class BackupJob
         }
     });
 
-    /// <summary>Reads from that view. Between two reads the store may be replaced or closed.</summary>
+    /// <summary>Reads from the held view. Throws if the view was released, or if the store was replaced since the view was opened.</summary>
     public T Read<T>(Func<T> read) => _reader.Use(store =>
     {
         lock (_lock)
@@ -95,7 +95,7 @@ internal sealed class BackupJob
         }
     }
 
-    /// <summary>Notes progress, and rests if it is time to.</summary>
+    /// <summary>Records progress, and pauses if the throttle requires it.</summary>
     public void Step()
     {
         _pace.Step();
@@ -106,7 +106,7 @@ internal sealed class BackupJob
 
     public InPlaceAwait.Awaitable Delete(string name) => _threads.Wait(_target.DeleteAsync(name, _cancellation.Token), _cancellation.Token);
 
-    /// <summary>Opens a file; null if it does not exist.</summary>
+    /// <summary>Opens a file, or returns null if it does not exist.</summary>
     public async Task<Stream?> OpenAsync(string name)
     {
         try
@@ -127,8 +127,8 @@ internal sealed class BackupJob
 
     /// <summary>Writes a file, releases the view, and reads the file back. A file that differs from what was written is deleted.</summary>
     /// <param name="name">The file's name.</param>
-    /// <param name="content">Its content.</param>
-    /// <param name="findDefect">Examines the source before the view is released, and says what is wrong with it.</param>
+    /// <param name="content">The file's content.</param>
+    /// <param name="findDefect">Checks the source data before the view is released. Returns a description of the defect, or null.</param>
     public async Task SaveAsync(string name, IEnumerable<ReadOnlyMemory<byte>> content, Func<string?>? findDefect = null)
     {
         using (IEnumerator<ReadOnlyMemory<byte>> frames = BackupFrames.Write(name, Paced(content)).GetEnumerator())

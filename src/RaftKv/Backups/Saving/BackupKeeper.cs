@@ -8,21 +8,21 @@ using RaftKv.Storage;
 
 namespace RaftKv.Backups;
 
-/// <summary>Schedules backups while this member leads, cancels those that hang, and reports their status on any member.</summary>
+/// <summary>Schedules backups while this member is the leader, and cancels those that hang. Reports the backup status on any member.</summary>
 internal sealed class BackupKeeper : IDisposable
 {
     private const int IntervalsUntilOverdue = 3;
 
     private static readonly TimeSpan PassMax = TimeSpan.FromMilliseconds(250);
 
-    // A new cluster takes writes a moment before it activates the format that backups need.
+    // A new cluster accepts writes shortly before it activates the format that backups need. The final backup waits this long for the format.
     private static readonly TimeSpan FormatTime = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan FormatPause = TimeSpan.FromMilliseconds(20);
 
-    // Closing waits so long for the threads, so that files are closed; one that hangs in the target is left behind.
+    // How long Dispose waits for the job threads to close their files. A thread that hangs in the target is abandoned.
     private static readonly TimeSpan StopPatience = TimeSpan.FromSeconds(2);
 
-    // If several stores are damaged, the leadership must not keep circling between them.
+    // Limits how often this member steps down. Otherwise leadership would rotate endlessly if several stores are damaged.
     private static readonly TimeSpan StepDownPause = TimeSpan.FromMinutes(10);
 
     private readonly IRaftNode _node;
@@ -77,7 +77,10 @@ internal sealed class BackupKeeper : IDisposable
         }
     }
 
-    /// <summary>How much of a compaction that is due may happen now. The rest is saved first, unless that fails or takes too long.</summary>
+    /// <summary>
+    /// Returns the revision up to which a due compaction may proceed. Revisions that are not backed up yet are kept, unless the backup fails or times
+    /// out.
+    /// </summary>
     public long AllowCompaction(long due)
     {
         lock (_lock)
@@ -95,8 +98,8 @@ internal sealed class BackupKeeper : IDisposable
         }
     }
 
-    /// <summary>Saves what is unsaved if this member leads, and schedules nothing more.</summary>
-    /// <param name="timeout">How long to wait for that.</param>
+    /// <summary>Saves the remaining changes if this member is the leader, and stops scheduling backups.</summary>
+    /// <param name="timeout">How long to wait for the final backup.</param>
     public async Task SaveLastAsync(TimeSpan timeout)
     {
         long start = _node.Time.GetTimestamp();
@@ -122,7 +125,7 @@ internal sealed class BackupKeeper : IDisposable
         }
         catch (TimeoutException)
         {
-            // WarnIfUnsaved reports what is missing, unless a successor takes over.
+            // WarnIfUnsaved reports the missing revisions, unless another leader takes over.
         }
         ReadState();
     }
@@ -132,7 +135,7 @@ internal sealed class BackupKeeper : IDisposable
     {
         RaftNodeStatus status = _node.Status;
         NoteLeader(status);
-        // Without a quorum, a file can be saved but not recorded. A restore finds it anyway.
+        // Without a quorum, a file can be saved but not recorded in the backup state. A restore still finds it.
         long saved = Math.Max(Math.Max(1, _state.GoodRevision), _writer?.SavedRevision ?? 0);
         if (_wasLastLeader && _machine.Signal.Revision is var revision && revision > saved)
             BackupLog.LastUnsaved(_settings.Logger, status.NodeId, saved + 1, revision);
@@ -148,7 +151,7 @@ internal sealed class BackupKeeper : IDisposable
             ended = GiveUp(_writer, null);
         }
         _threads.Scheduler.Block(ended.WaitAsync(StopPatience, _threads.Scheduler));
-        // The store closes next, even if a job has not ended.
+        // The store closes next, so release the views even of jobs that are still running.
         foreach (BackupJob job in JobsOf(_writer))
             job.Release();
     }
@@ -163,7 +166,8 @@ internal sealed class BackupKeeper : IDisposable
             job.Cancel();
     }
 
-    // A leader whose clock was ahead must not hide that its backups have stopped, so the time since this member saw the last one counts too.
+    // Returns the larger of the age by timestamp and the time since this member first saw the backup. Otherwise a leader with a fast clock could hide
+    // that backups have stopped.
     private TimeSpan Age(BackupState state)
     {
         lock (_lock)
@@ -184,12 +188,12 @@ internal sealed class BackupKeeper : IDisposable
         }
         catch (RaftKvException)
         {
-            // The member is not open, has stopped, or is being rebuilt: what it knew last gets older.
+            // The member is not open, has stopped, or is being rebuilt. Report the last known state, whose age keeps growing.
             return _state;
         }
     }
 
-    // On the timer's thread, which must not wait.
+    // Runs on the timer's thread, so it must not block.
     private void Pass()
     {
         RaftNodeStatus status = _node.Status;
@@ -204,7 +208,7 @@ internal sealed class BackupKeeper : IDisposable
                 _givingUp = Task.WhenAll(_givingUp, GiveUp(_writer, null));
                 _writer = null;
             }
-            // While a thread hangs in the target, no other is sent after it.
+            // Start no new job while a canceled one still hangs in the target. Otherwise hung threads would accumulate.
             if (!leads || !_givingUp.IsCompleted)
                 return;
             _isWanted |= _writer is null;
@@ -237,7 +241,7 @@ internal sealed class BackupKeeper : IDisposable
 
     private BackupJob[] JobsOf(BackupWriter? writer) => [.. ((BackupJob?[])[_round, _lastRound]).OfType<BackupJob>(), .. writer?.Jobs ?? []];
 
-    // Completes when the writer's threads have ended. Cancelling runs code of the target, so it has a thread too.
+    // Cancels the writer's jobs, and completes when their threads have exited. Cancellation runs the target's callbacks, so it gets its own thread.
     private Task GiveUp(BackupWriter? writer, string? failure)
     {
         BackupJob[] jobs = JobsOf(writer);
@@ -253,7 +257,7 @@ internal sealed class BackupKeeper : IDisposable
         });
     }
 
-    // How the jobs end does not matter here.
+    // Waits for the jobs, and ignores their failures.
     private async Task WaitForAsync(IEnumerable<BackupJob> jobs)
     {
         foreach (BackupJob job in jobs)
@@ -267,7 +271,7 @@ internal sealed class BackupKeeper : IDisposable
     {
         await _threads.Wait(previous ?? Task.CompletedTask);
         await RunAsync(writer, job, isLast: true).InPlace();
-        // Changes cannot be restored without a full backup before them, and a gap may have opened while the last one ran.
+        // Changes can only be restored on top of a full backup, so wait for it. Try twice, because a compaction may leave a new gap while it runs.
         for (int tries = 0; tries < 2 && writer.Full is { } full && !job.IsCancelled && !IsSaved(); tries++)
         {
             await WaitForAsync([full]).InPlace();
@@ -288,7 +292,8 @@ internal sealed class BackupKeeper : IDisposable
         catch (Exception e)
         {
             isDamaged = e is RaftKvException { Error: RaftKvError.Storage, InnerException: StorageCorruptException or StorageIoException };
-            // The target is the application's code. Failures of the cluster are reported by requests, and show here as a growing age.
+            // The target may be application code, so catch everything. Cluster failures are not recorded: requests report them, and the backup's age
+            // grows.
             if (!job.IsCancelled && e is not RaftKvException { Error: not RaftKvError.Storage })
                 await FailAsync(writer, e.Message).InPlace();
         }
@@ -296,7 +301,7 @@ internal sealed class BackupKeeper : IDisposable
             await StepDownAsync().InPlace();
     }
 
-    // The node repairs a damaged page, but not a device that fails reads, which would fail every backup of this member.
+    // Hands leadership to another member. The node can repair a damaged page, but a device that fails reads would fail every backup on this member.
     private async Task StepDownAsync()
     {
         if (_steppedDownAt is { } at && _node.Time.GetElapsedTime(at) < StepDownPause)
@@ -308,7 +313,7 @@ internal sealed class BackupKeeper : IDisposable
         }
         catch (RaftKvException)
         {
-            // No other member can lead now. The damage is logged, and the backup shows as overdue.
+            // No other member can take over now. The damage is logged, and the backup is reported as overdue.
         }
     }
 
@@ -320,7 +325,7 @@ internal sealed class BackupKeeper : IDisposable
         }
         catch (RaftKvException)
         {
-            // The failure is logged, and the next round meets it again.
+            // The failure is already logged, and the next round will report it again.
         }
     }
 }

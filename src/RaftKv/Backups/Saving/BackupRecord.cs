@@ -10,7 +10,7 @@ namespace RaftKv.Backups;
 /// <summary>Reads and writes the <see cref="BackupState"/> for one term, and decides which history the cluster's files belong to.</summary>
 internal sealed class BackupRecord(IRaftNode node, StoreReader reader, StoreRecords records, BackupSettings settings, BackupThreads threads)
 {
-    // Unlike the state it is saved in the backups, so a restored cluster can tell whether it has kept its name.
+    // Stores the cluster's name. Unlike BackupState, this record is included in backups, so a restored cluster can tell whether it was renamed.
     private const string ClusterRecord = "raftkv/backup-cluster";
 
     private static readonly byte[] ClusterBlob = BlobNames.Record(KeyRange.Bytes(ClusterRecord));
@@ -19,7 +19,9 @@ internal sealed class BackupRecord(IRaftNode node, StoreReader reader, StoreReco
 
     public Term Term { get; } = node.Status.Raft.Term;
 
-    /// <summary>Reads the state. A cluster that was restored or forced has another identity or name, and begins a new history.</summary>
+    /// <summary>
+    /// Reads the state. Starts a new history if the cluster's identity or name has changed, as after a restore or a forced recovery.
+    /// </summary>
     public async Task<BackupState> ClaimAsync()
     {
         (BackupState state, byte[]? cluster, long compacted) =
@@ -29,7 +31,7 @@ internal sealed class BackupRecord(IRaftNode node, StoreReader reader, StoreReco
         if (state.History == 0 || (uint)state.History != own)
         {
             ulong family = (state.History != 0 ? state.History : (ulong)node.DrawNumber()) >> 32;
-            // Under another name it may be a drill, and must not take the place of the cluster that it was restored from.
+            // A cluster that is restored under another name may be a restore drill, so it must not replace the original cluster's history.
             ulong origin = hasSameName ? state.History : 0;
             state = new BackupState { Version = state.Version, History = (family << 32) | own, Origin = origin, SharedRevision = compacted };
         }
@@ -40,7 +42,10 @@ internal sealed class BackupRecord(IRaftNode node, StoreReader reader, StoreReco
         return await WriteAsync(state, new RecordChange { Name = ClusterRecord, Value = _cluster }).InPlace();
     }
 
-    /// <summary>Leaves a history that has another copy's files. The lower half of the id stays, because earlier builds check it.</summary>
+    /// <summary>
+    /// Starts a new history, because the current one has files from another copy of this cluster. Keeps the lower 32 bits of the ID, which earlier
+    /// builds check.
+    /// </summary>
     public Task<BackupState> ForkAsync(BackupState state, long sharedRevision) => WriteAsync(new BackupState
     {
         Version = state.Version,
@@ -57,7 +62,7 @@ internal sealed class BackupRecord(IRaftNode node, StoreReader reader, StoreReco
         return await threads.Wait(records.ChangeAsync([change, .. others])) is { } version ? state with { Version = version } : throw Deposed();
     }
 
-    /// <exception cref="RaftKvException">The term is over.</exception>
+    /// <exception cref="RaftKvException">This member is no longer the leader of the term.</exception>
     public void RequireLeadership()
     {
         if (node.Status.Raft is not { Role: Role.Leader } raft || raft.Term != Term)

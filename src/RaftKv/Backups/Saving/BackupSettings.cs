@@ -3,7 +3,7 @@ using RaftKv.Housekeeping;
 
 namespace RaftKv.Backups;
 
-/// <summary>The options as they were when the store was opened.</summary>
+/// <summary>A copy of the backup options, taken when the store is opened.</summary>
 internal sealed class BackupSettings(KeyValueStoreOptions store, BackupOptions options)
 {
     public IBackupTarget Target { get; } = BackupPlace.TargetOf(options.Folder, options.Target);
@@ -20,13 +20,16 @@ internal sealed class BackupSettings(KeyValueStoreOptions store, BackupOptions o
 
     public ILogger Logger { get; } = StoreLog.Of(store);
 
-    /// <summary>The time of day, in whole milliseconds as names have it.</summary>
+    /// <summary>The wall-clock time, truncated to milliseconds as in file names.</summary>
     public DateTimeOffset Now => DateTimeOffset.FromUnixTimeMilliseconds(store.TimeProvider.GetUtcNow().ToUnixTimeMilliseconds());
 
     /// <summary>A reading of the monotonic clock.</summary>
     public long Timestamp => store.TimeProvider.GetTimestamp();
 
-    /// <summary>Only a warning: earlier releases accepted such a folder, and it still protects against a mistaken deletion.</summary>
+    /// <summary>
+    /// Warns if the backup folder is inside the data directory. This is not an error: earlier releases accepted it, and such a backup still protects
+    /// against accidentally deleted keys.
+    /// </summary>
     public void WarnOfPlace()
     {
         if (BucketUrl.PathOrNull(options.Folder) is { } folder && options.Target is null && !string.IsNullOrWhiteSpace(store.DataDirectory)

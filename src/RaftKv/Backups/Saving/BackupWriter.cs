@@ -6,26 +6,26 @@ using RaftKv.Records;
 namespace RaftKv.Backups;
 
 /// <summary>
-/// Saves backups for one term in which this member leads, a round at a time. Each round continues from the file on record and then records its
-/// own. If another leader has taken over meanwhile, that file is a side branch which nothing follows.
+/// Saves backups in rounds during one term of this member's leadership. Each round continues from the last file in <see cref="BackupState"/>, and
+/// then records its own file there. If another leader has taken over meanwhile, the new file remains an unused side branch.
 /// </summary>
 internal sealed class BackupWriter
 {
-    // The target is listed less often the more files it has, and as seldom as possible while nothing is written.
+    // An audit lists the target. Audits are less frequent the more files the target has, and least frequent while the store is idle.
     private const int RoundsPerAuditMax = 60;
     private const int FilesPerRound = 100;
 
     private const int ChecksPerBusyRound = 16;
     private const int ChecksPerIdleAudit = 4;
 
-    // Full backups that fail, or follow gaps, take at most a fifth of the time.
+    // After a full backup, wait four times its duration. Repeated failures or gaps then use at most a fifth of the time.
     private const int RestPerFull = 4;
 
     private const int FailureLengthMax = 300;
 
     private static readonly TimeSpan IdleAuditPauseMax = TimeSpan.FromMinutes(10);
 
-    // A term counts as at least this long, so that short-lived processes reach their next full backup too.
+    // The first round of a term adds one interval, up to this limit, to FullAge. Otherwise short-lived processes would never reach a full backup.
     private static readonly TimeSpan FirstRoundMax = TimeSpan.FromSeconds(10);
 
     private readonly IRaftNode _node;
@@ -37,7 +37,7 @@ internal sealed class BackupWriter
     private readonly FileCheck _check;
     private volatile FullBackup? _full;
 
-    // A full backup that is verified but not yet on record.
+    // A full backup that is verified but not yet recorded in the backup state.
     private FullBackup? _verified;
     private long? _recordedAt;
     private int _roundsSinceAudit = RoundsPerAuditMax;
@@ -61,7 +61,7 @@ internal sealed class BackupWriter
     /// <summary>The full backup that is running, or that has ended since the last round.</summary>
     public BackupJob? Full => _full?.Job;
 
-    /// <summary>The jobs that run beside the rounds.</summary>
+    /// <summary>The jobs that run concurrently with the rounds.</summary>
     public IEnumerable<BackupJob> Jobs => ((BackupJob?[])[Full, _check.Job]).OfType<BackupJob>();
 
     /// <summary>Whether the last full backup found this member's store damaged.</summary>
@@ -75,13 +75,14 @@ internal sealed class BackupWriter
     public BackupJob NewJob() => new(_settings.Target, _reader, _threads);
 
     /// <summary>Saves what has changed, and begins a full backup if one is due.</summary>
-    /// <param name="job">Does the work.</param>
-    /// <param name="isLast">Whether the member is stopping. Only what a restore of the newest state needs is done then.</param>
-    /// <returns>What is on record afterwards.</returns>
+    /// <param name="job">The job that runs the round.</param>
+    /// <param name="isLast">Whether the member is stopping. If so, the round does only what is needed to restore the newest state.</param>
+    /// <returns>The recorded backup state after the round.</returns>
     public async Task<BackupState> RoundAsync(BackupJob job, bool isLast)
     {
         DateTimeOffset began = _settings.Now;
-        // The other members may be stopping too, and a leader that has committed in its term holds all that it has acknowledged.
+        // The last round skips the read barrier, because the other members may be stopping too. That is safe once this leader has committed in its
+        // term: it then has every write that it acknowledged.
         if (!isLast || _recordedAt is null)
             await _threads.Wait(_node.ReadBarrierAsync());
         try
@@ -114,7 +115,7 @@ internal sealed class BackupWriter
         }
         finally
         {
-            // A full backup is of use only if its changes are on record.
+            // Discard a full backup that was not started. It is useless unless its first change file is recorded.
             if (_full is { Job.Running: null } unused)
             {
                 unused.Job.Release();
@@ -123,7 +124,7 @@ internal sealed class BackupWriter
         }
     }
 
-    /// <summary>Reports to all members that saving fails.</summary>
+    /// <summary>Records a backup failure, so that all members report it.</summary>
     /// <exception cref="RaftKvException">The report cannot be committed.</exception>
     public Task<BackupState> FailAsync(string failure)
     {
@@ -148,7 +149,7 @@ internal sealed class BackupWriter
         return failure;
     }
 
-    // Each leader adds the time that it measures, because wall clocks jump and differ.
+    // Each leader adds the time from its monotonic clock, because wall clocks can jump and differ between members.
     private BackupState Age(BackupState state, long timestamp)
     {
         TimeSpan first = _settings.Interval < FirstRoundMax ? _settings.Interval : FirstRoundMax;
@@ -190,13 +191,13 @@ internal sealed class BackupWriter
 
     private async Task<bool> IsAuditDueAsync(BackupJob job, BackupState state, bool isBusy, bool isLast)
     {
-        // Until the full backup is complete there is nothing to find.
+        // There is nothing to audit until the first full backup is complete.
         if (_full is not null && state.Full is null)
             return false;
         double rounds = isBusy ? _roundsPerBusyAudit : Math.Min(RoundsPerAuditMax, IdleAuditPauseMax / _settings.Interval);
         if (isLast || ++_roundsSinceAudit >= rounds || state is not { Last: { } last, Full: { } full })
             return true;
-        // A request to a bucket costs money, whereas a folder can be looked at in every round.
+        // While the store is idle, check for the files only in a folder. Requests to a bucket cost money.
         return (isBusy || _settings.Target is FolderTarget) && !(await job.HasAsync(last).InPlace() && await job.HasAsync(full).InPlace());
     }
 
@@ -227,7 +228,7 @@ internal sealed class BackupWriter
         return (state.Generation != 0 ? state : Adopt(state, audit.History), audit);
     }
 
-    // A leader of an earlier build keeps no schedule in the record, so the names of the files are all that there is.
+    // Leaders of earlier builds do not record the full backup schedule, so derive it from the file names.
     private BackupState Adopt(BackupState state, BackupHistory history) => state with
     {
         Generation = history.Fulls.LastOrDefault(static full => full.Generation > 0)?.Generation ?? 1,
@@ -258,13 +259,13 @@ internal sealed class BackupWriter
             throw new IOException($"Revision {from + 1} was compacted while the full backup began.");
         if (_hasSaved)
         {
-            // What a deposed leader has applied since may be ahead of its successor's files.
+            // A deposed leader must not save: it may have applied writes that its successor has not saved yet.
             _record.RequireLeadership();
             BackupName name = new(state.History, Stamp(state.Last), from, source.Revision, full?.Name.Id ?? DrawId(), last?.Id ?? 0);
             long afterIndex = last is null ? full!.Index : state.Index;
             await job.SaveAsync(name, source.Read(from, full is null ? state.Digests : null, _machine.Journal!, afterIndex)).InPlace();
             state = state with { Last = name, Full = last is null ? null : state.Full, Digests = source.Digests, Index = source.Index };
-            // It has lost a tie against a side branch. The next file settles that.
+            // A restore would still prefer a side branch to the new file. Audit again, so that the next round writes a file that wins.
             if (audit is { IsOvertaken: true } && audit.History.With(name).Head != name)
             {
                 _roundsSinceAudit = RoundsPerAuditMax;
@@ -285,7 +286,8 @@ internal sealed class BackupWriter
         return new FullBackup(NewJob(), revision => new BackupName(state.History, Stamp(state.Last), 0, revision, id, 0));
     }
 
-    // A small difference between two leaders' clocks is smoothed over. After a large one the true time must return at once.
+    // Keeps timestamps increasing despite small clock skew between leaders. After a large skew, uses the current time, so that the error does not
+    // persist.
     private DateTimeOffset Stamp(BackupName? last) =>
         _settings.Now is var now && now <= last?.Time && last.Time - now < BackupName.SkewMax ? last.Time.AddMilliseconds(1) : now;
 

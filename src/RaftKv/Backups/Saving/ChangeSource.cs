@@ -4,7 +4,7 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Backups;
 
-/// <summary>What a file of changes holds, read from one view of the store a piece at a time.</summary>
+/// <summary>Produces the content of a change file in chunks, from one read view of the store.</summary>
 internal sealed class ChangeSource
 {
     private const int PieceBytes = 64 * 1024;
@@ -21,7 +21,7 @@ internal sealed class ChangeSource
 
     public long Revision => _view.Revision;
 
-    /// <summary>The last log entry in the view.</summary>
+    /// <summary>The index of the last log entry that the view includes.</summary>
     public long Index => _view.Applied.Index;
 
     public long CompactedRevision => _view.CompactedRevision;
@@ -30,9 +30,9 @@ internal sealed class ChangeSource
     public (long Leases, long Records) Digests { get; }
 
     /// <param name="from">The revision after which the changes begin.</param>
-    /// <param name="saved">The digests of the tables that need not be written; null to write both.</param>
-    /// <param name="journal">Says at which revisions the tables changed.</param>
-    /// <param name="afterIndex">The last log entry in the backup that the file follows.</param>
+    /// <param name="saved">The digests of the tables as last saved, so that unchanged tables are skipped. Null writes both tables.</param>
+    /// <param name="journal">Provides the revisions at which the tables changed.</param>
+    /// <param name="afterIndex">The index of the last log entry in the preceding backup file.</param>
     public IEnumerable<ReadOnlyMemory<byte>> Read(long from, (long Leases, long Records)? saved, TableJournal journal, long afterIndex)
     {
         BackupEntryWriter end = new();
@@ -49,7 +49,7 @@ internal sealed class ChangeSource
             .Append(end.Written);
     }
 
-    /// <summary>The versions after a revision.</summary>
+    /// <summary>Encodes the key versions after a revision.</summary>
     public IEnumerable<ReadOnlyMemory<byte>> Versions(long from)
     {
         BackupEntryWriter entries = new();

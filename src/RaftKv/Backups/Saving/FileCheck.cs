@@ -1,8 +1,8 @@
 namespace RaftKv.Backups;
 
 /// <summary>
-/// Looks for truncation in the files that the newest state needs, a few at a time and beside the rounds. Each file was verified when it was
-/// written, so only its end is read. A stream that cannot seek is read completely, within a budget.
+/// Checks the files that the newest state needs for truncation, a few at a time, concurrently with the backup rounds. Each file was verified when it
+/// was written, so only its end is read. A stream that cannot seek is read completely, within a byte budget.
 /// </summary>
 internal sealed class FileCheck(BackupSettings settings, Func<BackupJob> newJob, TimeProvider time)
 {
@@ -15,12 +15,12 @@ internal sealed class FileCheck(BackupSettings settings, Func<BackupJob> newJob,
     private long _bytesRead;
     private (long Since, double Intervals) _rest;
 
-    /// <summary>The job that runs or ran last.</summary>
+    /// <summary>The running job, or the finished one until its result is taken.</summary>
     public BackupJob? Job => _job;
 
     private bool IsIdle => _job is not { Running.IsCompleted: false };
 
-    /// <summary>Names the files to check, unless some of the previous ones are left.</summary>
+    /// <summary>Queues files to check. Does nothing while files from the previous call remain.</summary>
     public void Plan(IEnumerable<BackupName> files)
     {
         if (_unchecked.Count > 0)
@@ -31,7 +31,7 @@ internal sealed class FileCheck(BackupSettings settings, Func<BackupJob> newJob,
 
     public void Clear() => _unchecked.Clear();
 
-    /// <summary>Returns what the last job found, once.</summary>
+    /// <summary>Returns the defect that the finished job found, or null. Each result is returned only once.</summary>
     /// <exception cref="Exception">The target has failed.</exception>
     public (BackupName File, string Defect)? TakeResult()
     {
@@ -59,7 +59,7 @@ internal sealed class FileCheck(BackupSettings settings, Func<BackupJob> newJob,
         foreach (BackupName name in files)
         {
             job.Step();
-            // The next listing shows a file that is missing.
+            // Skip a missing file. The next audit detects it.
             using Stream? file = await job.OpenAsync(name).InPlace();
             try
             {

@@ -2,12 +2,12 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Backups;
 
-/// <summary>The store's last checkpoint on its way to the target, beside the changes that go on being saved.</summary>
+/// <summary>Copies the store's last checkpoint to the target, while changes continue to be saved.</summary>
 internal sealed class FullBackup
 {
     private readonly StoreBackup _copy;
 
-    /// <summary>Holds the checkpoint until the job is released.</summary>
+    /// <summary>Pins the checkpoint until the job is released.</summary>
     public FullBackup(BackupJob job, Func<long, BackupName> name)
     {
         (Job, _copy) = (job, job.Hold(static store => store.BeginBackup()));
@@ -18,14 +18,14 @@ internal sealed class FullBackup
 
     public BackupName Name { get; }
 
-    /// <summary>The last log entry in it.</summary>
+    /// <summary>The index of the last log entry that the backup includes.</summary>
     public long Index => _copy.Position.Index;
 
     /// <summary>Whether the job has failed because this member's store is damaged. Valid once the job has ended.</summary>
     public bool HasFoundDamage { get; private set; }
 
-    // Pages are copied without being checked, and a restore would find a damaged one only after the good backups are gone. They are checked
-    // afterwards, so that damage which occurs during the copy is found too.
+    // Pages are copied without verification. Check them now, because a restore might find the damage only after the good backups were deleted. The
+    // check follows the copy, so that it also finds damage that occurred during the copy.
     public void Start() => Job.Start(() => Job.SaveAsync(Name, Pieces(), FindDefect));
 
     private string? FindDefect()

@@ -1,18 +1,20 @@
 namespace RaftKv.Backups;
 
 /// <summary>
-/// Decides which files are deleted. Only planned full backups count towards <see cref="BackupOptions.Keep"/>, so one that follows a gap does not
-/// shorten the restore window.
+/// Decides which backup files to delete. Only scheduled full backups count toward <see cref="BackupOptions.Keep"/>, so an unscheduled one after a gap
+/// does not shorten the restore window.
 /// </summary>
 internal static class Retention
 {
-    /// <summary>Bounds the size of the target. Beyond it the oldest unplanned full backups are deleted, which leaves gaps in the window.</summary>
+    /// <summary>
+    /// The maximum number of unscheduled full backups. Older ones are deleted to bound the target's size, which leaves gaps in the restore window.
+    /// </summary>
     public const int UnplannedMax = 20;
 
     /// <summary>The files that are no longer needed, newest first so that an interrupted deletion leaves no orphans.</summary>
     /// <param name="history">The cluster's files.</param>
-    /// <param name="state">Names the newest full backup that was verified.</param>
-    /// <param name="keep">How many planned full backups are kept.</param>
+    /// <param name="state">Identifies the newest verified full backup.</param>
+    /// <param name="keep">The number of scheduled full backups to keep.</param>
     public static IEnumerable<BackupName> Outdated(BackupHistory history, BackupState state, int keep)
     {
         BackupName[] fulls = [.. history.Fulls.Where(history.Has)];
@@ -31,7 +33,8 @@ internal static class Retention
         return history.Changes.Where(outdated.Contains).Reverse().Concat(outdatedFulls.Reverse());
     }
 
-    // Two leaders may both take the full backup of one generation, and the pending generation has none that was verified.
+    // Returns the index of the oldest full backup to keep. Counts generations rather than files, because two leaders may back up the same generation.
+    // Skips the pending generation, which has no verified backup.
     private static int WindowStart(BackupName[] fulls, long pending, int keep)
     {
         (int start, int planned) = (0, 0);

@@ -2,10 +2,10 @@ using RaftKv.Calls;
 
 namespace RaftKv.Backups;
 
-/// <summary>One listing of the target, compared with what the cluster has on record.</summary>
+/// <summary>Compares one listing of the backup target with the cluster's recorded <see cref="BackupState"/>.</summary>
 internal sealed class TargetAudit(BackupJob job, StoreReader reader, IReadOnlyList<string> names, BackupState state)
 {
-    // A copy that has diverged nearly always differs in the first file that overlaps.
+    // A diverged copy of the cluster nearly always differs in the first overlapping file.
     private const int ComparedFilesMax = 3;
 
     private readonly BackupListing _listing = new(names);
@@ -15,18 +15,18 @@ internal sealed class TargetAudit(BackupJob job, StoreReader reader, IReadOnlyLi
     /// <summary>The last revision that the cluster knows to be in the target.</summary>
     public long KnownRevision => state.Last?.Revision ?? state.GoodRevision;
 
-    /// <summary>Whether the files on record still lead from the full backup to the last file.</summary>
+    /// <summary>Whether the target has every file from the recorded full backup to the recorded last file.</summary>
     public bool IsChainWhole => state is { Last: { } last, Full: { } full } && History.Has(last) && History.FullsBefore(last).Contains(full);
 
-    /// <summary>Whether a restore would choose another file than the last one on record, so that a new one is needed even without changes.</summary>
+    /// <summary>Whether a restore would choose a file other than the recorded last one. If so, a new file is needed even without changes.</summary>
     public bool IsOvertaken => History.Changes.Count > 0 && (History.Head != state.Last || _listing.IsReplaced(History));
 
-    /// <summary>The claims that are still to be stored for a history that replaces another.</summary>
+    /// <summary>The succession files that must still be written if this history replaces another.</summary>
     public IEnumerable<Succession> Claims => state.Origin == 0 ? [] : _listing.Claims(state.History, state.Origin, state.SharedRevision);
 
     /// <summary>
-    /// Whether the history has files that this cluster cannot have written, because its directories were put back from a copy or cloned. A leader
-    /// that failed before it could record a file leaves one too, but that file agrees with the store.
+    /// Whether the history has files that this cluster cannot have written. That happens if its data directories were cloned or replaced with a copy.
+    /// A leader that failed before recording its file also leaves an unknown file, but that file matches the store.
     /// </summary>
     public async Task<bool> HasDivergedAsync()
     {
@@ -35,7 +35,7 @@ internal sealed class TargetAudit(BackupJob job, StoreReader reader, IReadOnlyLi
         (BackupName head, long revision) = (History.Head, reader.Use(static store => store.Revision));
         if (head.Revision > revision)
             return true;
-        // At one revision only leases and records differ, and the longer branch is restored.
+        // At equal revisions, branches differ only in leases and records. A restore would choose the longer branch, which is not this cluster's.
         if (head.Revision == revision && IsChainWhole && head.Parent != state.Last!.Id && (head.Parent == 0 || head.Parent != state.Last.Parent))
             return true;
         ChangeSource own = new(job);
@@ -50,7 +50,7 @@ internal sealed class TargetAudit(BackupJob job, StoreReader reader, IReadOnlyLi
         return false;
     }
 
-    /// <summary>Files that a killed writer did not finish.</summary>
+    /// <summary>Returns the partial files that a killed writer of this history left behind.</summary>
     public IEnumerable<string> LeftOvers(BackupName? running) => names.Where(name => name.EndsWith(FolderTarget.Partial, StringComparison.Ordinal)
         && name[..^FolderTarget.Partial.Length] is var whole && whole != running?.ToString()
         && (BackupName.Parse(whole)?.History ?? Succession.Parse(whole)?.History) == state.History);
