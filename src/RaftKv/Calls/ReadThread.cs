@@ -4,14 +4,14 @@ using RaftKv.Node;
 namespace RaftKv.Calls;
 
 /// <summary>
-/// Awaited after a read barrier, to leave the member's loop. A long read there would stop heartbeats and writes, and cost the leadership.
-/// See LongReadTests.
+/// An awaitable that moves a read from the member's main loop to a read thread, after a read barrier. A long read on the loop would block heartbeats
+/// and writes, and the member could lose leadership. See LongReadTests.
 /// </summary>
 internal readonly struct ReadThread(IRaftNode node, CancellationToken cancellationToken) : ICriticalNotifyCompletion
 {
     public bool IsCompleted => false;
 
-    /// <summary>Waits for a barrier. Awaited in place, it ends on a read thread, or on the caller's if there was nothing to wait for.</summary>
+    /// <summary>Waits for a read barrier, then switches to a read thread. If the barrier is already complete, stays on the caller's thread.</summary>
     public static async ValueTask AfterAsync(ValueTask barrier, IRaftNode node, CancellationToken cancellationToken)
     {
         bool waits = !barrier.IsCompleted;
@@ -22,7 +22,7 @@ internal readonly struct ReadThread(IRaftNode node, CancellationToken cancellati
 
     public ReadThread GetAwaiter() => this;
 
-    // Nothing is read for a caller who has gone meanwhile.
+    // Skips the read if the caller has canceled meanwhile.
     public void GetResult() => cancellationToken.ThrowIfCancellationRequested();
 
     public void OnCompleted(Action continuation) => UnsafeOnCompleted(continuation);

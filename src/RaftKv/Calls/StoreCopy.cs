@@ -2,7 +2,7 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Calls;
 
-/// <summary>The store as of one moment, on its way into a stream.</summary>
+/// <summary>A point-in-time copy of the store that can be written to a stream.</summary>
 internal sealed class StoreCopy : IDisposable
 {
     private const int PieceBytes = 1024 * 1024;
@@ -17,7 +17,7 @@ internal sealed class StoreCopy : IDisposable
 
     public long Length => _backup.Length;
 
-    /// <summary>Makes what the store holds durable and opens it.</summary>
+    /// <summary>Takes a checkpoint, and opens it for copying.</summary>
     public static StoreCopy Begin(KeyValueStateMachine machine, StoreReader reader) => reader.Use(store =>
     {
         machine.Checkpoint();
@@ -38,7 +38,7 @@ internal sealed class StoreCopy : IDisposable
 
     public void Dispose() => _backup.Dispose();
 
-    // Between two pieces the store may be replaced or closed.
+    // The store may be replaced or closed between two reads, so each read checks it.
     public void Read(long offset, Memory<byte> piece) => _reader.Use(store =>
     {
         if (store != _store)

@@ -4,28 +4,28 @@ using RaftKv.Housekeeping;
 namespace RaftKv.Calls;
 
 /// <summary>
-/// Refuses what would make the store larger where that is forbidden, before it costs an entry of the log. What gets by, because the member is behind,
-/// is refused when its turn comes.
+/// Rejects writes that would grow the store while it is full or an alarm is active, before they use a log entry. If this member lags and misses an
+/// alarm, the state machine rejects the write when it is applied.
 /// </summary>
-/// <param name="machine">The machine.</param>
-/// <param name="bytesMax">How large the store may be; 0 for any size.</param>
+/// <param name="machine">The state machine.</param>
+/// <param name="bytesMax">The maximum size of the store, or 0 for no limit.</param>
 internal sealed class StoreGuard(KeyValueStateMachine machine, long bytesMax)
 {
     private readonly long _reserve = bytesMax - QuotaOf(bytesMax);
 
-    /// <summary>The size from which on puts are refused. The rest is left to deletions, compaction and what was under way.</summary>
+    /// <summary>Returns the size at which puts are rejected. The rest is reserved for deletes, compaction and writes in flight.</summary>
     public static long QuotaOf(long bytesMax) => bytesMax - (bytesMax / 8);
 
-    /// <summary>Whether the store takes no more puts.</summary>
+    /// <summary>Whether the store has reached its quota.</summary>
     public bool IsFull => bytesMax > 0 && machine.Store.UsedBytes >= bytesMax - _reserve;
 
-    /// <summary>Whether <see cref="Admit"/> refuses puts.</summary>
+    /// <summary>Whether <see cref="Admit"/> rejects puts.</summary>
     public bool RefusesPuts => machine.IsOpen && (machine.Alarms.Count > 0 || IsFull);
 
-    /// <summary>Whether it is so far below its bound that it can take puts again for a while.</summary>
+    /// <summary>Whether the store is far enough below its quota to clear the alarm. The margin keeps the alarm from flapping.</summary>
     public bool HasRoom => bytesMax == 0 || machine.Store.UsedBytes < bytesMax - _reserve - (_reserve / 2);
 
-    /// <exception cref="RaftKvException">The command is refused; nothing was sent.</exception>
+    /// <exception cref="RaftKvException">The command is rejected, and was not proposed.</exception>
     public void Admit(StoreCommand command)
     {
         if (!command.TakesRoom || !machine.IsOpen)

@@ -9,15 +9,15 @@ using RaftKv.Transactions;
 namespace RaftKv.Calls;
 
 /// <summary>
-/// Brings commands into the log and their answers back. What fails in passing is tried again until the deadline; a write is applied once all the
-/// same, for the machine knows it by its place in a session (<see cref="SessionStamp"/>).
+/// Proposes commands and returns their results. Transient failures are retried until the deadline. A retried write is applied only once, because the
+/// state machine recognizes its <see cref="SessionStamp"/>.
 /// </summary>
 internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGuard guard, TimeSpan requestTimeout, long requestBytesMax)
 {
-    // Smaller commands are not counted, and never refused here.
+    // Smaller commands do not count toward the memory limit for requests, so that limit never rejects them.
     private const int LargeBytesMin = 16 * 1024;
 
-    // A cluster that was just founded raises its format once its members have heard of each other.
+    // How long to wait for a format. A new cluster activates its newest format only after its members have contacted each other.
     private static readonly TimeSpan _formatTime = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan _formatPause = TimeSpan.FromMilliseconds(20);
 
@@ -28,30 +28,30 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
     private readonly WriterPool _writers = new();
     private volatile bool _hasWaited;
 
-    // Of large commands that are encoded and have no answer yet.
+    // The total size of the large commands that are encoded and still await their results.
     private long _largeBytes;
 
-    /// <summary>The largest command.</summary>
+    /// <summary>The maximum encoded size of a command.</summary>
     public int RequestBytesMax => rules.RequestBytesMax;
 
     /// <inheritdoc cref="StoreGuard.RefusesPuts"/>
     public bool RefusesPuts => guard.RefusesPuts;
 
-    /// <summary>Runs an operation that may be sent, and throws what it was refused for.</summary>
-    /// <exception cref="InvalidRequestException">It may not.</exception>
+    /// <summary>Validates and runs an operation. Throws if the state machine rejects it.</summary>
+    /// <exception cref="InvalidRequestException">The operation is invalid or exceeds a limit.</exception>
     public ValueTask<T> RunAsync<T>(Operation operation, CancellationToken cancellationToken)
         where T : OperationResult =>
         AskAsync(new OperationCommand(operation), operation, static result => (T)Accept(result).Operation!, cancellationToken);
 
-    /// <summary>Runs a put that may be sent, and throws what it was refused for.</summary>
-    /// <exception cref="InvalidRequestException">It may not.</exception>
+    /// <summary>Validates and runs a put. Throws if the state machine rejects it.</summary>
+    /// <exception cref="InvalidRequestException">The put is invalid or exceeds a limit.</exception>
     public ValueTask<PutResult> RunAsync(PutCommand put, CancellationToken cancellationToken) =>
         AskAsync(put, put.Operation, static result => (PutResult)Accept(result).Operation!, cancellationToken);
 
     /// <inheritdoc cref="KeyValueStore.OpenWriteSessionAsync"/>
     /// <remarks>
-    /// Only this write says that its session is new. If those of the caller did, one that is sent again after the session was forgotten would
-    /// begin it anew, and run twice.
+    /// Only this empty write may create the session. If the caller's writes could, a retry after the session's eviction would recreate the session
+    /// and be applied twice.
     /// </remarks>
     public async ValueTask<long> OpenSessionAsync(CancellationToken cancellationToken)
     {
@@ -70,23 +70,23 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
                 "A write ID needs a session, a slot from 0 to 131,070 and a sequence of at least 1.");
         if (operation.HasTimeToLive)
             throw new InvalidRequestException(RequestError.Contradiction, "WriteOnceAsync does not support TimeToLive. Attach the key to a lease.");
-        // The first slot has opened the session.
+        // Slot 0 is reserved for the write that opened the session.
         SessionStamp stamp = new(id.Session, id.Slot + 1, id.Sequence, IsNew: false);
         return AskAsync(
             new OperationCommand(operation), operation,
             static result => result.Status == StoreStatus.SessionForgotten ? null : Accept(result).Operation, cancellationToken, stamp);
     }
 
-    /// <summary>Runs a command, and throws what it was refused for.</summary>
+    /// <summary>Runs a command. Throws if the state machine rejects it.</summary>
     public ValueTask<StoreResult> RunAsync(StoreCommand command, CancellationToken cancellationToken) =>
         AskAsync(command, null, Accept, cancellationToken);
 
-    /// <summary>Runs a command and returns what became of it.</summary>
-    /// <exception cref="RaftKvException">It did not run, or nobody could be asked before the deadline whether it did.</exception>
+    /// <summary>Runs a command and returns its result, even if the state machine rejects it.</summary>
+    /// <exception cref="RaftKvException">The command did not run, or its outcome was still unknown at the deadline.</exception>
     public ValueTask<StoreResult> AskAsync(StoreCommand command, CancellationToken cancellationToken) =>
         AskAsync(command, null, static result => result, cancellationToken);
 
-    // All in one method: each that awaits another costs an object for every write. A remote caller brings his own place in a session.
+    // Kept as one method, because each nested async call would allocate an object per write. A remote caller supplies its own stamp in `given`.
     [AsyncMethodBuilder(typeof(ReplyBuilder<>))]
     private async ValueTask<T> AskAsync<T>(
         StoreCommand command, Operation? unjudged, Func<StoreResult, T> answer, CancellationToken cancellationToken, SessionStamp given = default)
@@ -101,7 +101,7 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
             SessionStamp stamp = isGiven || node.Status.ActiveFormat.Machine < MachineFormat.Second ? given : _session.Take() ?? default;
             (bool wasAnswered, bool pauses) = (false, false);
 
-            // The command's memory is this call's alone: the node copies it each time that it is asked.
+            // This call owns the buffer and can return it to the pool, because the node copies the payload on each proposal.
             WireWriter writer = _writers.Take();
             int counted = 0;
             try
@@ -130,7 +130,7 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
                     return answer(result);
                 }
 
-                // The caller may have reused its memory since the call returned.
+                // Retry from a copy of the payload, because the caller may already have reused the command's buffers.
                 command = Decode(payload.ToArray());
             }
             finally
@@ -146,7 +146,7 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
         }
     }
 
-    // False when the command has changed nothing and has no response to give, so that it is to be sent again as a new write.
+    // Returns false if the command changed nothing and produced no usable response. It must then be proposed again as a new write.
     private bool IsFinal(in StoreResult result, ReadOnlyMemory<byte> payload, bool isGiven, bool mayHaveRun, long start)
     {
         bool isEvicted = result.Status == StoreStatus.SessionForgotten;
@@ -164,18 +164,18 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
         return false;
     }
 
-    /// <summary>Runs a command that may run twice, once: what fails is for the caller to try again.</summary>
+    /// <summary>Proposes an idempotent command once, without a session. The caller retries on failure.</summary>
     public async ValueTask<StoreResult> TellAsync(StoreCommand command) =>
         Read(await node.ProposeAsync(CommandCodec.Write(command)).InPlace());
 
     /// <summary>
-    /// Runs a command that may run twice, and whose answer nobody needs: returns once every later command, and every linearizable read, comes after
-    /// it. What fails is for the caller to try again.
+    /// Proposes an idempotent command whose result is not needed. Returns once the command is ordered before all later commands and linearizable
+    /// reads. The caller retries on failure.
     /// </summary>
     public ValueTask CommitAsync(StoreCommand command) => node.CommitAsync(CommandCodec.Write(command));
 
-    /// <summary>Returns once a format of the machine is active, which it is but for the first moments of a cluster and during upgrades.</summary>
-    /// <exception cref="RaftKvException"><see cref="RaftKvError.FormatNotActive"/>: it is not.</exception>
+    /// <summary>Waits briefly until a state machine format is active. A format is inactive only just after bootstrap and during upgrades.</summary>
+    /// <exception cref="RaftKvException"><see cref="RaftKvError.FormatNotActive"/>: the format did not become active.</exception>
     public async ValueTask RequireAsync(int format, CancellationToken cancellationToken)
     {
         if (format <= node.Status.ActiveFormat.Machine)
@@ -192,13 +192,13 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
                 throw new RaftKvException(message, WriteOutcome.NotApplied, node.Leader) { Error = RaftKvError.FormatNotActive };
             }
             await PauseAsync(_formatPause, cancellationToken).InPlace();
-            // Fails once it has.
+            // If the node has stopped, the barrier throws the reason.
             if (node.Stopped.IsCompleted)
                 await node.ReadBarrierAsync(cancellationToken).InPlace();
         }
     }
 
-    /// <summary>Throws what a command was refused for; else returns its result.</summary>
+    /// <summary>Returns the result if the command was applied. Otherwise throws the exception for its status.</summary>
     public static StoreResult Accept(StoreResult result) => result.Status switch
     {
         StoreStatus.Applied => result,
@@ -221,7 +221,7 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
     public static RaftKvException LeaseNotFound(long id) =>
         Refusal(RaftKvError.LeaseNotFound, $"There is no lease {id}: it has expired, was revoked or was never granted.");
 
-    // A request of the very largest size has no room for its place in a session, and goes without.
+    // A request close to the size limit has no room for its session stamp, so it is sent without one.
     private ReadOnlyMemory<byte> Encode(StoreCommand command, WireWriter writer, bool isGiven, ref SessionStamp stamp, ref int counted)
     {
         CommandCodec.Measure(command, writer, stamp);
@@ -234,7 +234,7 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
             CommandCodec.Measure(command, writer, stamp);
         }
         rules.CheckSize(writer.Length);
-        // It cannot wait for room: the caller may use its memory again once the call has returned.
+        // Reject rather than wait for memory. The command must be encoded now, because the caller may reuse its buffers after the call returns.
         counted = writer.Length < LargeBytesMin ? 0 : (int)writer.Length;
         if (counted > 0 && Interlocked.Add(ref _largeBytes, counted) > requestBytesMax)
             throw Refusal(RaftKvError.Busy, "Large writes in flight are using all the memory that MemoryBudgetBytes allows for them. Try again.");
@@ -273,11 +273,11 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
         }
     }
 
-    // No longer than the member runs. A delay that is cancelled would go on in the process's pool, a wait for it goes on in place.
+    // Ends early if the member stops. Cancels the wait and not the delay, because a canceled delay would continue on the thread pool.
     private async ValueTask PauseAsync(TimeSpan length, CancellationToken cancellationToken) =>
         await Task.WhenAny(Task.Delay(length, node.Time, CancellationToken.None), node.Stopped).WaitAsync(cancellationToken).InPlace();
 
-    // Others do not pass by themselves, or only another member can help.
+    // Other errors are permanent, or need another member. A write with an unknown outcome is safe to retry only with a session stamp.
     private static bool MayTryAgain(RaftKvException failure, bool isOnce) =>
         failure.Error is RaftKvError.Busy or RaftKvError.NoLeader or RaftKvError.Timeout
         && (isOnce || failure.Outcome == WriteOutcome.NotApplied);

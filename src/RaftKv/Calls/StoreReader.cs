@@ -8,12 +8,12 @@ using RaftKv.Storage.Mvcc;
 namespace RaftKv.Calls;
 
 /// <summary>
-/// Reads of this member's own state: each runs on a consistent snapshot, is refused once the node has stopped, and reports damage
-/// as the public exception.
+/// Reads this member's local state. Each read runs on a consistent snapshot and is rejected once the node has stopped. Storage errors are reported as
+/// <see cref="RaftKvException"/>.
 /// </summary>
 internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
 {
-    // A page of large values ends early.
+    // A page is cut short at this size, so that large values do not make it huge.
     private const long PageBytesMax = 1024 * 1024;
 
     public long RecordGeneration => machine.RecordGeneration;
@@ -23,18 +23,18 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
     /// <summary>Whether the member is a witness, whose store stays empty.</summary>
     public bool IsWitness => node.Status.IsWitness;
 
-    /// <summary>Waits until the store has every acknowledged write, and ends on a thread where a read may take long.</summary>
+    /// <summary>Waits until the store has every acknowledged write, and continues on a thread that is safe for long reads.</summary>
     public ValueTask BarrierAsync(CancellationToken cancellationToken) =>
         ReadThread.AfterAsync(node.ReadBarrierAsync(cancellationToken), node, cancellationToken);
 
-    /// <summary>Runs a read on a snapshot of its own. Nothing of the snapshot may be used afterwards.</summary>
+    /// <summary>Runs a read on a new snapshot. The result must not refer to the snapshot, which is disposed on return.</summary>
     public T Read<T>(Func<MvccReadTransaction, T> read) => Use(store =>
     {
         using MvccReadTransaction snapshot = store.BeginRead();
         return read(snapshot);
     });
 
-    /// <summary>Uses the store, which is neither replaced nor closed meanwhile.</summary>
+    /// <summary>Runs a function while the store is protected from being replaced or closed.</summary>
     public T Use<T>(Func<MvccStore, T> use)
     {
         Enter();
@@ -53,10 +53,12 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
         }
     }
 
-    /// <summary>Whether what was read from a store before may still be told.</summary>
+    /// <summary>
+    /// Whether data read earlier from the given store may still be served: the store was not replaced, and the member still serves reads.
+    /// </summary>
     public bool Serves(MvccStore? store) => store == machine.Store && node.Status is { StopReason: null, IsRebuilding: false, IsWitness: false };
 
-    /// <summary>Opens what the store holds now.</summary>
+    /// <summary>Opens an image of the store's current state.</summary>
     public StoreImage OpenImage()
     {
         Enter();
@@ -72,7 +74,7 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
         }
     }
 
-    /// <summary>The newest version of a key, or null. As <see cref="Read"/>, without anything that has to be allocated for it.</summary>
+    /// <summary>Returns the latest version of a key, or null. Unlike <see cref="Read"/>, it allocates no snapshot or closure.</summary>
     public KeyValue? Get(ReadOnlySpan<byte> key)
     {
         Enter();
@@ -93,7 +95,9 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
 
     public RangeResult Range(KeyRange keys, RangeOptions options) => Range(Queries.Range(keys, options));
 
-    /// <summary>The first pairs of a range. The rest is not counted, which would have each page look at all that follow.</summary>
+    /// <summary>
+    /// Reads the first page of a range. The remaining keys are not counted, because each page would then scan the whole rest of the range.
+    /// </summary>
     public RangeResult Page(KeyRange keys, long revision, int limit, bool keysOnly) =>
         Range(Queries.Page(keys, revision, limit, keysOnly, PageBytesMax));
 
@@ -121,7 +125,7 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
         }
         catch (ObjectDisposedException closed)
         {
-            // What a request that asks the leader is told.
+            // Throw the same error that a linearizable request gets after the store is closed.
             throw new RaftKvException("The store was closed.", WriteOutcome.NotApplied, null, closed) { Error = RaftKvError.Stopped };
         }
     }
@@ -129,7 +133,7 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
     private RaftKvException Unreadable(StorageException damage) =>
         new($"The store could not be read: {damage.Message}", WriteOutcome.NotApplied, node.Leader, damage) { Error = RaftKvError.Storage };
 
-    // What is here may be wrong while the member is being rebuilt.
+    // Throws unless the member can serve reads. During a rebuild, its local data may be wrong.
     private void Require(RaftNodeStatus status)
     {
         if (status.StopReason is { } reason)

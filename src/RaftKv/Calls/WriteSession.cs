@@ -2,8 +2,8 @@ using RaftKv.Commands;
 
 namespace RaftKv.Calls;
 
-/// <summary>The session of this run of the store. It gives each write in flight a slot of its own.</summary>
-/// <param name="draw">Draws the session's number.</param>
+/// <summary>The write session of this store instance. It assigns a separate slot to each write in flight.</summary>
+/// <param name="draw">Generates a random session ID.</param>
 /// <remarks>
 /// Only one write of a session may create it (<see cref="SessionStamp.IsNew"/>). If a second one could, it would create the session again
 /// after an eviction, without its record of earlier writes, and a retry of one of those would be applied twice.
@@ -12,7 +12,7 @@ internal sealed class WriteSession(Func<long> draw)
 {
     private readonly Lock _lock = new();
 
-    // How many writes each slot has had. The slot released last is reused first, so that few writers need few slots.
+    // The last sequence number of each slot. The most recently freed slot is reused first, so that few writers need few slots.
     private readonly List<long> _sequences = [];
     private readonly Stack<int> _free = new();
     private long _id = draw() | 1;
@@ -25,7 +25,7 @@ internal sealed class WriteSession(Func<long> draw)
         Created,
     }
 
-    /// <summary>Gives a write its slot; null when all are taken.</summary>
+    /// <summary>Assigns a slot and a sequence number to a write. Returns null if all slots are in use.</summary>
     public SessionStamp? Take()
     {
         lock (_lock)
@@ -44,9 +44,9 @@ internal sealed class WriteSession(Func<long> draw)
         }
     }
 
-    /// <summary>The write has ended for its caller. If it is still in flight, it is applied before the next write of its slot, or never.</summary>
-    /// <param name="stamp">The write.</param>
-    /// <param name="wasAnswered">Whether a machine answered it.</param>
+    /// <summary>Frees a write's slot. If the write is still in flight, it is applied before the slot's next write or not at all.</summary>
+    /// <param name="stamp">The write's stamp.</param>
+    /// <param name="wasAnswered">Whether the state machine returned a result for the write.</param>
     public void Return(in SessionStamp stamp, bool wasAnswered)
     {
         lock (_lock)
@@ -57,8 +57,8 @@ internal sealed class WriteSession(Func<long> draw)
         }
     }
 
-    /// <summary>The machines do not know the session: begins another one, unless that has happened since.</summary>
-    /// <returns>False if the write that creates the session is still in flight, and has only been overtaken.</returns>
+    /// <summary>Starts a new session after the state machine reported the given one as unknown. Does nothing if it was already replaced.</summary>
+    /// <returns>False if the session is unknown only because the write that creates it is still in flight.</returns>
     public bool Renew(long unknown)
     {
         lock (_lock)
