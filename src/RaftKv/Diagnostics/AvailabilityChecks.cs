@@ -2,18 +2,18 @@ using static RaftKv.Diagnostics.Wording;
 
 namespace RaftKv.Diagnostics;
 
-/// <summary>Whether there is a leader, and whether the members are there and keep up.</summary>
+/// <summary>Checks that the cluster has a leader, and that its members are reachable and not lagging.</summary>
 internal static class AvailabilityChecks
 {
     public static IEnumerable<Finding> Run(ClusterFacts facts, ClusterFacts? earlier) =>
         Quorum(facts).Concat(Absences(facts)).Concat(Faults(facts)).Concat(earlier is null ? [] : Lag(facts, earlier));
 
-    /// <summary>How many entries a member has yet to apply, or to get, of those that the leader had committed by the earlier facts.</summary>
+    /// <summary>Returns how many of the entries that were committed in <paramref name="earlier"/> a member has not yet applied or received.</summary>
     public static long EntriesBehind(ClusterFacts facts, ClusterFacts earlier, long member)
     {
         if (facts.FindLeader() is not { } leader || earlier.FindLeader() is not { } before || leader.Health?.Absent.Contains(member) == true)
             return 0;
-        // A member of an older release tells nothing itself.
+        // Members of older releases do not report facts, so fall back to the leader's match index.
         long? reached = facts.AnswerOf(member)?.Applied ?? leader.Peers.FirstOrDefault(peer => peer.Id == member)?.Match;
         return Math.Max(0, before.Committed - (reached ?? before.Committed));
     }

@@ -3,21 +3,21 @@ using System.Text.Json;
 
 namespace RaftKv.Diagnostics;
 
-/// <summary>What one member found out about all members at one moment.</summary>
+/// <summary>The diagnostic data that one member collected from all members at one time.</summary>
 internal sealed class ClusterFacts
 {
     public string Cluster { get; set; } = "";
 
-    /// <summary>The member that asked the others.</summary>
+    /// <summary>The ID of the member that collected the data.</summary>
     public long Reporter { get; set; }
 
-    /// <summary>Who belongs to the cluster, as the reporter knows it.</summary>
+    /// <summary>The members of the cluster, as known to the reporter.</summary>
     public IReadOnlyList<ListedMember> Members { get; set; } = [];
 
-    /// <summary>What those said that answered, the reporter among them.</summary>
+    /// <summary>The responses of the members that replied, including the reporter.</summary>
     public IReadOnlyList<MemberFacts> Answers { get; set; } = [];
 
-    /// <exception cref="JsonException">The text is something else.</exception>
+    /// <exception cref="JsonException">The text is not valid diagnostic data.</exception>
     public static ClusterFacts Parse(string json) =>
         JsonSerializer.Deserialize(json, FactsJson.Default.ClusterFacts) ?? throw new JsonException("The diagnostic data is empty.");
 
@@ -26,14 +26,14 @@ internal sealed class ClusterFacts
 
     public MemberFacts? AnswerOf(long member) => Answers.FirstOrDefault(answer => answer.Id == member);
 
-    /// <summary>The answer of the leader of the newest term, if it gave one.</summary>
+    /// <summary>Returns the response of the leader with the highest term, or null if no leader responded.</summary>
     public MemberFacts? FindLeader() => Answers.Where(static answer => answer.Leader == answer.Id).MaxBy(static answer => answer.Term);
 
-    /// <summary>The leader's word on the cluster, at first hand or as a follower has heard it; null while nobody leads.</summary>
+    /// <summary>Returns the leader's health report, from the leader itself or as relayed by a follower. Returns null if there is no leader.</summary>
     public HealthFacts? FindHealth() =>
         (FindLeader() ?? Answers.Where(static answer => answer.Leader is not null).MaxBy(static answer => answer.Term))?.Health;
 
-    /// <summary>The best that any member knows of backups; null where none takes any.</summary>
+    /// <summary>Returns the most recent backup status that any member reports, or null if no member has backups configured.</summary>
     public BackupFacts? FindBackup() => Answers.Select(static answer => answer.Backup).OfType<BackupFacts>()
         .MinBy(static backup => backup.AgeSeconds ?? double.MaxValue);
 }

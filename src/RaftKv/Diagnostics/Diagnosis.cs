@@ -1,22 +1,22 @@
 namespace RaftKv.Diagnostics;
 
-/// <summary>What is wrong with a cluster: a pure function of its facts. <c>raftkv doctor</c> and the console both show it.</summary>
+/// <summary>Derives findings from a cluster's diagnostic data, as a pure function. Both <c>raftkv doctor</c> and the console use it.</summary>
 internal static class Diagnosis
 {
-    /// <summary>How much older the earlier facts must be. A member that keeps up is never behind by so much.</summary>
+    /// <summary>The minimum age of the earlier sample for the lag check. A healthy member never lags by this much.</summary>
     public static readonly TimeSpan LagInterval = TimeSpan.FromSeconds(3);
 
     /// <summary>The findings, critical ones first.</summary>
-    /// <param name="facts">How the cluster is.</param>
-    /// <param name="earlier">How it was <see cref="LagInterval"/> or more before; without that, lag is not judged.</param>
+    /// <param name="facts">The current diagnostic data.</param>
+    /// <param name="earlier">A sample that is at least <see cref="LagInterval"/> older. If it is null, the lag check is skipped.</param>
     public static IReadOnlyList<Finding> Of(ClusterFacts facts, ClusterFacts? earlier) =>
     [
         .. AvailabilityChecks.Run(facts, earlier).Concat(StorageChecks.Run(facts)).Concat(UpkeepChecks.Run(facts)).Concat(ObjectChecks.Run(facts))
             .OrderBy(static finding => !finding.IsCritical),
     ];
 
-    /// <summary>Whether facts without findings show a healthy cluster. If not, a later look is needed.</summary>
-    /// <remarks>Under load some member is always a little behind, and only earlier facts show whether that lasts.</remarks>
+    /// <summary>Whether the absence of findings proves that the cluster is healthy. If not, the caller needs another sample.</summary>
+    /// <remarks>Under load, some member always lags slightly. Only an earlier sample shows whether the lag persists.</remarks>
     public static bool IsConclusive(ClusterFacts facts, ClusterFacts? earlier) =>
         facts.FindLeader() is not null && facts.Members.All(member => facts.AnswerOf(member.Id) is not null) && !HasReducedTolerance(facts)
         && (earlier?.FindLeader() is not null || facts.Members.All(member => AvailabilityChecks.EntriesBehind(facts, facts, member.Id) == 0));

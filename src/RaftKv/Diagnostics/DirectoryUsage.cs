@@ -1,16 +1,16 @@
 namespace RaftKv.Diagnostics;
 
-/// <summary>What a member's directories take of their disks, and what is left there.</summary>
+/// <summary>Measures the size of a member's directories, and the free space on their disks.</summary>
 internal sealed class DirectoryUsage(params string?[] directories)
 {
-    // A member has a few dozen. The bound is for a directory that also holds something else.
+    // A member has a few dozen files. The limit bounds the scan of a directory that also holds other files.
     private const int FilesMax = 10_000;
 
     private static readonly EnumerationOptions AllFiles = new() { RecurseSubdirectories = true, AttributesToSkip = FileAttributes.ReparsePoint };
 
     private readonly string[] _directories = [.. directories.Where(static path => !string.IsNullOrWhiteSpace(path)).Select(static path => path!)];
 
-    /// <summary>Both in bytes; null without a directory, and where it cannot be read.</summary>
+    /// <summary>Returns the used and free bytes. Both are null if there is no directory, or if it cannot be read.</summary>
     public (long? Used, long? Free) Measure()
     {
         if (_directories.Length == 0)

@@ -4,12 +4,16 @@ using RaftKv.Raft;
 
 namespace RaftKv.Diagnostics;
 
-/// <summary>Asks members for their facts, and answers them. It goes by datagrams, so it needs no leader and writes nothing.</summary>
+/// <summary>
+/// Requests diagnostic data from members, and responds to their requests. It uses datagrams, so it needs no leader and writes nothing.
+/// </summary>
 /// <param name="node">This member.</param>
-/// <param name="describe">Gives its facts, with a hash up to a revision unless that is 0. It may take long, and does not throw.</param>
+/// <param name="describe">
+/// Returns this member's facts, including a hash up to the given revision unless that is 0. It may be slow, and must not throw.
+/// </param>
 internal sealed class FactsExchange(IRaftNode node, Func<long, MemberFacts> describe)
 {
-    // Further questions are dropped, and asked again.
+    // The maximum number of requests served at once. Further requests are dropped, and their senders retry.
     private const int AnswersMax = 8;
 
     private static readonly TimeSpan RepeatInterval = TimeSpan.FromMilliseconds(250);
@@ -19,18 +23,18 @@ internal sealed class FactsExchange(IRaftNode node, Func<long, MemberFacts> desc
     private readonly HashSet<(NodeId Asker, long Number)> _answering = [];
     private bool _isHashing;
 
-    /// <summary>Asks until all that are expected have answered, or the time is up.</summary>
-    /// <param name="members">Who is asked; this member may be among them.</param>
-    /// <param name="expected">Who of them is waited for.</param>
+    /// <summary>Repeats a request until all expected members have responded, or the timeout expires.</summary>
+    /// <param name="members">The members to query, which may include this one.</param>
+    /// <param name="expected">The subset of members to wait for.</param>
     /// <param name="hashRevision">See <see cref="FactsMessage.HashRevision"/>.</param>
-    /// <param name="patience">How long.</param>
+    /// <param name="patience">The timeout.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     public async Task<List<MemberFacts>> AskAsync(
         IReadOnlyList<NodeId> members, IReadOnlyList<NodeId> expected, long hashRevision, TimeSpan patience, CancellationToken cancellationToken)
     {
         FactsMessage question = new(node.DrawNumber(), hashRevision, null);
         Round round = _rounds[question.Number] = new Round(expected);
-        // Counted in repeats, so that a pause of this process does not use the time up.
+        // The timeout counts retries instead of elapsed time, so that a pause of this process does not use it up.
         long repeatsLeft = (long)(patience / RepeatInterval);
         try
         {
@@ -53,7 +57,7 @@ internal sealed class FactsExchange(IRaftNode node, Func<long, MemberFacts> desc
         }
     }
 
-    /// <summary>Takes what another member sent.</summary>
+    /// <summary>Handles a datagram from another member.</summary>
     public void Hear(NodeId from, ReadOnlyMemory<byte> datagram)
     {
         if (FactsMessage.Decode(datagram.Span) is not { } message)
@@ -84,7 +88,7 @@ internal sealed class FactsExchange(IRaftNode node, Func<long, MemberFacts> desc
             round.Ended.TrySetResult();
     }
 
-    // The files are looked at on a read thread: neither a connection nor the clock may wait for a disk.
+    // Collects the facts on a read thread, because connection and timer threads must not block on the disk.
     private void BeginAnswer(NodeId asker, FactsMessage question)
     {
         bool hashes = question.HashRevision > 0;

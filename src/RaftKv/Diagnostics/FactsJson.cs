@@ -2,7 +2,7 @@ using System.Text.Json.Serialization;
 
 namespace RaftKv.Diagnostics;
 
-/// <summary>How facts travel between members, and to whoever examines them.</summary>
+/// <summary>The JSON context for diagnostic data, as sent between members and to tools.</summary>
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
     RespectNullableAnnotations = true, RespectRequiredConstructorParameters = true)]

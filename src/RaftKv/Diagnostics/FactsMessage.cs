@@ -3,13 +3,13 @@ using System.Text.Json;
 
 namespace RaftKv.Diagnostics;
 
-/// <summary>A question for a member's facts, or its answer, as a datagram. The bytes are in docs/internals/wire.md.</summary>
-/// <param name="Number">Drawn by who asks, and repeated in the answer.</param>
-/// <param name="HashRevision">In a question: the revision up to which the history is to be hashed; 0 for no hash.</param>
-/// <param name="Facts">Null in a question.</param>
+/// <summary>A datagram that requests or returns a member's facts. The format is in docs/internals/wire.md.</summary>
+/// <param name="Number">A random request ID, which the response echoes.</param>
+/// <param name="HashRevision">In a request, the revision up to which to hash the history, or 0 for no hash.</param>
+/// <param name="Facts">Null in a request.</param>
 internal sealed record FactsMessage(long Number, long HashRevision, MemberFacts? Facts)
 {
-    // Datagrams about leases begin with 1, and releases that know only those drop all others.
+    // The first byte. Lease datagrams begin with 1, and releases that know only those drop all other datagrams.
     private const byte Marker = 2;
     private const int HeaderBytes = 17;
 
@@ -26,7 +26,7 @@ internal sealed record FactsMessage(long Number, long HashRevision, MemberFacts?
         return bytes;
     }
 
-    /// <summary>Reads one back; null when it is not one.</summary>
+    /// <summary>Returns null if the bytes are not a valid message.</summary>
     public static FactsMessage? Decode(ReadOnlySpan<byte> bytes)
     {
         if (bytes.Length < HeaderBytes || !Is(bytes))

@@ -1,9 +1,9 @@
 namespace RaftKv.Diagnostics;
 
 /// <summary>Something that is wrong with a cluster, and what to do about it.</summary>
-/// <param name="Check">One of <see cref="Checks"/>; scripts go by it.</param>
-/// <param name="IsCritical">Whether requests fail or data is at stake now; otherwise there is time to act.</param>
-/// <param name="Members">The names of the members that it is about; none for the cluster as a whole.</param>
+/// <param name="Check">One of <see cref="Checks"/>. Scripts rely on these names.</param>
+/// <param name="IsCritical">Whether requests are failing or data is at risk now. Otherwise the finding is a warning.</param>
+/// <param name="Members">The names of the affected members. Empty if the finding concerns the whole cluster.</param>
 /// <param name="Text">What was found.</param>
 /// <param name="NextStep">What to do, with commands and settings between backticks.</param>
 internal sealed record Finding(string Check, bool IsCritical, IReadOnlyList<string> Members, string Text, string NextStep)

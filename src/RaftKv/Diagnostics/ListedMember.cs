@@ -5,14 +5,14 @@ using RaftKv.Raft;
 
 namespace RaftKv.Diagnostics;
 
-/// <summary>A member as the tool, the console and the doctor list it.</summary>
-/// <param name="Id">Its number; for a server, the 64 bits of its id.</param>
-/// <param name="Name">The number as operators write it: decimal for an application, hexadecimal for a server.</param>
+/// <summary>A member as listed by <c>raftkv</c> and the console.</summary>
+/// <param name="Id">The member's ID. For a server, the 64 bits of its etcd member ID.</param>
+/// <param name="Name">The ID as shown to operators: decimal for an application, hexadecimal for a server.</param>
 /// <param name="Votes">Whether it is part of the quorum.</param>
 /// <param name="Address">The address at which other members reach it; null if none is recorded.</param>
 internal sealed record ListedMember(long Id, string Name, bool Votes, string? Address = null)
 {
-    /// <summary>Its kind. The JSON has only <see cref="Votes"/>, so a member that was read from JSON is a voter or a learner.</summary>
+    /// <summary>The member's kind. JSON stores only <see cref="Votes"/>, so a deserialized member is always a voter or a learner.</summary>
     [JsonIgnore]
     public MemberKind Kind { get; private init; } = Votes ? MemberKind.Voter : MemberKind.Learner;
 

@@ -1,23 +1,26 @@
 namespace RaftKv.Diagnostics;
 
-/// <summary>What a member says of itself. Between releases a missing field keeps its default, and an unknown one is skipped.</summary>
+/// <summary>
+/// The diagnostic data that a member reports about itself. For compatibility between releases, missing fields keep their defaults and unknown fields
+/// are ignored.
+/// </summary>
 internal sealed class MemberFacts
 {
     public long Id { get; set; }
 
-    /// <summary>The name of its machine or pod.</summary>
+    /// <summary>The name of the member's machine or pod.</summary>
     public string Host { get; set; } = "";
 
     public int Process { get; set; }
 
-    /// <summary>Its clock, by which its certificates are judged.</summary>
+    /// <summary>The member's current time, against which certificate expiry is checked.</summary>
     public DateTimeOffset Time { get; set; }
 
     public long Term { get; set; }
 
     public long? Leader { get; set; }
 
-    /// <summary>The term of the last entry of its log.</summary>
+    /// <summary>The term of the member's last log entry.</summary>
     public long LastTerm { get; set; }
 
     public long LastIndex { get; set; }
@@ -34,77 +37,77 @@ internal sealed class MemberFacts
 
     public long StoreBytesUsed { get; set; }
 
-    /// <summary>The size from which on puts are refused; 0 for none.</summary>
+    /// <summary>The size at which puts are rejected, or 0 for no quota.</summary>
     public long QuotaBytes { get; set; }
 
-    /// <summary>All files of its data and log directories; null where the application keeps them elsewhere.</summary>
+    /// <summary>The total size of the data and log directories. Null with custom storage.</summary>
     public long? DirectoryBytes { get; set; }
 
-    /// <summary>What is free on the fuller one of their disks.</summary>
+    /// <summary>The free space on the disk of the data or log directory, whichever is less.</summary>
     public long? FreeBytes { get; set; }
 
     public bool IsShortOfSpace { get; set; }
 
-    /// <summary>How many flushes <see cref="FlushMilliseconds"/> is the median of.</summary>
+    /// <summary>The number of flushes in the sample whose median is <see cref="FlushMilliseconds"/>.</summary>
     public int Flushes { get; set; }
 
     public double FlushMilliseconds { get; set; }
 
-    /// <summary>What the whole process takes.</summary>
+    /// <summary>The working set of the whole process.</summary>
     public long MemoryBytes { get; set; }
 
-    /// <summary>Why it takes no requests.</summary>
+    /// <summary>Why the member accepts no requests, or null if it is running.</summary>
     public string? Fault { get; set; }
 
     public bool IsRebuilding { get; set; }
 
     public bool IsRepairing { get; set; }
 
-    /// <summary>The report about a second cluster of this name.</summary>
+    /// <summary>Describes a conflict, such as a second cluster with the same name. Null if there is none.</summary>
     public string? Conflict { get; set; }
 
     public string? HistoryWarning { get; set; }
 
-    /// <summary>How many are to vote where membership is automatic; 0 where it is changed by hand.</summary>
+    /// <summary>The target number of voters with automatic membership, or 0 with manual membership.</summary>
     public int VotersWanted { get; set; }
 
     public HealthFacts? Health { get; set; }
 
-    /// <summary>From a leader: how far the logs of the members reach.</summary>
+    /// <summary>The replication progress of each member. Only the leader reports it.</summary>
     public IReadOnlyList<PeerFacts> Peers { get; set; } = [];
 
     public IReadOnlyList<AlarmFacts> Alarms { get; set; } = [];
 
     public IReadOnlyList<CertificateFacts> Certificates { get; set; } = [];
 
-    /// <summary>Why its certificates could not be read.</summary>
+    /// <summary>Why the member's certificates could not be read.</summary>
     public string? CertificateFailure { get; set; }
 
-    /// <summary>Null where it takes no backups.</summary>
+    /// <summary>Null if backups are not configured.</summary>
     public BackupFacts? Backup { get; set; }
 
-    /// <summary>Leases of the locks, elections and semaphores that its process holds or waits for.</summary>
+    /// <summary>The leases of the locks, elections and semaphores that the member's process holds or waits for.</summary>
     public IReadOnlyList<long> Leases { get; set; } = [];
 
-    /// <summary>Its replicas of objects, those with a problem first. The list is cut to fit a datagram.</summary>
+    /// <summary>The member's replicas of replicated objects, those with a problem first. The list is truncated to fit a datagram.</summary>
     public IReadOnlyList<ObjectFacts> Objects { get; set; } = [];
 
-    /// <summary>How many replicas of objects it has.</summary>
+    /// <summary>The total number of object replicas, including those omitted from the list.</summary>
     public int ObjectCount { get; set; }
 
     public HashFacts? Hash { get; set; }
 
-    /// <summary>The damage that it met while it made the hash.</summary>
+    /// <summary>The storage error that occurred while hashing, if any.</summary>
     public string? Damage { get; set; }
 }
 
-/// <summary>How a cluster is, by its leader's word.</summary>
+/// <summary>The cluster's health, as assessed by the leader.</summary>
 internal sealed record HealthFacts(int FailuresTolerated, IReadOnlyList<long> Absent, string Activity);
 
-/// <summary>The last entry that is durable on a member, and how many more the leader has.</summary>
+/// <summary>A member's last durable log entry, and how many entries it lags behind the leader.</summary>
 internal sealed record PeerFacts(long Id, long Match, long Lag);
 
-/// <summary>An alarm that is on: <c>NoSpace</c> or <c>Corrupt</c>.</summary>
+/// <summary>An active alarm: <c>NoSpace</c> or <c>Corrupt</c>.</summary>
 internal sealed record AlarmFacts(string Kind, bool EndsByItself);
 
 /// <summary>A certificate that a member depends on.</summary>
@@ -113,9 +116,9 @@ internal sealed record CertificateFacts(string Purpose, string Subject, DateTime
 /// <summary>A fingerprint of the history between two revisions.</summary>
 internal sealed record HashFacts(long CompactedRevision, long Revision, uint Value);
 
-/// <summary>Backups that take themselves.</summary>
-/// <param name="IsOverdue">Whether the last good one is older than the settings allow.</param>
-/// <param name="AgeSeconds">How old the last good one is; null without any.</param>
-/// <param name="Revision">What it reaches.</param>
+/// <summary>The status of automatic backups.</summary>
+/// <param name="IsOverdue">Whether the last good backup is older than the settings allow.</param>
+/// <param name="AgeSeconds">The age of the last good backup, or null if there is none.</param>
+/// <param name="Revision">The latest revision in that backup.</param>
 /// <param name="Failure">Why the last attempt failed, if it did.</param>
 internal sealed record BackupFacts(bool IsOverdue, double? AgeSeconds = null, long? Revision = null, string? Failure = null);

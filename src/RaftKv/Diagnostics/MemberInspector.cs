@@ -8,26 +8,26 @@ using RaftKv.Storage;
 
 namespace RaftKv.Diagnostics;
 
-/// <summary>Writes down the facts of this member.</summary>
+/// <summary>Collects this member's diagnostic data.</summary>
 /// <param name="node">The member.</param>
-/// <param name="machine">Its machine.</param>
-/// <param name="reader">Reads that.</param>
-/// <param name="options">How it is set up.</param>
-/// <param name="complete">Adds what the parts above the machine know, without reading a file.</param>
-/// <param name="backups">Reads how the backups are.</param>
+/// <param name="machine">The member's state machine.</param>
+/// <param name="reader">Reads the store.</param>
+/// <param name="options">The store's options.</param>
+/// <param name="complete">Adds the facts of higher-level components. It must not read files.</param>
+/// <param name="backups">Returns the backup status.</param>
 internal sealed class MemberInspector(
     IRaftNode node, KeyValueStateMachine machine, StoreReader reader, KeyValueStoreOptions options, Action<MemberFacts> complete,
     Func<BackupStatus?> backups)
 {
-    /// <summary>The most items of a list, so that the facts fit a datagram.</summary>
+    /// <summary>The maximum length of each list, so that the facts fit in a datagram.</summary>
     public const int ItemsMax = 256;
 
     private readonly DirectoryUsage _usage = options.Storage is null ? new(options.DataDirectory, options.LogDirectory) : new();
 
-    /// <summary>Certificates beside those for the members' connections, by what they are for.</summary>
+    /// <summary>Additional certificates to monitor, by purpose. The certificates for connections between members are always monitored.</summary>
     public ConcurrentDictionary<string, Func<X509Certificate2Collection>> Certificates { get; } = new();
 
-    /// <summary>What is known without a look at any file.</summary>
+    /// <summary>Returns the facts that are available without reading any file.</summary>
     public MemberFacts Glance()
     {
         RaftNodeStatus status = node.Status;
@@ -63,7 +63,7 @@ internal sealed class MemberInspector(
         return facts;
     }
 
-    /// <summary>All facts.</summary>
+    /// <summary>Returns all facts, including those that need disk access.</summary>
     /// <param name="hashRevision">The revision up to which the history is hashed; 0 for no hash.</param>
     public MemberFacts Inspect(long hashRevision)
     {
@@ -89,7 +89,7 @@ internal sealed class MemberInspector(
         }
         catch (RaftKvException e)
         {
-            // Otherwise the member stops or its store is being replaced, which the other facts tell.
+            // Any other failure means that the member is stopping or its store is being replaced. The other facts already show that.
             facts.Damage = (e.InnerException as StorageException)?.Message;
         }
     }
@@ -112,7 +112,7 @@ internal sealed class MemberInspector(
         facts.Certificates = [.. found.Distinct().OrderBy(static certificate => certificate.NotAfter).Take(16)];
     }
 
-    // Of the roots only the one that this member's certificate leads to: an old one may stay trusted for a while after a renewal.
+    // Includes only the root of this member's own chain, because an old root may stay trusted for a while after a renewal.
     private static IEnumerable<X509Certificate2> ChainOf(TransportCertificates certificates)
     {
         X509Certificate2[] own = [certificates.Certificate, .. certificates.Intermediates];

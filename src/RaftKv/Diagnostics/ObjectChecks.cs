@@ -30,6 +30,6 @@ internal static class ObjectChecks
         .SelectMany(answer => answer.Objects.Select(replica => (facts.NameOf(answer.Id), Facts: replica)))
         .OrderBy(static replica => replica.Facts.Name, StringComparer.Ordinal);
 
-    /// <summary>The number of replicas that did not fit the members' responses. They are those without a problem, as far as possible.</summary>
+    /// <summary>Returns the number of replicas that did not fit in the members' responses. Healthy replicas are omitted first.</summary>
     public static int Unlisted(ClusterFacts facts) => facts.Answers.Sum(static answer => answer.ObjectCount - answer.Objects.Count);
 }

@@ -5,10 +5,10 @@ internal sealed record ObjectFacts
 {
     public string Name { get; set; } = "";
 
-    /// <summary>The version of its state.</summary>
+    /// <summary>The version of the replica's state.</summary>
     public int Version { get; set; }
 
-    /// <summary>The latest version that its build knows.</summary>
+    /// <summary>The latest state version that the replica's build supports.</summary>
     public int LatestVersion { get; set; }
 
     /// <summary>The size of the state in the last snapshot.</summary>
@@ -23,7 +23,7 @@ internal sealed record ObjectFacts
     /// <summary>The number of log entries after the snapshot.</summary>
     public long Entries { get; set; }
 
-    /// <summary>The position of the command that it is applying; null if it is idle.</summary>
+    /// <summary>The position of the command being applied, or null if the replica is idle.</summary>
     public string? Applying { get; set; }
 
     public string? Warning { get; set; }

@@ -2,14 +2,14 @@ using static RaftKv.Diagnostics.Wording;
 
 namespace RaftKv.Diagnostics;
 
-/// <summary>Whether the disks are quick and have space, and whether the stores are small enough and equal.</summary>
+/// <summary>Checks disk latency, free space, alarms, the store's size, and that the members' stores are identical.</summary>
 internal static class StorageChecks
 {
-    // A heartbeat by default. Writes wait that long, and at ten times as much a leader steps down for a faster member.
+    // The default heartbeat interval. Every write waits for a flush, and at ten times this latency a leader hands over to a faster member.
     private const double FlushMillisecondsMax = 100;
     private const int FlushesMin = 5;
 
-    // The log's next files. A store that is fetched or backed up takes its size once more.
+    // Room for new log segments. The check adds the store's size, because a state transfer or a backup needs that much again.
     private const long FreeBytesMin = 256L * 1024 * 1024;
 
     private const string MakeSpace = "delete keys, then remove their history with `raftkv compact`";
@@ -92,7 +92,7 @@ internal static class StorageChecks
                     Checks.Hash, IsCritical: false, [name], $"The state of member {name} was damaged or had diverged, and is being rebuilt.",
                     "Wait for the rebuild. If it happens again, check the memory and the disk of its machine.");
         }
-        // A compaction between two hashes makes them differ rightly.
+        // Compare only hashes over the same revisions. A compaction legitimately changes the hash.
         foreach (IGrouping<(long, long Revision), MemberFacts> comparable in facts.Answers.Where(static answer => answer.Hash is not null)
             .GroupBy(static answer => (answer.Hash!.CompactedRevision, answer.Hash.Revision)))
         {

@@ -76,7 +76,7 @@ public sealed class StoreDiagnostics
         _inspector.Certificates[purpose] = current;
     }
 
-    // At the newest revision that all have, leaving out who is so far behind that others have compacted it.
+    // Hashes at the newest revision that all members have. Skips members that lag behind another member's compacted revision.
     private async Task AddHashesAsync(List<MemberFacts> answers, CancellationToken cancellationToken)
     {
         long compacted = answers.Select(static answer => answer.CompactedRevision).DefaultIfEmpty().Max();

@@ -3,7 +3,7 @@ using static RaftKv.Diagnostics.Wording;
 
 namespace RaftKv.Diagnostics;
 
-/// <summary>What goes bad with time alone: certificates and backups.</summary>
+/// <summary>Checks for expiring certificates and for overdue or failing backups.</summary>
 internal static class UpkeepChecks
 {
     private const string Renew = "Replace the files. Members reload them for new connections, without a restart.";
@@ -20,7 +20,7 @@ internal static class UpkeepChecks
             yield return new Finding(
                 Checks.Certificate, IsCritical: true, [name], $"Member {name} cannot read its certificates: {answer.CertificateFailure}", Renew);
         }
-        // A root is told once, not for each member.
+        // Group by certificate, so that a shared root is reported once instead of for each member.
         foreach (IGrouping<CertificateFacts, MemberFacts> holders in facts.Answers
             .SelectMany(static answer => answer.Certificates, static (answer, certificate) => (answer, certificate))
             .Where(static held => IsDue(held.certificate, held.answer.Time))
@@ -37,7 +37,7 @@ internal static class UpkeepChecks
         }
     }
 
-    // Certificates that live for hours are renewed by a program, commonly with a third of their time left.
+    // Warn only in the last fifth of the lifetime. Short-lived certificates are usually renewed automatically with a third of it left.
     private static bool IsDue(CertificateFacts certificate, DateTimeOffset now)
     {
         TimeSpan left = certificate.NotAfter - now;

@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace RaftKv.Diagnostics;
 
-/// <summary>Numbers, sizes and times as findings say them.</summary>
+/// <summary>Formats numbers, sizes and durations for findings.</summary>
 internal static class Wording
 {
     private static readonly string[] Units = ["bytes", "KiB", "MiB", "GiB", "TiB"];
