@@ -2,21 +2,21 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Housekeeping;
 
-/// <summary>Knows how many bytes the history takes from each revision on. Each change is looked at once after a start.</summary>
-/// <param name="stepBytes">How exactly that is known.</param>
-/// <remarks>One thread at a time measures; any may ask.</remarks>
+/// <summary>Tracks the size of the history by revision. After a start, each change is measured once.</summary>
+/// <param name="stepBytes">The granularity of the measurement.</param>
+/// <remarks>Only one thread may measure at a time. Any thread may query.</remarks>
 internal sealed class HistoryMeter(long stepBytes)
 {
     private readonly Lock _lock = new();
 
-    // A revision after each step, with the bytes of all that was measured through it.
+    // One mark per step: a revision, and the total bytes measured up to that revision.
     private readonly Queue<(long Revision, long Total)> _marks = new();
     private long _next;
     private long _total;
     private long _marked;
     private long _compacted;
 
-    /// <summary>How many bytes the history takes, as far as it was measured.</summary>
+    /// <summary>The size of the history that has been measured so far.</summary>
     public long Bytes
     {
         get
@@ -26,7 +26,7 @@ internal sealed class HistoryMeter(long stepBytes)
         }
     }
 
-    /// <summary>Forgets what was compacted.</summary>
+    /// <summary>Subtracts the compacted revisions from the size.</summary>
     public void Compacted(long revision)
     {
         lock (_lock)
@@ -38,7 +38,7 @@ internal sealed class HistoryMeter(long stepBytes)
         }
     }
 
-    /// <summary>Measures one step more.</summary>
+    /// <summary>Measures the next step of the history.</summary>
     /// <returns>Whether there is more to measure.</returns>
     public bool Measure(MvccReadTransaction view)
     {
@@ -53,7 +53,7 @@ internal sealed class HistoryMeter(long stepBytes)
         return next <= view.Revision;
     }
 
-    /// <summary>The oldest revision whose compaction leaves no more than some bytes; 0 when none is known.</summary>
+    /// <summary>Returns the oldest revision whose compaction leaves at most <paramref name="bytes"/> of history, or 0 if none is known.</summary>
     public long Leaving(long bytes)
     {
         lock (_lock)

@@ -1,20 +1,20 @@
 namespace RaftKv.Housekeeping;
 
-/// <summary>Remembers how far the store was at times past, to tell what is older than a given time.</summary>
-/// <param name="age">The time.</param>
+/// <summary>Samples the store's revision over time, to find the revisions that are older than a given age.</summary>
+/// <param name="age">The retention time.</param>
 internal sealed class HistorySamples(TimeSpan age)
 {
-    // What is kept beyond the age is at most one part of it.
+    // Samples per retention time. History is therefore kept up to a sixteenth longer than requested.
     private const int Parts = 16;
 
     private readonly Queue<(TimeSpan At, long Revision)> _samples = new();
     private TimeSpan _last = TimeSpan.MinValue;
 
-    /// <summary>The newest revision that is known to have been there that long; 0 when none is.</summary>
+    /// <summary>The newest revision that is known to be older than the retention time, or 0 if there is none.</summary>
     public long Old { get; private set; }
 
-    /// <summary>Notes the present revision.</summary>
-    /// <param name="now">The time since the beginning.</param>
+    /// <summary>Records the current revision.</summary>
+    /// <param name="now">The current monotonic time.</param>
     /// <param name="revision">The store's revision.</param>
     public void Take(TimeSpan now, long revision)
     {

@@ -7,29 +7,33 @@ using RaftKv.Records;
 
 namespace RaftKv.Housekeeping;
 
-/// <summary>Watches how much of the store is history: says what to compact for a bound in bytes, and warns where there is no bound at all.</summary>
+/// <summary>Monitors the size of the history. Chooses the revision to compact for a size limit, and warns if a large history has no limit.</summary>
 internal sealed class HistorySize
 {
-    /// <summary>Exists if the first member was restored without a history. Its small id then does not mean that it is older than Peers.</summary>
+    /// <summary>
+    /// This record exists if the first member was restored without history. The member's small ID then does not imply that the cluster predates
+    /// Peers.
+    /// </summary>
     public const string RestoredRecord = "raftkv/restored";
 
     private const long Mebibyte = 1024 * 1024;
 
-    // Less is not worth a word, nor the reading.
+    // Smaller stores get no warning, so their history need not be measured.
     private const long WarningBytesMin = 64 * Mebibyte;
 
-    // So much is measured in one pass; a long history takes several after a start.
+    // The most history that one pass measures. After a start, a long history takes several passes.
     private const long PassBytesMax = 256 * Mebibyte;
 
     private const long PeersBytesMax = 256 * Mebibyte;
 
-    // Numbers that members draw have twelve digits.
+    // Automatically generated member IDs have twelve digits.
     private const long DrawnNumberMin = 100_000_000_000;
 
-    // There while the cluster has, or had, a member from before it was given Peers.
+    // This record exists if the cluster has ever had a member from before Peers was configured. It disables the default limit.
     private const string OlderRecord = "raftkv/older-than-peers";
 
-    // Exists if the store was small when it got a replicated object or an integration. Their writes leave a history that nobody asked for.
+    // This record exists if the store was small when it got a replicated object or an integration. It enables the default limit, because their writes
+    // accumulate history that the user did not ask for.
     private const string ObjectsRecord = "raftkv/bound-for-objects";
 
     private readonly IRaftNode _node;
@@ -61,15 +65,17 @@ internal sealed class HistorySize
     /// <inheritdoc cref="KeyValueStoreStatus.HistoryWarning"/>
     public string? Warning => _warning;
 
-    /// <summary>The bound; 0 for none.</summary>
+    /// <summary>The history size limit, or 0 for none.</summary>
     public long BytesMax => Volatile.Read(ref _bytesMax);
 
-    /// <summary>The revision to compact for the bound; 0 while it holds. An eighth more goes, so that it is seldom due.</summary>
+    /// <summary>
+    /// The revision to compact to, or 0 while the history is within its limit. It frees an extra eighth, so that compactions are infrequent.
+    /// </summary>
     public long DueRevision => BytesMax is > 0 and var most && _meter.Bytes > most ? _meter.Leaving(most - (most / 8)) : 0;
 
     /// <summary>
-    /// What a leader notes so that a cluster older than its Peers keeps its history after its first members have left. A restored cluster that runs
-    /// without Peers becomes such a cluster.
+    /// The record change that the leader should propose, or null. It marks a cluster that predates Peers, so that the cluster keeps its history after
+    /// its initial members have left. A restored cluster that runs without Peers loses its restored mark, and then counts as predating Peers.
     /// </summary>
     public ChangeRecordsCommand? DueRecord => (IsRecorded || !HasOlderMember ? null : IsRestored()) switch
     {
@@ -85,11 +91,14 @@ internal sealed class HistorySize
 
     private bool Warns => BytesMax == 0 && !_hasOtherBound;
 
-    /// <summary>The record that bounds the history as Peers does; null if options decide, or a large history may be there on purpose.</summary>
+    /// <summary>
+    /// Returns the record that enables the default limit. Returns null if a retention is configured, or if the store is large and may keep its
+    /// history on purpose.
+    /// </summary>
     public RecordChange? BoundForObjects(long usedBytes) =>
         _hasNoOption && usedBytes < WarningBytesMin ? new RecordChange { Name = ObjectsRecord } : null;
 
-    /// <summary>Has what is new measured on a read thread, if the store is so large that it matters.</summary>
+    /// <summary>Measures new history on a read thread, if the store is large enough for a limit or a warning to apply.</summary>
     public void Update(long usedBytes)
     {
         bool matters = BytesMax > 0 ? usedBytes >= Math.Min(BytesMax / 2, WarningBytesMin) : Warns && usedBytes >= WarningBytesMin;
@@ -122,7 +131,7 @@ internal sealed class HistorySize
         }
         catch (RaftKvException)
         {
-            // The member stops, or its store is being rebuilt. Requests tell that; the next pass goes on from here.
+            // The member is stopping, or its store is being rebuilt. Requests report that, and the next pass resumes the measurement.
         }
         finally
         {
@@ -130,7 +139,7 @@ internal sealed class HistorySize
         }
     }
 
-    // Null while the store cannot be read.
+    // Returns null while the store cannot be read.
     private bool? IsRestored()
     {
         try
@@ -145,7 +154,7 @@ internal sealed class HistorySize
 
     private bool Has(string record) => _reader.Read(view => view.GetBlob(BlobNames.Record(KeyRange.Bytes(record)))) is not null;
 
-    // It is raised at three quarters and ends at a half, so that it does not come and go.
+    // The warning is raised when history is three quarters of the store and cleared below one half, so that it does not flap.
     private void Judge(long historyBytes, long usedBytes)
     {
         bool wasOn = _warning is not null;

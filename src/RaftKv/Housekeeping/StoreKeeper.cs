@@ -8,8 +8,8 @@ using RaftKv.Raft;
 namespace RaftKv.Housekeeping;
 
 /// <summary>
-/// Looks after the store while this member leads: raises alarms, ends them when their cause has gone, and gives up history that is old enough. One
-/// thing at a time; what fails is due again at the next pass.
+/// Maintains the store while this member is the leader: raises alarms, clears them when their cause is gone, and compacts old history. It proposes
+/// one command at a time, and retries a failure in the next pass.
 /// </summary>
 internal sealed class StoreKeeper : IDisposable
 {
@@ -33,7 +33,7 @@ internal sealed class StoreKeeper : IDisposable
     private bool _isBusy;
     private TimeSpan _compactedAt;
 
-    // Since when this member leads without having found that members' states differ.
+    // The current term, and the time since which this member has been the leader without finding diverged states.
     private Term _term;
     private TimeSpan _soundSince;
 
@@ -50,7 +50,7 @@ internal sealed class StoreKeeper : IDisposable
         _passes = node.Time.CreateTimer(static self => ((StoreKeeper)self!).Pass(), this, _interval, _interval);
     }
 
-    /// <summary>Tells up to which revision history may go now, of what is due; null for all of it.</summary>
+    /// <summary>Given the revision that is due for compaction, returns the revision that may be compacted now. Null allows all of it.</summary>
     public Func<long, long>? AllowCompaction { get; init; }
 
     /// <summary>Called at each pass while the member is a witness.</summary>
@@ -58,7 +58,7 @@ internal sealed class StoreKeeper : IDisposable
 
     public void Dispose() => _passes.Dispose();
 
-    // Every member notes how far the store is, so that whoever leads next knows what is old.
+    // Followers sample the revision too, so that a new leader knows which revisions are old.
     private void Pass()
     {
         StoreCommand? due;
@@ -89,7 +89,7 @@ internal sealed class StoreKeeper : IDisposable
         IReadOnlyList<StoreAlarm> alarms = _machine.Alarms;
         if (_guard.IsFull && !alarms.Any(alarm => alarm.Kind == AlarmKind.NoSpace))
             return Raise(AlarmKind.NoSpace);
-        // Again and again: members compare their states only for as long as something new is applied.
+        // Propose the alarm even if it is already active, because members compare their states only while new entries are applied.
         if (status.IsStateDisputed)
             return Raise(AlarmKind.Corrupt);
         StoreAlarm? over = alarms.FirstOrDefault(alarm => alarm.EndsByItself && HasGone(alarm.Kind, now));
@@ -102,7 +102,7 @@ internal sealed class StoreKeeper : IDisposable
     private ChangeAlarmCommand Raise(AlarmKind kind) =>
         new(new StoreAlarm { Kind = kind, Member = _node.Status.NodeId, EndsByItself = !_alarmsStay }, isOver: false);
 
-    // A new leader has to compare the whole store before it can know that states are equal again: twice the time that this takes.
+    // To clear Corrupt, a leader must have compared the whole store without finding a difference. It waits twice the time that this takes.
     private bool HasGone(AlarmKind kind, TimeSpan now)
     {
         if (kind == AlarmKind.NoSpace)
@@ -117,10 +117,10 @@ internal sealed class StoreKeeper : IDisposable
         long old = 0;
         if (now - _compactedAt >= _compactionInterval)
         {
-            // The next look comes an interval later, whatever this one finds: a burst of writes is not compacted the moment it arrives.
+            // Restart the interval even if nothing is due now, so that a burst of writes is not compacted as soon as it arrives.
             _compactedAt = _samples is { Old: 0 } ? _compactedAt : now;
             old = _samples?.Old ?? 0;
-            // Not for every revision one entry of the log.
+            // Compact in steps of an eighth of the limit, rather than spending a log entry on every revision.
             if (_revisionsMax > 0 && _machine.Signal.Revision - _revisionsMax - compacted >= Math.Max(1, _revisionsMax / 8))
                 old = Math.Max(old, _machine.Signal.Revision - _revisionsMax);
         }
@@ -141,7 +141,7 @@ internal sealed class StoreKeeper : IDisposable
         }
         catch (RaftKvException)
         {
-            // Whoever leads at the next pass sees what is due then.
+            // The leader at the next pass determines again what is due.
         }
         finally
         {

@@ -4,7 +4,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Housekeeping;
 
-/// <summary>What a store writes to the log beside its node. Event ids are shared with the node's and never reused.</summary>
+/// <summary>The store's log messages. Event IDs share one number space with the node's, and are never reused.</summary>
 internal static partial class StoreLog
 {
     public static ILogger Of(KeyValueStoreOptions options) =>

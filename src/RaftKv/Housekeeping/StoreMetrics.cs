@@ -5,7 +5,7 @@ using RaftKv.Watch;
 
 namespace RaftKv.Housekeeping;
 
-/// <summary>The figures of one store, under the meter <c>RaftKv</c>. docs/operating/metrics.md describes each.</summary>
+/// <summary>The metrics of one store, under the meter <c>RaftKv</c>. docs/operating/metrics.md describes each.</summary>
 internal sealed class StoreMetrics : IDisposable
 {
     public const string Name = "RaftKv";
