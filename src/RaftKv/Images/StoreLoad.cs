@@ -19,14 +19,14 @@ namespace RaftKv.Images;
 /// </remarks>
 public sealed class StoreLoad : IDisposable
 {
-    // Much is put in any order, so what does not fit is read and written again and again.
+    // Keys are loaded in random order, so pages that do not fit in the cache are read and written repeatedly.
     private const long CacheBytesMin = 64L << 20;
     private const long CacheBytesMax = 1L << 30;
 
     private const long BatchBytesMax = 8 << 20;
     private const int BatchVersionsMax = 50_000;
 
-    // All that is loaded has the same, on whichever member: who was granted a lease, or changed a record, before that is of no account.
+    // The version of all imported leases and records. It is a constant, so that it is the same on all members. The source's log index is irrelevant.
     private const long FormerEntry = 1;
 
     private readonly MvccStore _store;
@@ -54,7 +54,7 @@ public sealed class StoreLoad : IDisposable
     /// <exception cref="ArgumentException">The version is out of order, or its key is longer than <see cref="MvccStore.KeyBytesMax"/>.</exception>
     public void Add(in StoredVersion version)
     {
-        // A batch is visible as a whole, so a revision is not parted.
+        // Commit only between revisions. A committed batch becomes visible, and must not expose part of a revision.
         if ((_batchBytes > BatchBytesMax || _batchVersions > BatchVersionsMax) && version.Revision > _batch.Revision)
             Commit(default);
         _batch.Load(version);
