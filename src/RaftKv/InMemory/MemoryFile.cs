@@ -3,7 +3,7 @@ using RaftKv.Storage.Disk;
 
 namespace RaftKv.InMemory;
 
-/// <summary>A file in memory. It is its own handle, for there is nothing to close.</summary>
+/// <summary>An in-memory file. The file is also its own handle, because there is nothing to close.</summary>
 internal sealed class MemoryFile(string name) : IStorageFile
 {
     private readonly Lock _lock = new();
@@ -32,7 +32,7 @@ internal sealed class MemoryFile(string name) : IStorageFile
         lock (_lock)
         {
             _length = Math.Max(_length, offset + source.Length);
-            // A log's files are filled with zeros ahead of their use, which need take no memory.
+            // Log segments are preallocated with zeros. Skip those writes, so that they use no memory.
             if (offset >= _writtenEnd && !source.ContainsAnyExcept((byte)0))
                 return;
             _bytes.Write(offset, source);
@@ -51,11 +51,11 @@ internal sealed class MemoryFile(string name) : IStorageFile
 
     public void Flush()
     {
-        // Nothing outlives the process.
+        // There is no disk to flush to.
     }
 
     public void Dispose()
     {
-        // The directory keeps the bytes.
+        // The directory keeps the file's data, so that it can be reopened.
     }
 }

@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace RaftKv;
 
-/// <summary>Bytes at any offset, zero where nothing was written; memory only for the chunks that were.</summary>
+/// <summary>A sparse byte array. Unwritten ranges read as zero, and only written chunks use memory.</summary>
 internal sealed class SparseBytes
 {
     private const int ChunkBytes = 4096;
