@@ -4,11 +4,11 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Objects;
 
-/// <summary>What operators do with the replicated objects of a store. <c>raftkv objects</c> and the console use it.</summary>
-/// <remarks>Calls throw <see cref="RaftKvException"/>, also for a name or a position that does not exist.</remarks>
+/// <summary>Administrative operations on the replicated objects of a store. <c>raftkv objects</c> and the console use them.</summary>
+/// <remarks>Calls throw <see cref="RaftKvException"/> on failure, including when the object or the position does not exist.</remarks>
 public sealed class ObjectOperations
 {
-    // The facts of a member travel in one datagram.
+    // A member's diagnostic data must fit in one datagram.
     private const int FactsBytesMax = 32 * 1024;
     private const int TextLengthMax = 1000;
 
@@ -21,7 +21,7 @@ public sealed class ObjectOperations
 
     /// <summary>Returns the current state of an object that is open on this member, as JSON in UTF-8.</summary>
     /// <param name="name">The object's name.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     /// <remarks>The object's commands wait while the state is serialized.</remarks>
     public async Task<Stream> ReadStateAsync(string name, CancellationToken cancellationToken = default)
     {
@@ -39,7 +39,7 @@ public sealed class ObjectOperations
 
     /// <summary>Returns the entries after an object's last snapshot, as a JSON array of <c>position</c>, <c>name</c> and <c>failed</c>.</summary>
     /// <param name="name">The object's name.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     public async Task<Stream> ReadLogAsync(string name, CancellationToken cancellationToken = default)
     {
         (ObjectEntry[] entries, CommandPosition[] failures) = await ReadAsync(Keys(name), cancellationToken).InPlace();
@@ -63,11 +63,13 @@ public sealed class ObjectOperations
         }).Open();
     }
 
-    /// <summary>Discards a stored command permanently. Every replica rebuilds its state without it, and a replica that it stopped resumes.</summary>
+    /// <summary>
+    /// Discards a stored command permanently. Every replica rebuilds its state without the command, and replicas that were blocked by it resume.
+    /// </summary>
     /// <param name="name">The object's name.</param>
-    /// <param name="position">The command's position, as a fault or <see cref="ReadLogAsync"/> gives it: <c>1042.0</c>.</param>
-    /// <param name="cancellationToken">Ends the wait; the command may still be skipped.</param>
-    /// <remarks>If the command succeeded on a replica, its effect is lost, and later commands may now have other results.</remarks>
+    /// <param name="position">The command's position, such as <c>1042.0</c>, from a fault message or <see cref="ReadLogAsync"/>.</param>
+    /// <param name="cancellationToken">Cancels the wait. The command may still be skipped.</param>
+    /// <remarks>If the command succeeded on a replica, its effect is lost, and later commands may have different results.</remarks>
     public async Task SkipCommandAsync(string name, string position, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(position);
@@ -81,8 +83,8 @@ public sealed class ObjectOperations
             throw Refusal(missing);
         Transaction skip = Transaction.When(Compare.ModRevision(keys.Header).Equal(header?.StoredAt ?? 0))
             .Then(FailureRecord.Put(_hub.Host, keys, at.Revision, [at.Index]));
-        // Later commands may throw without this one, so their outcomes are decided again. Not so for a replica that has a fault: it would discard
-        // every further command that its build cannot apply.
+        // Later commands may throw once this one is skipped, so lower the settled revision to have their outcomes decided again. Do not do so if the
+        // local replica has a fault: it would discard every later command that its build cannot apply.
         if (Find(name)?.Describe() is { Fault: null } && reader.ReadSettled() >= at.Revision && !reader.HasFailed(at))
         {
             skip = Transaction.When(skip.Compares).Then([
@@ -94,7 +96,7 @@ public sealed class ObjectOperations
             throw Refusal(missing);
     }
 
-    /// <summary>The facts of as many replicas as fit, those with a problem first, and the number of all.</summary>
+    /// <summary>Returns the facts of as many replicas as fit in a datagram, those with a problem first, and the total number of replicas.</summary>
     internal (ObjectFacts[] Listed, int Count) Describe()
     {
         IReadOnlyList<IObjectRunner> runners = _hub.Runners;

@@ -8,9 +8,9 @@ namespace RaftKv.Objects;
 /// </summary>
 /// <typeparam name="TState">The state. Its constructor creates the initial state.</typeparam>
 /// <remarks>
-/// A call that fails throws <see cref="RaftKvException"/>, whose <see cref="RaftKvException.Outcome"/> says whether the command took effect. A call
-/// waits for at most about twice <see cref="KeyValueStoreOptions.RequestTimeout"/>, plus the time of its own <c>Apply</c>. A cancelled command may
-/// still be applied.
+/// A call that fails throws <see cref="RaftKvException"/>, whose <see cref="RaftKvException.Outcome"/> reports whether the command took effect. A
+/// call waits for at most about twice <see cref="KeyValueStoreOptions.RequestTimeout"/>, plus the time of its own <c>Apply</c>. A canceled command
+/// may still be applied.
 /// </remarks>
 public sealed class ReplicatedObject<TState> : IDisposable
     where TState : class, new()
@@ -28,20 +28,22 @@ public sealed class ReplicatedObject<TState> : IDisposable
     /// <summary>The name that identifies the object on all replicas.</summary>
     public string Name { get; }
 
-    /// <summary>Why this replica has stopped, such as a state that a newer build has migrated; null while it runs. All calls throw it.</summary>
+    /// <summary>
+    /// The error that stopped this replica, such as a state that a newer build has migrated. All calls throw it. Null while the replica runs.
+    /// </summary>
     /// <remarks>The replica resumes automatically when a later snapshot or a skipped command removes the cause.</remarks>
     public RaftKvException? Fault => _runner.Fault;
 
     /// <summary>A problem that does not stop this replica, with its fix; null if there is none.</summary>
     /// <remarks>
-    /// A command does not return, a snapshot would change the state or does not fit the store, a migration has failed, or commands are not
-    /// deterministic. The last two warnings stay until a restart.
+    /// The possible problems are: a command does not return; a snapshot would change the state or does not fit in the store; a migration has failed;
+    /// commands are not deterministic. The last two warnings remain until a restart.
     /// </remarks>
     public string? Warning => _runner.Replica.Warning;
 
     /// <summary>Applies a command on all replicas, exactly once. Returns when a quorum has the command and its outcome on disk.</summary>
     /// <param name="command">The command. It is copied during the call. One replica's commands are applied in the order of the calls.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>The result of <c>Apply</c>. If <c>Apply</c> throws, this call throws that exception, and the command never takes effect.</returns>
     /// <exception cref="RaftKvException">
     /// <see cref="RaftKvError.FormatNotActive"/>: a running replica cannot read the command yet; nothing was sent.
@@ -56,10 +58,10 @@ public sealed class ReplicatedObject<TState> : IDisposable
     public ValueTask ExecuteAsync(ICommand<TState> command, CancellationToken cancellationToken = default) =>
         new(Send(command, ApplyWithoutResult, hasResult: false, cancellationToken));
 
-    /// <summary>Reads the state, with every command that was acknowledged anywhere before the call.</summary>
+    /// <summary>Reads the state. By default, the state includes every command that any replica acknowledged before the call.</summary>
     /// <param name="query">Reads the state while commands wait. It must not change the state, or return an object that commands change.</param>
     /// <param name="serializable">Whether to read this replica's state, which may be stale but needs no quorum. The default is false.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     [AsyncMethodBuilder(typeof(ReplyBuilder<>))]
     public async ValueTask<TResult> QueryAsync<TResult>(
         Func<TState, TResult> query, bool serializable = false, CancellationToken cancellationToken = default)
@@ -94,7 +96,7 @@ public sealed class ReplicatedObject<TState> : IDisposable
             }
             catch (RaftKvException failure) when (PassingErrors.Contains(failure.Error))
             {
-                // The state is loaded later, which counts as a change.
+                // Transient failure. Loading the state later signals a change, which runs the query again.
             }
             if (found.IsThere)
                 yield return found.Value;
@@ -108,14 +110,16 @@ public sealed class ReplicatedObject<TState> : IDisposable
         }
     }
 
-    /// <summary>Stores a snapshot now, as replicas also do automatically. The commands before it are never applied again.</summary>
-    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <summary>Stores a snapshot now. Replicas also take snapshots automatically. The commands before a snapshot are never applied again.</summary>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     /// <remarks>The snapshot is checked for the problems that <see cref="Warning"/> reports.</remarks>
-    /// <exception cref="InvalidOperationException">A snapshot would change the state, or drop what a later build stored; nothing is lost.</exception>
+    /// <exception cref="InvalidOperationException">
+    /// The snapshot would change the state, or drop data that a later build stored. No snapshot is stored, and the commands are kept.
+    /// </exception>
     public Task SnapshotAsync(CancellationToken cancellationToken = default) =>
         _runner.Replica.Snapshots.SnapshotAsync(ObjectEntry.AnyCheckpoint, cancellationToken);
 
-    /// <summary>Closes this replica, as closing its store does. The object stays in the store.</summary>
+    /// <summary>Closes this replica. Closing the store does so too. The object's data stays in the store.</summary>
     public void Dispose() => _runner.Dispose();
 
     /// <summary>Stores a snapshot if this is the last replica of its build, so that the next build need not know this build's commands.</summary>
@@ -143,7 +147,7 @@ public sealed class ReplicatedObject<TState> : IDisposable
         return call.Task;
     }
 
-    // One that cannot be read would stop every replica. This one applies the copy too, as the others do.
+    // Round-trips the command, because an unreadable command would stop every replica. This replica applies the deserialized copy, as the others do.
     private (byte[] Bytes, ICommand<TState> Copy) Serialize(ICommand<TState> command)
     {
         try

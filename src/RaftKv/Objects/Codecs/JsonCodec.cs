@@ -52,7 +52,7 @@ internal sealed class JsonCodec<TState>(JsonContract<TState> contract) : ObjectC
         }
         catch (JsonException) when (!isOwn)
         {
-            // It may have a property that this build can ignore. Otherwise the second attempt throws.
+            // The command may have an unknown property that is safe to ignore. Retry through the adapter, which throws if it is not.
         }
         ArrayBufferWriter<byte> adapted = new();
         using (JsonDocument document = JsonDocument.Parse(json, _reading))
@@ -85,7 +85,7 @@ internal sealed class JsonCodec<TState>(JsonContract<TState> contract) : ObjectC
         }
         catch (JsonException) when (dropped is not null)
         {
-            // It may have a property that this build can ignore. Otherwise the second attempt throws.
+            // The state may have an unknown property that is safe to ignore. Retry through the adapter, which throws if it is not.
         }
         return Read(StateBytes.Write(adapted =>
         {

@@ -4,7 +4,7 @@ namespace RaftKv.Objects;
 /// <param name="serializer">The application's context or serializer.</param>
 internal abstract class ObjectCodec<TState>(Type serializer)
 {
-    /// <summary>What this build knows; null if the serializer does not tell.</summary>
+    /// <summary>This build's schema, or null for a custom serializer.</summary>
     public virtual ObjectSchema? Schema => null;
 
     public virtual ReadOnlyMemory<byte> SchemaBytes => default;
@@ -12,7 +12,7 @@ internal abstract class ObjectCodec<TState>(Type serializer)
     /// <inheritdoc cref="JsonContract{TState}.Risks"/>
     public virtual string? Risks => null;
 
-    /// <summary>Reads by the object's stored schema from now on.</summary>
+    /// <summary>Sets the object's stored schema, which later reads use to adapt the data.</summary>
     /// <exception cref="InvalidDataException">This build would misread the stored data.</exception>
     public virtual void Use(ObjectSchema? stored)
     {
@@ -20,7 +20,7 @@ internal abstract class ObjectCodec<TState>(Type serializer)
 
     public abstract byte[] WriteCommand(ICommand<TState> command);
 
-    /// <param name="bytes">The command.</param>
+    /// <param name="bytes">The serialized command.</param>
     /// <param name="isOwn">Whether this build wrote the bytes.</param>
     public abstract ICommand<TState> ReadCommand(ReadOnlyMemory<byte> bytes, bool isOwn);
 
@@ -29,11 +29,11 @@ internal abstract class ObjectCodec<TState>(Type serializer)
 
     public abstract StateBytes WriteState(TState state);
 
-    /// <param name="bytes">The state.</param>
+    /// <param name="bytes">The serialized state.</param>
     /// <param name="dropped">Receives the paths of values that only a later build knows; null if this build wrote the bytes.</param>
     public abstract TState ReadState(StateBytes bytes, ISet<string>? dropped);
 
-    /// <summary>Records a state, so that it can be compared after it has been released.</summary>
+    /// <summary>Captures a state, so that it can still be compared after the state object is released.</summary>
     /// <returns>A function that describes how another state differs, or returns null if it does not.</returns>
     public abstract Func<TState, StateDifference?> Remember(TState state, StateBytes bytes);
 
@@ -45,5 +45,5 @@ internal abstract class ObjectCodec<TState>(Type serializer)
 
 /// <summary>How two states differ.</summary>
 /// <param name="Path">The member that differs.</param>
-/// <param name="Advice">The cause and the fix, if the second state was read from the first one's bytes.</param>
+/// <param name="Advice">The cause and the fix, assuming that the second state was deserialized from the first.</param>
 internal sealed record StateDifference(string Path, string Advice);

@@ -1,6 +1,6 @@
 namespace RaftKv.Objects;
 
-/// <summary>Turns the state and the commands of a <see cref="ReplicatedObject{TState}"/> into bytes and back, in place of JSON.</summary>
+/// <summary>A custom serializer for the state and the commands of a <see cref="ReplicatedObject{TState}"/>, to use instead of JSON.</summary>
 /// <typeparam name="TState">The state.</typeparam>
 /// <remarks>
 /// It is called from several threads at a time. Reading must throw when the bytes contain something that this build does not know, because a replica
@@ -20,6 +20,6 @@ public interface IObjectSerializer<TState>
     /// <summary>Reads what <see cref="WriteCommand"/> wrote, in this build or an earlier one.</summary>
     ICommand<TState> ReadCommand(ReadOnlySpan<byte> bytes);
 
-    /// <summary>Whether two written states mean the same. By default their bytes must be equal.</summary>
+    /// <summary>Whether two serialized states are equivalent. By default, their bytes must be equal.</summary>
     bool AreEqual(ReadOnlyMemory<byte> left, ReadOnlyMemory<byte> right) => left.Span.SequenceEqual(right.Span);
 }

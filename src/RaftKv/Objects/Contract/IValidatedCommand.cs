@@ -6,6 +6,6 @@ namespace RaftKv.Objects;
 public interface IValidatedCommand<TState> : ICommand<TState>
 {
     /// <summary>Throws to reject the command. Every replica calls it right before <c>Apply</c>. It must not change the state.</summary>
-    /// <param name="state">The state; not to be kept.</param>
+    /// <param name="state">The state. Do not keep a reference to it.</param>
     void Validate(TState state);
 }

@@ -1,9 +1,12 @@
 namespace RaftKv.Objects;
 
-/// <summary>The state of a <see cref="ReplicatedObject{TState}"/> that has migrations, for changes that are more than additions.</summary>
+/// <summary>
+/// The state of a <see cref="ReplicatedObject{TState}"/> that supports migrations. Use it for changes that do more than add properties or commands.
+/// </summary>
 /// <remarks>
-/// A migration runs once, at one position in the object's log, after every replica has been upgraded. Until then the new build applies commands to
-/// the old version of the state. A command whose behavior changes tests <see cref="Version"/>, so that earlier commands replay as they first ran.
+/// A migration runs once, at one position in the object's log, after every replica has been upgraded. Until then, the new build applies commands to
+/// the old version of the state. If you change a command's behavior, make it check <see cref="Version"/>, so that earlier commands replay with their
+/// original behavior.
 /// </remarks>
 public interface IVersionedState
 {
@@ -14,7 +17,10 @@ public interface IVersionedState
     /// <summary>The number of migrations in this build. The build refuses to open a state of a later version.</summary>
     int LatestVersion { get; }
 
-    /// <summary>The version to migrate to. Keep it below <see cref="LatestVersion"/> for one release to be able to roll the next one back.</summary>
+    /// <summary>
+    /// The version to migrate to. To allow a rollback, ship a migration with this value below <see cref="LatestVersion"/>, and raise it in the next
+    /// release.
+    /// </summary>
     /// <value>Default <see cref="LatestVersion"/>.</value>
     int TargetVersion => LatestVersion;
 

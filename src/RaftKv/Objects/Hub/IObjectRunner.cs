@@ -2,7 +2,7 @@ using RaftKv.Diagnostics;
 
 namespace RaftKv.Objects;
 
-/// <summary>An open replica as its store sees it, whatever the type of its state.</summary>
+/// <summary>The store's view of an open object replica, independent of the state's type.</summary>
 internal interface IObjectRunner
 {
     string Name { get; }
@@ -10,10 +10,10 @@ internal interface IObjectRunner
     /// <inheritdoc cref="Declaration.Replica"/>
     long Id { get; }
 
-    /// <summary>The latest version that it knows; null while it has a fault, and so holds nobody back.</summary>
+    /// <summary>The latest state version that the replica supports. Null while it has a fault, so that it does not block a migration.</summary>
     int? LatestVersion { get; }
 
-    /// <summary>Has it look at the store soon. It only hands work on.</summary>
+    /// <summary>Schedules the replica to check the store for changes. Does not block.</summary>
     void Wake();
 
     /// <summary>Called once a second.</summary>
@@ -22,7 +22,7 @@ internal interface IObjectRunner
 
     ObjectFacts Describe();
 
-    /// <summary>The name of a stored command.</summary>
+    /// <summary>Returns the name of a serialized command.</summary>
     string NameOf(ReadOnlySpan<byte> command);
 
     /// <summary>Serializes the state as JSON once the replica has reached the store's present revision.</summary>

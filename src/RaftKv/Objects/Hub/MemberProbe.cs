@@ -8,7 +8,7 @@ namespace RaftKv.Objects;
 
 /// <summary>Asks members, by datagrams, whether they run an object. Members of release 4ad1ca47 never respond.</summary>
 /// <param name="node">This member.</param>
-/// <param name="answer">Describes this member for the name of an object.</param>
+/// <param name="answer">Returns this member's response for an object name.</param>
 internal sealed class MemberProbe(IRaftNode node, Func<string, MemberProbe.Answer> answer)
 {
     private const byte Marker = 3;
@@ -20,7 +20,7 @@ internal sealed class MemberProbe(IRaftNode node, Func<string, MemberProbe.Answe
 
     public static bool Is(ReadOnlySpan<byte> datagram) => datagram is [Marker, ..];
 
-    /// <summary>Asks every member that holds data, for up to a second.</summary>
+    /// <summary>Queries every member except witnesses, for up to a second.</summary>
     /// <returns>The response of each such member; null for one that did not respond.</returns>
     public async Task<Dictionary<long, Answer?>> AskAsync(string name)
     {
@@ -64,7 +64,9 @@ internal sealed class MemberProbe(IRaftNode node, Func<string, MemberProbe.Answe
         body(writer);
     });
 
-    /// <param name="LatestVersion">The lowest <see cref="IObjectRunner.LatestVersion"/> of its replicas; null if it runs none.</param>
+    /// <param name="LatestVersion">
+    /// The lowest <see cref="IObjectRunner.LatestVersion"/> among the member's replicas of the object, or null if it runs none.
+    /// </param>
     internal sealed record Answer(int? LatestVersion)
     {
         public void Write(WireWriter writer)

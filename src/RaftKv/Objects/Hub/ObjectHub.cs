@@ -4,8 +4,8 @@ using RaftKv.Storage.Mvcc;
 namespace RaftKv.Objects;
 
 /// <summary>
-/// Wakes the open replicas of one store. A busy replica follows the store itself. An idle one is parked: the hub then reads the store's changes once
-/// for all of them, and wakes only those whose keys changed.
+/// Wakes the open object replicas of one store. An active replica is woken for every change to the store. An idle replica is parked: the hub scans
+/// the changes once for all parked replicas, and wakes only those whose keys changed.
 /// </summary>
 internal sealed class ObjectHub
 {
@@ -19,7 +19,7 @@ internal sealed class ObjectHub
     private ITimer? _timer;
     private long _ticks;
 
-    // No parked replica has a change up to this revision that it was not woken for.
+    // Every parked replica has been woken for all its changes up to this revision.
     private long _scanned;
     private long _scannedRestarts;
     private bool _isScanning;
@@ -36,7 +36,7 @@ internal sealed class ObjectHub
 
     public IReadOnlyList<IObjectRunner> Runners => _all;
 
-    /// <summary>How many replicas follow the store themselves.</summary>
+    /// <summary>The number of replicas that are not parked.</summary>
     public int ActiveCount => _active.Length;
 
     public void Add(IObjectRunner runner)
@@ -65,10 +65,10 @@ internal sealed class ObjectHub
         }
     }
 
-    /// <summary>Stops waking a replica for changes of other keys.</summary>
+    /// <summary>Parks a replica, so that it is woken only for changes to its own keys.</summary>
     /// <param name="runner">The replica.</param>
-    /// <param name="applied">The revision that it has reached.</param>
-    /// <param name="restarts">The store's count of restarts when it read that revision.</param>
+    /// <param name="applied">The revision that the replica has reached.</param>
+    /// <param name="restarts">The store's restart count when the replica read that revision.</param>
     public void Park(IObjectRunner runner, long applied, long restarts)
     {
         lock (_lock)
@@ -83,8 +83,8 @@ internal sealed class ObjectHub
         BeginScan();
     }
 
-    /// <summary>Wakes a replica for every change again.</summary>
-    /// <returns>A revision up to which its keys have not changed since it was parked; 0 if it was not parked.</returns>
+    /// <summary>Makes a replica active again, so that it is woken for every change.</summary>
+    /// <returns>A revision up to which the replica's keys have not changed since it was parked, or 0 if it was not parked.</returns>
     public long Unpark(IObjectRunner runner)
     {
         lock (_lock)
@@ -140,7 +140,7 @@ internal sealed class ObjectHub
             _isScanning = false;
             if (read is null || _scannedRestarts != restarts)
             {
-                // Each replica finds out for itself what it has missed.
+                // The changes are unknown, so wake all parked replicas and let each catch up on its own.
                 woken.AddRange(_parked.Values.SelectMany(static same => same).Where(static one => one.QuietUntil is null));
                 woken.ForEach(static one => one.QuietUntil = 0);
                 (_scanned, _scannedRestarts) = (revision, restarts);
@@ -168,7 +168,7 @@ internal sealed class ObjectHub
         }
     }
 
-    // Null if the history does not tell what changed.
+    // Returns null if the changes cannot be read from the history, for example after a compaction.
     private ChangeBatch? TryRead(long after)
     {
         try
@@ -180,7 +180,7 @@ internal sealed class ObjectHub
         }
         catch (RaftKvException)
         {
-            // The replicas meet the same failure, and report it.
+            // The woken replicas hit the same failure, and report it.
             return null;
         }
     }
@@ -191,7 +191,7 @@ internal sealed class ObjectHub
 
         public long Applied => applied;
 
-        /// <summary>Set once the replica has to be woken.</summary>
+        /// <summary>The last revision without a change for this replica. Null until the replica must be woken.</summary>
         public long? QuietUntil { get; set; }
     }
 }

@@ -9,7 +9,9 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace RaftKv.Objects;
 
-/// <summary>What a generated context says about a state and its commands. All objects with that context share it.</summary>
+/// <summary>
+/// The metadata that a generated JSON context provides for a state and its commands. All objects with that context share one instance.
+/// </summary>
 internal sealed class JsonContract<TState>
     where TState : class, new()
 {
@@ -59,10 +61,10 @@ internal sealed class JsonContract<TState>
 
     public Type Context { get; }
 
-    /// <summary>The state as it is stored.</summary>
+    /// <summary>Serializes the state for storage, omitting empty values.</summary>
     public JsonTypeInfo<TState> State { get; }
 
-    /// <summary>The state with its empty values too.</summary>
+    /// <summary>Serializes the state including empty values.</summary>
     public JsonTypeInfo<TState> WholeState { get; }
 
     public JsonCommand[] Commands { get; }
@@ -73,11 +75,11 @@ internal sealed class JsonContract<TState>
 
     public byte[] SchemaBytes { get; }
 
-    /// <summary>What is known before any command about members that snapshots would change; null if nothing is.</summary>
+    /// <summary>Warnings about members that a snapshot would not preserve, found before any command runs. Null if there are none.</summary>
     public string? Risks { get; }
 
     /// <param name="contextType">A generated context. Trimming keeps its properties, which are the only list of its types.</param>
-    /// <exception cref="ArgumentException">It lacks the state or commands, or would leave out a part of them.</exception>
+    /// <exception cref="ArgumentException">The context lacks the state or the commands, or would not serialize all their members.</exception>
     public static JsonContract<TState> Of([DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] Type contextType) =>
         Known.TryGetValue(contextType, out JsonContract<TState>? known) ? known : Known.GetOrAdd(contextType, new JsonContract<TState>(contextType));
 
@@ -88,7 +90,8 @@ internal sealed class JsonContract<TState>
     private TypeLayout LayoutOf(object value) =>
         _layouts.GetOrAdd(value.GetType(), static (_, given) => new TypeLayout(given.value, given.Options), (value, State.Options));
 
-    // It throws only for what release 4ad1ca47 refused too. Every other state must still open, because it may have stored commands.
+    // Round-trips a new state. Throws only for states that release 4ad1ca47 also rejected. Any other state must still open, because it may have
+    // stored commands, so its problem is returned as a warning.
     private string? CheckFirstState(bool hasConverters)
     {
         TState first = new();
@@ -112,5 +115,5 @@ internal sealed class JsonContract<TState>
     }
 }
 
-/// <summary>A command under the name of its property in the generated context.</summary>
+/// <summary>A command type, named after its property in the generated context.</summary>
 internal sealed record JsonCommand(string Name, byte[] Utf8Name, JsonTypeInfo Info);

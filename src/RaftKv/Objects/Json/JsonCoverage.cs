@@ -6,14 +6,14 @@ using System.Text.Json.Serialization.Metadata;
 namespace RaftKv.Objects;
 
 /// <summary>
-/// Finds what System.Text.Json would leave out without a word: fields, properties without a setter, and the members of a derived class. A snapshot
-/// takes the place of the commands before it, so what it lacks is lost.
+/// Finds members that System.Text.Json would silently omit: fields, properties without a setter, and members of a derived class. A snapshot replaces
+/// the commands before it, so anything that it omits is lost.
 /// </summary>
 internal static class JsonCoverage
 {
     private const BindingFlags Declared = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;
 
-    /// <summary>Lists some types and all types that they hold, each with the first member path that leads to it.</summary>
+    /// <summary>Lists the root types and all types reachable from them, each with the first member path that leads to it.</summary>
     public static List<(JsonTypeInfo Info, string Path)> Reach(IEnumerable<JsonTypeInfo> roots)
     {
         List<(JsonTypeInfo Info, string Path)> found = [.. roots.Select(static root => (root, root.Type.Name))];
@@ -31,7 +31,7 @@ internal static class JsonCoverage
     }
 
     /// <summary>Rejects classes with members that JSON never stores.</summary>
-    /// <exception cref="ArgumentException">Something would be lost; the message names all of it.</exception>
+    /// <exception cref="ArgumentException">A member would be lost. The message lists all such members.</exception>
     public static void Require(IEnumerable<JsonTypeInfo> roots)
     {
         string[] lost =
@@ -48,11 +48,13 @@ internal static class JsonCoverage
         }
     }
 
-    /// <summary>Names the members whose types JSON restores for some values only, each with the fix; null if there are none.</summary>
+    /// <summary>Describes the members that JSON restores correctly only for some values, each with its fix. Returns null if there are none.</summary>
     public static string? FindRisks(JsonTypeInfo state) =>
         string.Join(' ', Reach([state]).Select(static one => Risk(one.Info, one.Path)).OfType<string>()) is { Length: > 0 } risks ? risks : null;
 
-    /// <summary>The instance fields of a class and its bases below <paramref name="stop"/>, without those marked as ignored.</summary>
+    /// <summary>
+    /// Returns the instance fields of a class and of its base classes below <paramref name="stop"/>, except those marked [JsonIgnore].
+    /// </summary>
     [UnconditionalSuppressMessage("Trimming", "IL2070", Justification = "Members that trimming hides are not judged; untrimmed runs judge them.")]
     [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "Members that trimming hides are not judged; untrimmed runs judge them.")]
     public static IEnumerable<FieldInfo> StoredFields(Type type, Type? stop)
@@ -69,10 +71,10 @@ internal static class JsonCoverage
 
     public static bool IsStack(Type type) => TypeLayout.CollectionBase(type)?.Name.Contains("Stack", StringComparison.Ordinal) == true;
 
-    /// <summary>The name of a type without its count of type parameters.</summary>
+    /// <summary>Returns the name of a type without its generic arity suffix.</summary>
     public static string NameOf(Type type) => type.Name.Split('`')[0];
 
-    /// <summary>Has a type refuse to write an instance of a derived class as one of its own.</summary>
+    /// <summary>A resolver modifier that throws if an instance of a derived class would be serialized as its base class.</summary>
     public static void RefuseDerived(JsonTypeInfo info)
     {
         if (info.Kind != JsonTypeInfoKind.Object || info.Type.IsSealed)
@@ -97,7 +99,8 @@ internal static class JsonCoverage
             return null;
         if (IsStack(info.Type))
             return $"{path} is a stack, which JSON reverses. Use a List<T>.";
-        // A collection class that is written from scratch keeps its items in its fields, so only its values tell.
+        // A collection that does not derive from a .NET collection keeps its items in its own fields. Its type alone cannot show whether data is
+        // lost.
         return TypeLayout.CollectionBase(info.Type) is { } platform && StoredFields(info.Type, platform).FirstOrDefault() is { } field
             ? $"JSON stores only the items of {NameOf(info.Type)}, and loses {path}.{Stem(field.Name)}. Use a class that has the collection as a "
                 + "property."
@@ -131,7 +134,7 @@ internal static class JsonCoverage
 
     private static bool IsIgnored(MemberInfo member) => member.GetCustomAttribute<JsonIgnoreAttribute>() is { Condition: JsonIgnoreCondition.Always };
 
-    // A field belongs to the property of its name, whether the compiler named it or a person.
+    // Maps a field to its property's name. Handles compiler-generated backing fields, and the prefixes "_" and "m_".
     public static string Stem(string name) => name switch
     {
         ['<', ..] => name[1..name.IndexOf('>', StringComparison.Ordinal)],

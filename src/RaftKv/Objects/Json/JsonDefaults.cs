@@ -9,14 +9,16 @@ using System.Text.Json.Serialization.Metadata;
 namespace RaftKv.Objects;
 
 /// <summary>
-/// Finds the initial value of each property, and omits empty values that a missing property restores. A property that was added but never set then
-/// stays out of the stored JSON, so that even a build of release 4ad1ca47 without the property reads it.
+/// Finds the initial value of each property, and omits empty values that deserialization would restore anyway. A property that was added but never
+/// set then stays out of the stored JSON. Builds without the property can still read the JSON, even on release 4ad1ca47.
 /// </summary>
 internal sealed class JsonDefaults
 {
     private readonly ConcurrentDictionary<JsonPropertyInfo, Member> _members = new();
 
-    /// <summary>Whether nothing is omitted. An object that is populated in place starts with its owner's values, not with its own.</summary>
+    /// <summary>
+    /// Disables omission. This is needed if an object is populated in place, because it then starts with values that its owner chose.
+    /// </summary>
     public bool IsOff { get; set; }
 
     /// <summary>The defaults of a property; null if they are unknown.</summary>
@@ -40,7 +42,7 @@ internal sealed class JsonDefaults
         }
     }
 
-    /// <summary>Runs the application's code on made-up arguments, which it may reject. The result is then unknown.</summary>
+    /// <summary>Runs application code with placeholder arguments. Returns null if the code throws.</summary>
     public static T? Try<T>(Func<T?> probe)
         where T : class
     {
@@ -63,7 +65,7 @@ internal sealed class JsonDefaults
         object? initial = isArgument ? Argument(parameter!.DefaultValue, property.PropertyType) : property.Get!(instance!);
         bool isPlainSetter = owner.CreateObject is not null && property.Set is not null
             && (property.AttributeProvider as PropertyInfo)?.SetMethod?.IsDefined(typeof(CompilerGeneratedAttribute)) == true;
-        // A missing initializer becomes null, which for a nullable number is not the same as 0.
+        // A missing init-only property is deserialized as the type's default. For a nullable number that is null, not 0.
         bool isTypeDefault = IsDefault(initial) && Equals(initial, Argument(null, property.PropertyType));
         bool isRestored = parameter is not null ? isTypeDefault : isPlainSetter && (IsDefault(initial) || IsEmptyCollection(initial));
         JsonIgnoreCondition condition =

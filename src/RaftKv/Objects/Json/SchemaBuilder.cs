@@ -9,7 +9,7 @@ namespace RaftKv.Objects;
 /// <param name="defaults">The defaults of the properties that are passed in.</param>
 internal sealed class SchemaBuilder(JsonSerializerOptions options, JsonDefaults defaults)
 {
-    // Types that refer to each other have exponentially many paths. The deepest ones are not described.
+    // Mutually referencing types have exponentially many paths. Beyond these limits, the deepest paths are left out of the schema.
     private const int ShapesMax = 8192;
     private const int DepthMax = 48;
     private const int InitialLengthMax = 256;

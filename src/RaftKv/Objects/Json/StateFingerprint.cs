@@ -15,7 +15,7 @@ internal sealed class StateFingerprint
     private readonly Func<object, TypeLayout> _layoutOf;
     private readonly Dictionary<object, Place> _places = [];
 
-    // Whether each object was held in a way that lets commands change it.
+    // The objects visited so far. The value is whether any reference to the object lets commands mutate it.
     private readonly Dictionary<object, bool> _seen = new(ReferenceEqualityComparer.Instance);
 
     public StateFingerprint(object state, Func<object, TypeLayout> layoutOf)
@@ -29,13 +29,13 @@ internal sealed class StateFingerprint
 
     public ulong Hash { get; }
 
-    /// <summary>Names the collections whose comparers a copy lacks, with the fix; null if there are none.</summary>
+    /// <summary>Describes the collections whose comparers the copy has lost, with the fix. Returns null if there are none.</summary>
     public string? FindLostComparers(StateFingerprint copy) =>
         Paths(copy, static (own, other) => other is not null && !own.Comparers.IsSubsetOf(other.Comparers)) is { Length: > 0 } paths
             ? $"JSON would not bring back the comparer of {paths}. Derive a collection class whose constructor passes the comparer."
             : null;
 
-    /// <summary>Names the member in which a copy differs, with the fix; null if the copy is the same.</summary>
+    /// <summary>Describes the member in which the copy differs, with the fix. Returns null if the copy is identical.</summary>
     public string? FindLoss(StateFingerprint copy)
     {
         if (Hash == copy.Hash)
@@ -61,7 +61,7 @@ internal sealed class StateFingerprint
                     + "initializer that changes it. Mark a cache [JsonIgnore].");
     }
 
-    /// <summary>The path of the innermost member in which a different state differs.</summary>
+    /// <summary>Returns the path of the innermost member in which the two states differ.</summary>
     public string FindChange(StateFingerprint other) => Changes(other) is [.., var deepest] ? deepest.Own.Path : _places.Values.First().Path;
 
     private static ulong Mix(ulong hash, ulong value)
@@ -94,7 +94,7 @@ internal sealed class StateFingerprint
         _ => OfValue(value.ToString() ?? ""),
     };
 
-    // From the outermost member to the innermost.
+    // Returns the members that differ, from the outermost to the innermost.
     private (Place Own, Place Other)[] Changes(StateFingerprint copy) =>
     [
         .. _places.Where(place => copy._places.TryGetValue(place.Key, out Place? other) && other.Sum != place.Value.Sum)
@@ -165,7 +165,7 @@ internal sealed class StateFingerprint
         return wasSeen && mayChangeElsewhere;
     }
 
-    /// <summary>All values of one field, under the first path that led to it.</summary>
+    /// <summary>Aggregates all values of one field. The path is the first one by which the field was reached.</summary>
     private sealed class Place(string path, int depth)
     {
         public string Path => path;

@@ -9,7 +9,7 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace RaftKv.Objects;
 
-/// <summary>What the instances of a type consist of in memory, whatever JSON shows of them.</summary>
+/// <summary>The in-memory structure of a type, regardless of how it is serialized to JSON.</summary>
 [UnconditionalSuppressMessage("Trimming", "IL2070", Justification = "JSON metadata replaces the fields that trimming hides.")]
 [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "JSON metadata replaces the fields that trimming hides.")]
 [UnconditionalSuppressMessage("Trimming", "IL2072", Justification = "An instance of the type exists.")]
@@ -27,7 +27,7 @@ internal sealed class TypeLayout
     {
         Type type = Type = sample.GetType();
         Type? collection = CollectionBase(type);
-        // Types of the platform may cache what they compute, so their fields would differ between equal values.
+        // .NET types are hashed by value. They may cache computed results in fields, so the fields of equal values could differ.
         IsPlatformValue = collection is null && !type.IsGenericType && type.Namespace?.Split('.')[0] == nameof(System)
             && (type.IsValueType || sample.ToString() != type.ToString());
         FieldInfo[] fields = IsPlatformValue ? [] : [.. JsonCoverage.StoredFields(type, collection)];
@@ -55,24 +55,24 @@ internal sealed class TypeLayout
 
     public Type Type { get; }
 
-    /// <summary>The fields, without those of a collection class of the platform and those marked as ignored.</summary>
+    /// <summary>The fields, except those of a .NET collection base class and those marked [JsonIgnore].</summary>
     public Part[] Parts { get; }
 
     public bool IsPlatformValue { get; }
 
-    /// <summary>Whether commands can tell one instance that is held twice from two equal instances.</summary>
+    /// <summary>Whether reference identity matters: commands could distinguish one shared instance from two equal instances.</summary>
     public bool HasIdentity { get; }
 
     public bool IsCollection { get; }
 
     public bool IsUnordered { get; }
 
-    /// <summary>Whether it acts as any list does when it is held by a read-only interface.</summary>
+    /// <summary>Whether the type is indistinguishable from any other list when it is accessed through a read-only interface.</summary>
     public bool IsPlainCollection { get; }
 
     public bool HasShareableItems { get; }
 
-    /// <summary>The first class in a hierarchy that is a collection of the platform or the compiler; null if there is none.</summary>
+    /// <summary>Returns the nearest class in the hierarchy that is a .NET or compiler-generated collection, or null if there is none.</summary>
     public static Type? CollectionBase(Type? type)
     {
         while (type is not null && !(type.IsAssignableTo(typeof(IEnumerable)) && (type.IsArray
@@ -86,10 +86,10 @@ internal sealed class TypeLayout
 
     public static string NameOf(JsonPropertyInfo property) => (property.AttributeProvider as MemberInfo)?.Name ?? property.Name;
 
-    /// <summary>Whether it is a default <see cref="ImmutableArray{T}"/>, which cannot be enumerated.</summary>
+    /// <summary>Whether the collection is a default <see cref="ImmutableArray{T}"/>, which cannot be enumerated.</summary>
     public bool IsUninitialized(object collection) => _isImmutableArray && collection.Equals(RuntimeHelpers.GetUninitializedObject(Type));
 
-    /// <summary>An object that is equal for comparers that act the same; null without a comparer.</summary>
+    /// <summary>Returns a key that is equal for equivalent comparers, or null if the collection has no comparer.</summary>
     public object? ComparerOf(object collection) => _comparer?.GetValue(collection) switch
     {
         StringComparer texts when texts.Equals(StringComparer.Ordinal) && _comparer.PropertyType == typeof(IEqualityComparer<string>) =>
@@ -102,7 +102,7 @@ internal sealed class TypeLayout
         type.GetInterfaces().Any(static one => one.IsGenericType && one.GetGenericTypeDefinition() == typeof(IEquatable<>))
         || type.GetMethod(nameof(Equals), [typeof(object)])?.DeclaringType is { } declaring && declaring != typeof(object);
 
-    // A `with` expression shares the arrays of an immutable record, which are then only read.
+    // Arrays in an immutable record count as read-only, because a `with` expression routinely shares them between copies.
     private static bool IsShareable(Type declared, bool isOwnerImmutable) => (declared.IsArray && isOwnerImmutable)
         || (declared is { IsInterface: true, Namespace: "System.Collections.Generic" }
             && (declared.Name.StartsWith("IReadOnly", StringComparison.Ordinal) || declared.Name == "IEnumerable`1"));
@@ -114,7 +114,7 @@ internal sealed class TypeLayout
 
         public Func<object, object?> Get => get;
 
-        /// <summary>Whether its value cannot be changed through this field.</summary>
+        /// <summary>Whether the value cannot be mutated through this field.</summary>
         public bool IsReadOnlyView => isReadOnlyView;
     }
 }

@@ -1,11 +1,11 @@
 namespace RaftKv.Objects;
 
-/// <summary>Background work of a replica that runs once at a time, with a pause between starts. For one thread at a time.</summary>
+/// <summary>Runs one kind of background work for a replica, one run at a time and with a pause between starts. Not thread-safe.</summary>
 /// <param name="host">The store.</param>
 /// <param name="name">The object's name.</param>
-/// <param name="action">What the work does, for the log: "store a snapshot".</param>
-/// <param name="pause">The least time between two starts.</param>
-/// <param name="succeeded">If given, it is called when the work has succeeded, and only a failure is followed by the pause.</param>
+/// <param name="action">Describes the work for log messages, such as "store a snapshot".</param>
+/// <param name="pause">The minimum time between two starts.</param>
+/// <param name="succeeded">Called after a successful run. If it is set, the pause applies only after a failure.</param>
 internal sealed class Chore(ObjectHost host, string name, string action, TimeSpan pause, Action? succeeded = null)
 {
     private volatile bool _isRunning;
@@ -16,7 +16,7 @@ internal sealed class Chore(ObjectHost host, string name, string action, TimeSpa
 
     public bool IsReady => !IsRunning && (_startedAt is not { } started || host.Node.Time.GetElapsedTime(started) >= pause);
 
-    /// <summary>Starts the work. Its failure is logged, and the caller starts it again when it is still due.</summary>
+    /// <summary>Starts the work. A failure is logged, and the caller restarts the work if it is still due.</summary>
     public void Start(Func<Task> work)
     {
         (_startedAt, _isRunning) = (host.Node.Time.GetTimestamp(), true);
@@ -34,7 +34,7 @@ internal sealed class Chore(ObjectHost host, string name, string action, TimeSpa
         }
         catch (Exception failure)
         {
-            // Warnings and faults are logged where they arise.
+            // Do not log warnings and faults here. They were logged where they occurred.
             bool isKnown = failure is InvalidOperationException or RaftKvException { Error: RaftKvError.Stopped or RaftKvError.Faulted };
             if (!isKnown && failure.Message != _lastFailure)
                 ObjectLog.UpkeepFailed(host.Logger, name, action, failure.Message);

@@ -3,10 +3,10 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Objects;
 
-/// <summary>Compares the outcomes of a replica's commands with those in the store, and records the missing ones. For one thread at a time.</summary>
+/// <summary>Reconciles the local outcomes of commands with those recorded in the store, and records the missing ones. Not thread-safe.</summary>
 /// <remarks>
 /// Replicas may disagree about whether a command throws. Any replica may record its outcomes, and the first record wins. A command has failed if it
-/// has a <see cref="FailureRecord"/>, and has succeeded if it has none and the <see cref="SettledRevision"/> covers it.
+/// has a <see cref="FailureRecord"/>. It has succeeded if it has no such record and the <see cref="SettledRevision"/> covers it.
 /// </remarks>
 internal sealed class CommandOutcomes(ObjectHost host, ObjectKeys keys, ReplicaRoster roster, Action wake)
 {
@@ -15,12 +15,13 @@ internal sealed class CommandOutcomes(ObjectHost host, ObjectKeys keys, ReplicaR
     private const int IndexBytesMax = 3;
     private const int MissedHeadStartsMax = 5;
 
-    // See Declaration.RecordsFirst. A slow replica misses its head starts, and then gets none until it declares itself again.
+    // How long to let a replica with Declaration.RecordsFirst record first. A replica that repeatedly misses this window gets no more head starts
+    // until it declares itself again.
     private static readonly TimeSpan HeadStart = TimeSpan.FromMilliseconds(200);
 
     private readonly Chore _recording = new(host, keys.Name, "store the outcomes of commands", TimeSpan.FromSeconds(1), wake);
 
-    // The state leaves out the commands of both sets: those that have a record, and those that threw here and have none yet.
+    // The state excludes the commands in both sets. _failed have a failure record. _thrown threw on this replica and have no record yet.
     private readonly HashSet<CommandPosition> _failed = [];
     private readonly HashSet<CommandPosition> _thrown = [];
     private KeyValue? _last;
@@ -29,23 +30,25 @@ internal sealed class CommandOutcomes(ObjectHost host, ObjectKeys keys, ReplicaR
     private OtherReplica? _first;
     private int _missedHeadStarts;
 
-    /// <summary>The revision up to which all outcomes are in the store.</summary>
+    /// <summary>The revision up to which all outcomes are recorded in the store.</summary>
     public long Settled { get; private set; }
 
     /// <summary>The revision of the last entry with commands or a migration that the state includes; 0 for none.</summary>
     public long Last => _last?.ModRevision ?? 0;
 
-    /// <summary>Whether this replica has outcomes to record. It leaves a success to others until one of its own callers depends on it.</summary>
+    /// <summary>
+    /// Whether this replica has outcomes to record. It leaves successes to other replicas unless one of its own callers depends on them.
+    /// </summary>
     public bool HasWork => Last > Settled && (_thrown.Count > 0 || _awaited > Settled || roster.RecordsFirst);
 
-    /// <summary>Whether all outcomes up to a revision are in the store. If not, the replica records them as soon as it can.</summary>
+    /// <summary>Returns whether all outcomes up to a revision are recorded. If not, the replica records them as soon as it can.</summary>
     public bool Require(long revision)
     {
         _awaited = Math.Max(_awaited, revision);
         return revision <= Settled;
     }
 
-    /// <summary>The replica is loading a snapshot.</summary>
+    /// <summary>Resets the outcomes when the replica loads a snapshot.</summary>
     public void Reset(ObjectChanges changes)
     {
         _failed.Clear();
@@ -54,7 +57,7 @@ internal sealed class CommandOutcomes(ObjectHost host, ObjectKeys keys, ReplicaR
         Learn(changes, changes.Header?.Revision ?? 0, applied: 0);
     }
 
-    /// <summary>Forgets the entries up to the revision of a snapshot, which has settled them.</summary>
+    /// <summary>Discards the outcomes up to a snapshot's revision, because the snapshot makes them final.</summary>
     public void Forget(long revision)
     {
         _failed.RemoveWhere(position => position.Revision <= revision);
@@ -62,11 +65,11 @@ internal sealed class CommandOutcomes(ObjectHost host, ObjectKeys keys, ReplicaR
         Settled = Math.Max(Settled, revision);
     }
 
-    /// <summary>Takes outcomes from the store.</summary>
-    /// <param name="changes">What the replica is about to apply.</param>
+    /// <summary>Merges the outcomes that were recorded in the store.</summary>
+    /// <param name="changes">The changes that the replica is about to apply.</param>
     /// <param name="snapshot">The revision of the snapshot.</param>
-    /// <param name="applied">The revision that the state shows.</param>
-    /// <returns>Whether a command had another outcome here, so that the state has to be loaded again.</returns>
+    /// <param name="applied">The revision that the state reflects.</param>
+    /// <returns>True if a recorded outcome contradicts the local one. The state must then be reloaded.</returns>
     public bool Learn(ObjectChanges changes, long snapshot, long applied)
     {
         foreach (CommandPosition position in changes.Failures)
@@ -81,17 +84,17 @@ internal sealed class CommandOutcomes(ObjectHost host, ObjectKeys keys, ReplicaR
         return _thrown.Count > 0 && _thrown.Min(static position => position.Revision) <= Settled;
     }
 
-    /// <summary>The replica is about to apply the commands or the migration of an entry.</summary>
+    /// <summary>Called before the replica applies the commands or the migration of an entry.</summary>
     public void Begin(KeyValue entry) => _last = entry;
 
     public bool HasFailed(CommandPosition position) => _failed.Count > 0 && _failed.Contains(position);
 
-    /// <summary>Leaves out a command of the current entry that threw here and has no failure record.</summary>
-    /// <returns>False if its caller may have seen it succeed.</returns>
+    /// <summary>Excludes a command of the current entry that threw on this replica and has no failure record.</summary>
+    /// <returns>False if the command cannot be excluded, because its caller may have seen it succeed.</returns>
     public bool TryLeaveOut(CommandPosition position) => position.Revision > Settled && !keys.IsUncontested(_last!.Key.Span) && _thrown.Add(position);
 
     /// <summary>Records this replica's outcomes, if that is due.</summary>
-    /// <param name="applied">The revision that the state shows.</param>
+    /// <param name="applied">The revision that the state reflects.</param>
     /// <param name="checkpoint">The revision of the last checkpoint.</param>
     public void Maintain(long applied, long checkpoint)
     {
@@ -100,7 +103,7 @@ internal sealed class CommandOutcomes(ObjectHost host, ObjectKeys keys, ReplicaR
         if (roster.FindFirstRecorder() is var first && first != _first)
             (_first, _missedHeadStarts) = (first, 0);
         bool yields = _first is not null && _missedHeadStarts < MissedHeadStartsMax;
-        // A stalled replica resumes from the checkpoint. It would stall again if later commands were settled with it.
+        // While yielding, settle only up to the checkpoint. A stalled replica resumes from there, and would stall again on later settled commands.
         long upTo = yields && checkpoint > Settled ? checkpoint : applied;
         List<Operation> puts = [];
         long room = host.PayloadBytesMax - (2 * RecordBytesMax);
@@ -113,13 +116,13 @@ internal sealed class CommandOutcomes(ObjectHost host, ObjectKeys keys, ReplicaR
                 upTo = Math.Min(upTo, entry.Key - 1);
         }
         Compare isFirst = Compare.ModRevision(keys.DecisionsFrom(Settled + 1)).Less(applied + 1);
-        // A member whose store has missed a write has other revisions, and would record the wrong commands for everybody.
+        // Guards against a diverged store. A member that missed a write has different revisions, and would record outcomes for the wrong commands.
         Compare isSeenRight = Compare.ModRevision(KeyRange.Single(_last!.Key)).Equal(Last);
         Transaction record = Transaction.When(isSeenRight, isFirst).Then([.. puts, SettledRevision.Put(keys, upTo)]);
         _recording.Start(() => RecordAsync(record, yields));
     }
 
-    // Whether the record wins or not, the replica learns the outcomes by following the store.
+    // The transaction may lose to another replica's. Either way, this replica learns the outcomes by reading the store's changes.
     private async Task RecordAsync(Transaction record, bool yields)
     {
         if (yields)

@@ -4,19 +4,19 @@ using RaftKv.Transactions;
 namespace RaftKv.Objects;
 
 /// <summary>
-/// Writes the commands of one replica to the store in the order of their calls. One write is under way at a time, and takes all that came in during
-/// the last one. The store applies a write once, however often it sends it.
+/// Writes the commands of one replica to the store in call order. One write is in flight at a time, and batches the commands that arrived during the
+/// previous one. The store applies each write once, even if it is retried.
 /// </summary>
 internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, ReplicaRoster roster)
 {
     private const int EntryBytesUsual = 128 * 1024;
     private const int LengthBytesMax = 4;
 
-    // What the condition on the declarations adds to a request.
+    // The bytes that the condition on the declarations adds to a request.
     private const int GuardBytesMax = 192;
     private const int AttemptsMax = 16;
 
-    // Beyond these, calls are refused as busy.
+    // Calls beyond these limits are rejected as busy.
     private const int CallsMax = 65_536;
     private const long BytesMax = 32 * 1024 * 1024;
 
@@ -31,10 +31,10 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
     private bool _isStarted;
     private RaftKvException? _refusal;
 
-    /// <summary>Whether any call waits.</summary>
+    /// <summary>Whether any call is pending.</summary>
     public bool HasCalls => Volatile.Read(ref _calls) > 0;
 
-    /// <summary>Takes a call; it ends at once if it is refused.</summary>
+    /// <summary>Queues a call, or fails it immediately if the sender is stopped or full.</summary>
     public void Add(ObjectCall<TState> call)
     {
         call.Since = host.Node.Time.GetTimestamp();
@@ -69,7 +69,7 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
         await call.Task.InPlace();
     }
 
-    /// <summary>Takes calls again after <see cref="Stop"/>. They are sent after <see cref="Start"/>.</summary>
+    /// <summary>Accepts calls again after <see cref="Stop"/>. They are queued until <see cref="Start"/>.</summary>
     public void Resume()
     {
         lock (_lock)
@@ -83,7 +83,7 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
             _isStarted = false;
     }
 
-    /// <summary>The replica follows the store from now on, so it will meet what is sent.</summary>
+    /// <summary>Starts sending. Call it once the replica follows the store, so that the replica sees every entry that is sent.</summary>
     public void Start()
     {
         lock (_lock)
@@ -91,15 +91,20 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
         Send();
     }
 
-    /// <summary>The calls of the entry that the replica applies now, which do not expire meanwhile; null if it has none here.</summary>
-    /// <param name="id">The entry's id; null when the replica has finished applying.</param>
+    /// <summary>
+    /// Marks the entry that is being applied, so that its calls do not time out meanwhile. Returns those calls, or null if it has none on this
+    /// replica.
+    /// </summary>
+    /// <param name="id">The entry's ID, or null when the replica has finished applying.</param>
     public List<ObjectCall<TState>>? NoteApplying(long? id)
     {
         lock (_lock)
             return (_applying = id is null ? null : _sent.GetValueOrDefault(id.Value))?.Calls;
     }
 
-    /// <summary>The calls of an entry, for the replica to complete; null if it is another's, or they were given up.</summary>
+    /// <summary>
+    /// Removes and returns an entry's calls, for the caller to complete. Returns null if another replica sent the entry or the calls have failed.
+    /// </summary>
     public List<ObjectCall<TState>>? Take(long id)
     {
         lock (_lock)
@@ -112,15 +117,15 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
         }
     }
 
-    /// <summary>The entries whose calls wait, each with the key under which it was sent last.</summary>
+    /// <summary>Lists the entries with pending calls, each with the key of its last write attempt.</summary>
     public (long Id, ReadOnlyMemory<byte> Key)[] ListSent()
     {
         lock (_lock)
             return [.. _sent.Values.Where(static sent => !sent.Key.IsEmpty).Select(static sent => (sent.Id, sent.Key))];
     }
 
-    /// <summary>Ends the calls that have waited for too long. A write under way has a deadline of its own.</summary>
-    /// <param name="reason">Makes the reason for those that were not sent.</param>
+    /// <summary>Fails the calls that have timed out. A write in flight has its own deadline.</summary>
+    /// <param name="reason">Creates the error for calls that were never sent.</param>
     public void Expire(Func<RaftKvException> reason)
     {
         List<ObjectCall<TState>> unsent = [];
@@ -140,7 +145,7 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
         }
     }
 
-    /// <summary>Ends all calls, and refuses others until <see cref="Resume"/>.</summary>
+    /// <summary>Fails all pending calls, and rejects new ones until <see cref="Resume"/>.</summary>
     public void Stop(RaftKvException reason)
     {
         List<ObjectCall<TState>> unsent = [];
@@ -153,12 +158,12 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
             sent = [.. _sent.Keys];
         }
         unsent.ForEach(call => call.End(Copy(reason, WriteOutcome.NotApplied)));
-        // Even a command that is stored may throw, or be skipped.
+        // The outcome is unknown even for a stored command, because it may still throw or be skipped.
         foreach (long id in sent)
             Fail(id, Copy(reason, WriteOutcome.Unknown));
     }
 
-    /// <summary>An exception for one caller, so that callers do not share a stack trace.</summary>
+    /// <summary>Copies an exception for one caller, so that callers do not share a stack trace.</summary>
     public static RaftKvException Copy(RaftKvException reason, WriteOutcome outcome) =>
         new(reason.Message, outcome, reason.LeaderHint, reason.InnerException) { Error = reason.Error };
 
@@ -187,7 +192,7 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
         }
         catch (RaftKvException odd) when (odd.Error is RaftKvError.Unspecified or RaftKvError.LeaseNotFound or RaftKvError.KeyNotFound)
         {
-            // No sound member refuses such a write so. The others may have applied it.
+            // Only a member with a diverged store rejects this write with such an error. The other members may have applied it.
             Fail(sent.Id, Copy(odd, WriteOutcome.Unknown));
         }
         catch (RaftKvException unanswered) when (unanswered.Outcome == WriteOutcome.Applied)
@@ -201,7 +206,7 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
         }
     }
 
-    // The write takes effect only if no replica has declared itself since the commands were checked against the declarations.
+    // The write is conditional on the declarations being unchanged since the commands were checked against them.
     private async ValueTask AppendAsync(Sent sent)
     {
         for (int attempt = 0; attempt < AttemptsMax; attempt++)
@@ -232,7 +237,7 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
         throw Busy();
     }
 
-    // Refuses the calls that a running replica could not read. Null if none is left.
+    // Fails the calls that a running replica could not read, and builds an entry from the rest. Returns null if no call remains.
     private ObjectEntry? Admit(Sent sent, RosterView view)
     {
         ObjectCall<TState>[] calls;
@@ -267,7 +272,7 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
         };
     }
 
-    // Commands, or one checkpoint. Null when there is nothing, and then nobody is sending.
+    // Takes the next batch of commands, or a single checkpoint. If the queue is empty, clears _isSending and returns null.
     private Sent? TakeNext()
     {
         lock (_lock)
@@ -316,7 +321,7 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
 
         public ReadOnlyMemory<byte> Key { get; set; }
 
-        /// <summary>When the store said that it has them.</summary>
+        /// <summary>When the store acknowledged the entry.</summary>
         public long? WrittenAt { get; set; }
     }
 }

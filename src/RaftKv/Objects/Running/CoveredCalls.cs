@@ -1,6 +1,6 @@
 namespace RaftKv.Objects;
 
-/// <summary>Ends the calls whose entries a replica will never apply, because it has loaded a snapshot that includes them.</summary>
+/// <summary>Completes the calls whose entries a replica will never apply, because it has loaded a snapshot that includes them.</summary>
 internal static class CoveredCalls
 {
     /// <summary>The error for a command that is recorded as failed, although it did not throw here.</summary>
@@ -11,15 +11,15 @@ internal static class CoveredCalls
 
     /// <param name="host">The store.</param>
     /// <param name="keys">The object's keys.</param>
-    /// <param name="sender">Has the calls.</param>
-    /// <param name="loaded">What the replica has loaded.</param>
+    /// <param name="sender">Holds the pending calls.</param>
+    /// <param name="loaded">The snapshot and the records that the replica has loaded.</param>
     public static void End<TState>(ObjectHost host, ObjectKeys keys, CommandSender<TState> sender, ObjectChanges loaded)
     {
-        // Only the settled revision proves that a command without a record has succeeded. The other calls expire as unknown.
+        // Only the settled revision proves that a command without a failure record succeeded. Later calls time out with an unknown outcome.
         long last = Math.Min(loaded.Header?.Revision ?? 0, loaded.Settled ?? 0);
         foreach ((long id, ReadOnlyMemory<byte> key) in last > 0 ? sender.ListSent() : [])
         {
-            // Records are deleted after their entries, so an entry that still exists had all its records when they were loaded.
+            // Failure records are deleted after their entries. If the entry still exists, the loaded records for it are complete.
             if (host.Reader.Get(key.Span) is not { } entry || entry.ModRevision > last)
                 continue;
             foreach ((int index, ObjectCall<TState> call) in (sender.Take(id) ?? []).Index())

@@ -1,11 +1,11 @@
 namespace RaftKv.Objects;
 
-/// <summary>A command, a query, a migration or a checkpoint that somebody waits for.</summary>
+/// <summary>A pending call: a command, a query, a migration or a checkpoint.</summary>
 internal abstract class ObjectCall<TState>
 {
     private CancellationTokenRegistration _cancellation;
 
-    /// <summary>The command as it is stored; null for anything else.</summary>
+    /// <summary>The serialized command, or null for other kinds of calls.</summary>
     public byte[]? Command { get; init; }
 
     /// <summary>For a checkpoint, <see cref="ObjectEntry.Follows"/>; for a query, the revision that it must see.</summary>
@@ -14,40 +14,44 @@ internal abstract class ObjectCall<TState>
     /// <summary>For a migration, <see cref="ObjectEntry.Version"/>.</summary>
     public int Version { get; init; }
 
-    /// <summary>The copy of the command that was read from <see cref="Command"/>; null once a state may share parts of it.</summary>
+    /// <summary>
+    /// The command as deserialized from <see cref="Command"/>. Cleared when it is applied, because the state may then reference parts of it.
+    /// </summary>
     public ICommand<TState>? Copy { get; set; }
 
-    /// <summary>For a query that has run, the state that it saw: how often the replica had been loaded, and its last command.</summary>
+    /// <summary>For a query that has run, identifies the state that it saw: the replica's load count and the revision of its last command.</summary>
     public (long Loads, long Revision)? RanOn { get; set; }
 
-    /// <summary>Whether its caller expects a value from <c>Apply</c>.</summary>
+    /// <summary>Whether the caller expects a value from <c>Apply</c>.</summary>
     public bool HasResult { get; init; }
 
-    /// <summary>When it began to wait.</summary>
+    /// <summary>The timestamp at which the call began to wait.</summary>
     public long Since { get; set; }
 
-    /// <summary>Whether its caller has an answer, or has gone.</summary>
+    /// <summary>Whether the call has completed or was canceled.</summary>
     public abstract bool IsOver { get; }
 
-    /// <summary>What it threw.</summary>
+    /// <summary>The exception to report to the caller, if any.</summary>
     public Exception? Failure { get; set; }
 
-    /// <summary>Runs it and keeps the result. The state is locked meanwhile.</summary>
+    /// <summary>Runs the command or query, and keeps the result. The caller holds the state's lock.</summary>
     /// <param name="state">The state.</param>
     /// <param name="command">The command to apply; null for a query.</param>
     public abstract void Run(TState state, ICommand<TState>? command);
 
-    /// <summary>Hands over the result, or <see cref="Failure"/>. No lock may be held: in a simulation the caller goes on here.</summary>
+    /// <summary>
+    /// Completes the call with its result or <see cref="Failure"/>. Do not hold a lock: in a simulation, the caller's continuation runs inline.
+    /// </summary>
     public void Complete() => End(Failure);
 
-    /// <summary>Hands over the result, or an exception.</summary>
+    /// <summary>Completes the call with its result, or with the given exception.</summary>
     public void End(Exception? failure)
     {
         _cancellation.Unregister();
         Answer(failure);
     }
 
-    /// <summary>Lets a token end the wait. Before anybody else knows the call.</summary>
+    /// <summary>Registers a cancellation token. Call it before the call is shared with other threads.</summary>
     public void Observe(CancellationToken token) =>
         _cancellation = token.UnsafeRegister(static (call, token) => ((ObjectCall<TState>)call!).Cancel(token), this);
 
@@ -58,8 +62,8 @@ internal abstract class ObjectCall<TState>
 
 /// <summary>A call with a result.</summary>
 /// <param name="subject">The query; null for a command.</param>
-/// <param name="run">Runs that on the state.</param>
-/// <param name="waiting">How the caller goes on.</param>
+/// <param name="run">Runs the query or the command on the state.</param>
+/// <param name="waiting">Controls whether the caller's continuation runs inline.</param>
 internal sealed class ObjectCall<TState, TResult>(object? subject, Func<object?, TState, TResult> run, TaskCreationOptions waiting)
     : ObjectCall<TState>
 {

@@ -2,10 +2,10 @@ using System.Runtime.CompilerServices;
 
 namespace RaftKv.Objects;
 
-/// <summary>Tells the fault of an object's replica from that of its store, which has the same <see cref="RaftKvError"/>.</summary>
+/// <summary>Distinguishes the fault of an object replica from a fault of its store. Both have the same <see cref="RaftKvError"/>.</summary>
 internal static class ObjectFaults
 {
-    // By the cause, which every exception that reports the fault has as its inner exception.
+    // Keyed by the fault's cause, which is an inner exception of every exception that reports the fault.
     private static readonly ConditionalWeakTable<Exception, Func<bool>> Causes = [];
 
     public static void Add(Exception cause, Func<bool> persists) => Causes.AddOrUpdate(cause, persists);

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace RaftKv.Objects;
 
-/// <summary>What replicated objects write to the log. Event ids are shared with the node's and never reused.</summary>
+/// <summary>Log messages for replicated objects. Event IDs share one number space with the node's, and are never reused.</summary>
 internal static partial class ObjectLog
 {
     [LoggerMessage(200, LogLevel.Critical, "{Reason}")]

@@ -3,7 +3,7 @@ using RaftKv.Diagnostics;
 namespace RaftKv.Objects;
 
 /// <summary>Applies an object's entries from this member's store to its state.</summary>
-/// <remarks><see cref="Advance"/> and <see cref="Maintain"/> are for one thread at a time, which may be held up.</remarks>
+/// <remarks><see cref="Advance"/> and <see cref="Maintain"/> are not thread-safe, and may block the calling thread.</remarks>
 internal sealed class ObjectReplica<TState>
     where TState : class, new()
 {
@@ -19,17 +19,18 @@ internal sealed class ObjectReplica<TState>
     // Held while the state is changed or read.
     private readonly Lock _lock = new();
 
-    // The responses and snapshots of this replica's entries. Each waits until the outcomes up to a revision are in the store.
+    // Deferred responses and snapshots for this replica's entries. Each waits until the outcomes up to its revision are recorded.
     private readonly Queue<(long Revision, long Id, Action<long> Finish)> _held = new();
 
-    // The store's count of restarts when the state was loaded from it; -1 while there is no state to be shown.
+    // The store's restart count when the state was loaded, or -1 while the state must not be read.
     private long _loadedAt = -1;
     private long _loads;
     private long _count;
     private int _version;
     private ObjectSchema? _storedSchema;
 
-    // A store that refuses puts records no outcomes, and must stay readable. The state then ends before the commands that have none.
+    // Set if the store rejected puts when the state was loaded. Outcomes cannot be recorded then, so the state stops before the first unsettled
+    // command. That keeps the object readable.
     private bool _isFrozen;
 
     // The command that is being applied, so that operators can find one that never returns.
@@ -61,26 +62,26 @@ internal sealed class ObjectReplica<TState>
 
     public ObjectUpgrades<TState> Upgrades { get; }
 
-    /// <summary>The revision of the store that the state shows.</summary>
+    /// <summary>The store revision that the state reflects.</summary>
     public long Applied { get; private set; }
 
     /// <inheritdoc cref="ReplicatedObject{TState}.Warning"/>
     public string? Warning => _warnings.First;
 
-    /// <summary>The store's count of restarts when the state was loaded.</summary>
+    /// <summary>The store's restart count when the state was loaded.</summary>
     public long LoadedAt => Volatile.Read(ref _loadedAt);
 
-    /// <summary>Whether the state is that of the store which the member has now.</summary>
+    /// <summary>Whether the state is loaded, and the store has not been replaced since.</summary>
     public bool IsLoaded => LoadedAt == _host.Signal.Restarts;
 
-    /// <summary>Whether the replica waits at a command that it cannot apply. From any thread.</summary>
+    /// <summary>Whether the replica is blocked at a command that it cannot apply. Thread-safe.</summary>
     public bool IsStalled => _stall.IsActive;
 
     /// <summary>How long <see cref="Maintain"/> has nothing to do, unless the object's keys change.</summary>
     public TimeSpan IdleFor => Upgrades.HasWork || _outcomes.HasWork ? TimeSpan.Zero : Snapshots.IdleFor;
 
-    /// <summary>Applies some of what is new in the store, and responds to the calls that waited for it.</summary>
-    /// <returns>Whether the state may have changed. The replica is not loaded afterwards while it is stalled.</returns>
+    /// <summary>Applies the next batch of changes from the store, and completes the calls that waited for them.</summary>
+    /// <returns>Whether the state may have changed. A stalled replica is left unloaded.</returns>
     /// <exception cref="RaftKvException">The store cannot be read now. After any other exception the replica has no state.</exception>
     public bool Advance()
     {
@@ -117,10 +118,10 @@ internal sealed class ObjectReplica<TState>
         return hasChanged;
     }
 
-    /// <summary>Tries the command at which the replica is stalled again.</summary>
+    /// <summary>Retries the command at which the replica is stalled.</summary>
     public void Retry() => _stall.End();
 
-    /// <summary>Moves on to a revision up to which the object's keys have not changed.</summary>
+    /// <summary>Advances to a revision up to which the object's keys have not changed.</summary>
     public void SkipTo(long revision) => Applied = Math.Max(Applied, revision);
 
     /// <summary>Starts the background work that is due.</summary>
@@ -133,11 +134,11 @@ internal sealed class ObjectReplica<TState>
             Snapshots.Maintain();
     }
 
-    /// <summary>Whether a linearizable query has seen a command whose outcome is not in the store yet.</summary>
+    /// <summary>Whether a linearizable query must wait, because it saw a command whose outcome is not recorded yet.</summary>
     public bool IsHolding(ObjectCall<TState> query) =>
         query is { Revision: > 0, RanOn: var (loads, revision) } && loads == _loads && !_isFrozen && !_outcomes.Require(revision);
 
-    /// <summary>Warns of a command that has not returned within the request timeout. On the timer's thread.</summary>
+    /// <summary>Warns if a command has not returned within the request timeout. Runs on the timer's thread.</summary>
     public void WatchCommand()
     {
         string? position = Applying();
@@ -153,10 +154,10 @@ internal sealed class ObjectReplica<TState>
         }
     }
 
-    /// <summary>Runs a query, if there is a state. From any thread, if the query is serializable.</summary>
+    /// <summary>Runs a query if the state is loaded. Serializable queries may run on any thread.</summary>
     /// <param name="query">The query.</param>
-    /// <param name="patience">How long to wait while the state is being changed or read.</param>
-    /// <returns>Whether the query has ended.</returns>
+    /// <param name="patience">How long to wait for the state's lock.</param>
+    /// <returns>Whether the query has completed.</returns>
     public bool TryQuery(ObjectCall<TState> query, TimeSpan patience)
     {
         if (!_lock.TryEnter(patience))
@@ -185,7 +186,7 @@ internal sealed class ObjectReplica<TState>
         return true;
     }
 
-    /// <summary>Shows nothing until the state was loaded again.</summary>
+    /// <summary>Releases the state. Queries wait until it is loaded again.</summary>
     public void Unload()
     {
         lock (_lock)
@@ -195,8 +196,8 @@ internal sealed class ObjectReplica<TState>
         }
     }
 
-    /// <summary>The facts for operators. From any thread, so they may be a moment old.</summary>
-    /// <param name="stored">The store's snapshot, which is shown if the replica could not load it.</param>
+    /// <summary>Returns diagnostic data. It can be called from any thread, so the data may be slightly stale.</summary>
+    /// <param name="stored">The header of the stored snapshot, which is reported if the replica could not load it.</param>
     public ObjectFacts Describe(SnapshotHeader? stored)
     {
         SnapshotHeader? header = Snapshots.Header ?? stored;
@@ -296,7 +297,7 @@ internal sealed class ObjectReplica<TState>
         _outcomes.Reset(changes);
         _isFrozen = _host.Proposer.RefusesPuts;
         int count = changes.Entries.Count;
-        // Earlier releases may have acknowledged their entries without a record.
+        // While frozen, drop the unsettled entries at the end. Keep entries of earlier releases, which may have been acknowledged without a record.
         while (_isFrozen && count > 0 && changes.Entries[count - 1].Source is { } last && last.ModRevision > _outcomes.Settled
             && _keys.IsContested(last.Key.Span))
         {
@@ -328,7 +329,7 @@ internal sealed class ObjectReplica<TState>
         return !entry.IsCheckpoint;
     }
 
-    // Returns what responds to the calls.
+    // Returns the action that completes the entry's calls, or null if it has none on this replica.
     private Action<long>? ApplyCommands(ObjectEntry entry, List<ObjectCall<TState>>? calls)
     {
         _outcomes.Begin(entry.Source!);
@@ -341,7 +342,7 @@ internal sealed class ObjectReplica<TState>
     private void Apply(ObjectEntry entry, int index, ObjectCall<TState>? call)
     {
         CommandPosition position = new(entry.Source!.ModRevision, index);
-        // A failed command still runs for its caller, who gets the exception that it throws.
+        // A command that is recorded as failed still runs if its caller is waiting, so that the caller gets the original exception.
         bool hasFailed = _outcomes.HasFailed(position);
         if (hasFailed && call is not { IsOver: false })
             return;
@@ -368,7 +369,7 @@ internal sealed class ObjectReplica<TState>
             Stall(entry, index, thrown);
     }
 
-    // Null if the replica has stalled.
+    // Returns null, and stalls the replica, if the command cannot be deserialized.
     private ICommand<TState>? Read(ObjectEntry entry, int index, ObjectCall<TState>? call)
     {
         try

@@ -3,19 +3,19 @@ using RaftKv.Diagnostics;
 namespace RaftKv.Objects;
 
 /// <summary>
-/// Runs a replica whenever the store moves, a query waits or a second has passed: on the member's read threads, one step at a time. So the
-/// application's code never holds up the store, no thread of the pool is needed, and a simulation stays on its thread.
+/// Drives a replica when the store changes, when a query waits, and once a second. Steps run one at a time on the member's read threads. Application
+/// code therefore never blocks the store, the thread pool is not needed, and a simulation stays single-threaded.
 /// </summary>
 internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
     where TState : class, new()
 {
-    /// <summary>The environment variable that lists objects which must not run, for a command that crashes the process.</summary>
+    /// <summary>The environment variable that lists objects to suspend. Operators use it when a command crashes the process.</summary>
     private const string SuspendVariable = "RAFTKV_SUSPEND_OBJECTS";
 
     private const int IdleTicksMin = 2;
     private const int MemoryRetryTicks = 30;
 
-    // A caller's thread waits no longer for the state; then its query is queued.
+    // How long a query waits for the state's lock on the caller's thread before it is queued.
     private static readonly TimeSpan CallerPatience = TimeSpan.FromMilliseconds(1);
 
     private readonly ObjectHost _host;
@@ -27,7 +27,7 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
     private readonly Action _step;
     private readonly Lock _lock = new();
 
-    // Each ends by its deadline at the latest.
+    // The queued queries. None stays beyond its deadline.
     private readonly List<ObjectCall<TState>> _queries = [];
     private volatile TaskCompletionSource _change;
     private bool _isOpen;
@@ -37,10 +37,10 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
     private volatile RaftKvException? _closedBy;
     private volatile RaftKvException? _fault;
 
-    // The store's count of restarts at the fault: another member's state in its place may be without the cause.
+    // The store's restart count at the fault. A state transfer replaces the store and may remove the cause, so it clears the fault.
     private long _faultedAt;
 
-    // The store as it was at the last attempt to load, which tells whether another attempt can succeed.
+    // The store's position at the last load attempt, used to decide whether a retry can succeed.
     private (long Revision, (long, long, long) Landmark, long Tick) _tried;
     private long _checkedTick;
     private volatile SnapshotHeader? _storedHeader;
@@ -75,10 +75,12 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
     /// <inheritdoc cref="ReplicatedObject{TState}.Fault"/>
     public RaftKvException? Fault => Volatile.Read(ref _faultedAt) == _host.Signal.Restarts ? _fault : null;
 
-    /// <summary>Completes when the state may have changed, or the replica has ended.</summary>
+    /// <summary>Completes when the state may have changed, or the replica has stopped.</summary>
     public Task NextChange => _change.Task;
 
-    /// <summary>Runs a query: at once if it asks for no revision and there is a state, else when the replica has come so far.</summary>
+    /// <summary>
+    /// Runs a serializable query immediately if the state is available. Otherwise queues the query until the replica reaches its revision.
+    /// </summary>
     public void Query(ObjectCall<TState> query)
     {
         bool isServing = _closedBy is null && _fault is null && _host.Node.Status is { StopReason: null, IsRebuilding: false };
@@ -94,7 +96,7 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
             new Chore(_host, _name, "delete this replica's declaration", TimeSpan.Zero).Start(Replica.Roster.WithdrawAsync);
     }
 
-    // On the timer's thread, so that callers learn of their deadlines while an Apply hangs.
+    // Runs on the timer's thread, so that calls time out even while an Apply hangs.
     public void Tick(long tick)
     {
         Volatile.Write(ref _tick, tick);
@@ -177,7 +179,7 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
         _host.Node.ContinueRead(_step);
     }
 
-    // Each step is queued by itself, so that other reads get their turn.
+    // Each step is queued separately, so that other reads are not starved.
     private void Step()
     {
         bool isBehind = false;
@@ -192,7 +194,7 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
         }
         catch (RaftKvException unreadable)
         {
-            // The store is being rebuilt or has stopped. Its next move, or the next tick, leads here again.
+            // The store is being rebuilt or has stopped. The next change or tick retries.
             FailQueries(unreadable, static _ => true);
         }
         catch (Exception fatal)
@@ -226,13 +228,13 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
         bool hasChanged = Replica.Advance();
         if (!Replica.IsLoaded)
         {
-            // A stalled replica would miss the results of new commands, because it continues from a later snapshot.
+            // Pause sending. A stalled replica resumes from a later snapshot, and would lose the results of new commands.
             _isSending = false;
             Sender.Pause();
             FailQueries(_fault, _ => _fault is not null);
             return false;
         }
-        // In this order, so that a caller who sees no fault is not refused with it.
+        // Resume the sender before clearing the fault. Otherwise a caller could see no fault and still be rejected with it.
         if (_fault is not null)
             Sender.Resume();
         _fault = null;
@@ -279,7 +281,7 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
         _hub.Park(this, Replica.Applied, Replica.LoadedAt);
     }
 
-    // A fault may pass with a snapshot, a skipped command, repaired keys or free memory. That is checked once a second.
+    // A snapshot, a skipped command, repaired keys or freed memory can resolve a fault. Checks for that at most once a second.
     private bool IsRetryDue(RaftKvException fault)
     {
         long tick = Volatile.Read(ref _tick);
@@ -303,7 +305,7 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
         Replica.Unload();
         End(fault);
         EndDelegated(fault);
-        // A stalled replica keeps its declaration, which asks for a snapshot and holds back further commands that it cannot read.
+        // A stalled replica keeps its declaration. The declaration requests a snapshot, and blocks further commands that the replica cannot read.
         if (!Replica.IsStalled && _withdrawing.IsReady)
             _withdrawing.Start(Replica.Roster.WithdrawAsync);
         if (isNews)

@@ -4,7 +4,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Objects;
 
-/// <summary>Takes a replica's snapshots, checks those of other replicas, and deletes what they replace. For one thread at a time.</summary>
+/// <summary>Takes a replica's snapshots, checks those of other replicas, and deletes the entries that they replace. Not thread-safe.</summary>
 internal sealed class ObjectSnapshots<TState>(
     ObjectHost host, ObjectKeys keys, ObjectCodec<TState> codec, ObjectState<TState> state, ReplicaRoster roster, CommandSender<TState> sender,
     ObjectWarnings warnings, Action wake)
@@ -20,24 +20,24 @@ internal sealed class ObjectSnapshots<TState>(
     private readonly StateComparison _comparison = new(host.Node.Time);
     private readonly Chore _deleting = new(host, keys.Name, "delete old commands or chunks", TimeSpan.Zero);
 
-    // The state at the checkpoints whose snapshots have not been seen yet.
+    // This replica's state hashes at the checkpoints whose snapshots are not stored yet.
     private readonly List<Checkpoint> _checkpoints = [];
 
-    // Callers whose snapshot a better informed replica stores.
+    // Snapshot calls that wait for another replica to store the snapshot, because this build would drop some of the state's data.
     private readonly ConcurrentDictionary<ObjectCall<TState>, (long Revision, string Reason)> _delegated = new();
     private Checkpoint? _replaced;
     private bool _hasSent;
 
-    // When to look for chunks of failed snapshots, and the newest such chunk at the last look.
+    // When the last check for chunks of failed snapshots ran, and the revision of the newest such chunk then. Null if no check is pending.
     private (long Since, long Newest)? _strays;
 
     /// <summary>The newest snapshot that this replica has seen.</summary>
     public SnapshotHeader? Header { get; private set; }
 
-    /// <summary>The revision of the last checkpoint that counted.</summary>
+    /// <summary>The revision of the last checkpoint that took effect.</summary>
     public long LastCheckpoint { get; private set; }
 
-    /// <summary>When it saw that snapshot being stored; null if it only loaded it.</summary>
+    /// <summary>When this replica saw the newest snapshot being stored. Null if it has only loaded snapshots.</summary>
     public long? StoredAt { get; private set; }
 
     /// <summary>How long <see cref="Maintain"/> has nothing to do, unless the object's keys change.</summary>
@@ -45,12 +45,12 @@ internal sealed class ObjectSnapshots<TState>(
         ? TimeSpan.Zero
         : TimeSpan.FromTicks(Math.Min(_schedule.UntilSnapshot(leads: true).Ticks, UntilComparison.Ticks));
 
-    // A comparison can only lead to a snapshot.
+    // A comparison is useful only if there are other replicas, and this one can store the resulting snapshot.
     private TimeSpan UntilComparison => roster.Current.Others.Length == 0 || warnings.BlocksSnapshots ? TimeSpan.MaxValue : _comparison.UntilDue;
 
-    /// <summary>Writes a checkpoint; completes when its snapshot is stored. From any thread.</summary>
+    /// <summary>Writes a checkpoint, and completes when its snapshot is stored. Thread-safe.</summary>
     /// <param name="follows">See <see cref="ObjectEntry.Follows"/>.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     public Task SnapshotAsync(long follows, CancellationToken cancellationToken)
     {
         ObjectCall<TState, bool> call = new(null, static (_, _) => true, host.Waiting) { Revision = follows };
@@ -59,10 +59,10 @@ internal sealed class ObjectSnapshots<TState>(
         return call.Task;
     }
 
-    /// <summary>Whether a snapshot would include a command that the present one does not. From any thread.</summary>
+    /// <summary>Whether any command is newer than the current snapshot. Thread-safe.</summary>
     public bool HasNewCommands => _schedule.LastCommand > (Header?.Revision ?? 0);
 
-    /// <summary>The state has been loaded from a snapshot, or is new.</summary>
+    /// <summary>Called after the state was loaded from a snapshot or newly created.</summary>
     public void NoteLoaded(SnapshotHeader? header)
     {
         if (_replaced is { } own && own.Revision == header?.Revision && own.Compare(state.Value) is { } difference)
@@ -87,8 +87,8 @@ internal sealed class ObjectSnapshots<TState>(
 
     public void NoteRollback(long replayedBytes) => _schedule.NoteRollback(replayedBytes);
 
-    /// <summary>A snapshot has been stored.</summary>
-    /// <returns>Whether it may differ from this replica's state at its checkpoint. The replica must then load it.</returns>
+    /// <summary>Called when any replica has stored a snapshot.</summary>
+    /// <returns>True if the snapshot may differ from this replica's state at that checkpoint. The replica must then load the snapshot.</returns>
     public bool NoteStored(SnapshotHeader header)
     {
         if (header.Revision == Header?.Revision)
@@ -103,7 +103,7 @@ internal sealed class ObjectSnapshots<TState>(
             _replaced = own;
             return true;
         }
-        // Its bytes are this build's, so it holds nothing that this build does not know.
+        // The snapshot matches this build's own bytes, so it has no values that this build would drop.
         state.Dropped.Clear();
         _comparison.NoteEqual(header.Revision);
         Header = header;
@@ -112,10 +112,12 @@ internal sealed class ObjectSnapshots<TState>(
 
     /// <summary>Applies a checkpoint. The replica that wrote it stores the snapshot.</summary>
     /// <param name="entry">The checkpoint.</param>
-    /// <param name="count">The number of entries so far, with this one.</param>
-    /// <param name="call">Its call, if this replica wrote it.</param>
-    /// <param name="isLoading">Whether the replica is replaying the log, in which comparisons are over.</param>
-    /// <returns>What to do for the call once the earlier outcomes are in the store, given the revision that the replica has reached.</returns>
+    /// <param name="count">The number of entries so far, including this one.</param>
+    /// <param name="call">The checkpoint's call, if this replica wrote it.</param>
+    /// <param name="isLoading">Whether the replica is replaying the log. State comparisons are skipped then, because they are in the past.</param>
+    /// <returns>
+    /// The action that finishes the call once the earlier outcomes are recorded. It receives the revision that the replica has reached.
+    /// </returns>
     public Action<long>? Apply(ObjectEntry entry, long count, ObjectCall<TState>? call, bool isLoading)
     {
         KeyValue pair = entry.Source!;
@@ -161,7 +163,7 @@ internal sealed class ObjectSnapshots<TState>(
         bool isDue = (_hasSent && _schedule.IsLogLong(host.RoomBytes)) || _schedule.UntilSnapshot(leads) <= TimeSpan.Zero
             || (!warnings.BlocksSnapshots && (_comparison.Differs || IsAwaited(roster.Current.StalledAt)));
         string? loss = isDue || state.Dropped.Count > 0 || warnings.Has(WarningKind.Dropped) ? FindLoss() : null;
-        // While the better informed replica runs, it takes the snapshots.
+        // No warning is needed while a reachable replica with a fuller schema takes the snapshots.
         bool isCovered = loss is null
             || (roster.FindBetterInformed() is { LacksMember: false } other && !roster.IsUnreachable(other.Declared.Member));
         warnings.Set(WarningKind.Dropped, isCovered ? null : loss);
@@ -177,8 +179,8 @@ internal sealed class ObjectSnapshots<TState>(
             EndDelegated(null);
     }
 
-    /// <summary>Ends the calls that wait for another replica's snapshot, if it is there or overdue. From any thread.</summary>
-    /// <param name="reason">Ends all of them; null to end only those.</param>
+    /// <summary>Completes the calls that wait for another replica's snapshot, once it is stored or they have timed out. Thread-safe.</summary>
+    /// <param name="reason">If not null, all remaining calls fail with this error.</param>
     public void EndDelegated(RaftKvException? reason)
     {
         foreach ((ObjectCall<TState> call, (long revision, string loss)) in _delegated.OrderBy(static waiting => waiting.Value.Revision))
@@ -190,7 +192,7 @@ internal sealed class ObjectSnapshots<TState>(
         }
     }
 
-    // A checkpoint is not enough for a stalled replica, because its writer may be slow or gone.
+    // Whether a stalled replica still needs a snapshot. A checkpoint is not enough, because its writer may be slow or have stopped.
     private bool IsAwaited(long stalledAt) =>
         stalledAt > (Header?.Revision ?? 0) && stalledAt <= _schedule.LastCommand && stalledAt > (_reader.ReadHeader()?.Revision ?? 0);
 
@@ -201,7 +203,7 @@ internal sealed class ObjectSnapshots<TState>(
             await SnapshotAsync(hash, default).InPlace();
     }
 
-    // Chunks that have not grown for a whole request timeout have no writer any more.
+    // If no chunk was added for a whole request timeout, the writer is assumed to have stopped.
     private void DeleteStrays(long before)
     {
         long newest = _reader.ReadStrayChunks();
@@ -210,7 +212,7 @@ internal sealed class ObjectSnapshots<TState>(
             _deleting.Start(() => _writer.DeleteStrayChunksAsync(0, newest));
     }
 
-    // Why a snapshot of this build would lose data; null if it would not.
+    // Returns why a snapshot by this build would lose data, or null if it would not.
     private string? FindLoss() => state.Dropped.Count > 0
         ? $"The stored state of the object '{keys.Name}' has values for {string.Join(", ", state.Dropped)}, which this build does not have. They are "
             + "kept, so this replica stores no snapshot and all commands are kept too. Deploy a build with those properties, and clear them in a "
@@ -220,7 +222,7 @@ internal sealed class ObjectSnapshots<TState>(
                 + $"{other.ExtraMember} and this build does not. Finish the rollout, or remove that member if it is gone."
             : null;
 
-    // On any thread, right before the commit.
+    // Called on any thread, just before the snapshot is committed. Throws if the snapshot could now lose another build's data.
     private void Approve(SnapshotHeader? present, long known)
     {
         ObjectSchema? stored = roster.Refresh().Stored;
@@ -248,7 +250,8 @@ internal sealed class ObjectSnapshots<TState>(
         call.Complete();
     }
 
-    // Release 4ad1ca47 cannot read a compressed snapshot, so it is the last resort, and only if every member responds.
+    // Compression is a last resort, because release 4ad1ca47 cannot read it. It is used only if every member responds to the probe, which that
+    // release never does.
     private async Task<StateBytes> CompressAsync(StateBytes bytes)
     {
         bool isReadable = (await roster.VerifyAsync().InPlace()).Values.All(static answer => answer is not null);
@@ -263,7 +266,8 @@ internal sealed class ObjectSnapshots<TState>(
 
     private void Blame(SnapshotHeader header, StateDifference difference)
     {
-        // Until it is declared as running, this replica answers nothing, and an older build may reset the properties that it counts in.
+        // Warn only if this replica was declared as running before the snapshot. Until then it serves no calls, and an older build may legitimately
+        // have reset properties that it lacks.
         if (roster.Current.Own is { StalledAt: 0 } declared && declared.StoredAt <= header.StoredAt)
             warnings.Diverge($"another replica had another state at revision {header.Revision}, in {difference.Path}, which this one has taken over");
     }

@@ -1,8 +1,8 @@
 namespace RaftKv.Objects;
 
 /// <summary>
-/// Holds a replica at a command that it cannot read, or that throws here although its caller may have seen it succeed. The replica declares the
-/// position, and a replica that has applied the command responds with a snapshot. For one thread at a time.
+/// Blocks a replica at a command that it cannot read, or that throws locally although its caller may have seen it succeed. The replica declares the
+/// position, and a replica that has applied the command then stores a snapshot. Not thread-safe.
 /// </summary>
 internal sealed class ObjectStall(ObjectHost host, ObjectKeys keys, ReplicaRoster roster)
 {
@@ -13,12 +13,12 @@ internal sealed class ObjectStall(ObjectHost host, ObjectKeys keys, ReplicaRoste
     private readonly ObjectReader _reader = new(host.Reader, keys);
     private volatile Stall? _stall;
 
-    /// <summary>From any thread.</summary>
+    /// <summary>Whether the replica is stalled. Thread-safe.</summary>
     public bool IsActive => _stall is not null;
 
     /// <param name="entry">The command's entry.</param>
-    /// <param name="index">Its index there.</param>
-    /// <param name="fault">What <see cref="IsWaiting"/> throws if no help comes.</param>
+    /// <param name="index">The command's index in the entry.</param>
+    /// <param name="fault">The exception that <see cref="IsWaiting"/> throws if the stall is not resolved in time.</param>
     public void Begin(KeyValue entry, int index, Exception fault)
     {
         _stall = new Stall(entry.Key, new CommandPosition(entry.ModRevision, index), fault, host.Node.Time.GetTimestamp());
@@ -28,7 +28,9 @@ internal sealed class ObjectStall(ObjectHost host, ObjectKeys keys, ReplicaRoste
     /// <summary>Lets the replica try the command again.</summary>
     public void End() => _stall = null;
 
-    /// <summary>Whether the replica still cannot continue. It throws the fault instead if calls should not wait for that.</summary>
+    /// <summary>
+    /// Returns whether the replica is still stalled. Throws the fault instead once the stall has lasted too long for calls to wait.
+    /// </summary>
     public bool IsWaiting()
     {
         if (_stall is not { Position: var position } stall)

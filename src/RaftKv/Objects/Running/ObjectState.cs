@@ -1,28 +1,28 @@
 namespace RaftKv.Objects;
 
 /// <summary>
-/// The application's state on one replica, with what it takes to rebuild it: its bytes at an earlier point, and the commands since. For one thread
-/// at a time.
+/// Holds the application's state on one replica, and what is needed to rebuild it: an earlier serialized state and the commands since. Not
+/// thread-safe.
 /// </summary>
 /// <param name="codec">Writes and reads the state and its commands.</param>
-/// <param name="diverged">Is notified when the same commands have produced another state.</param>
+/// <param name="diverged">Called when replaying the same commands produces a different state.</param>
 internal sealed class ObjectState<TState>(ObjectCodec<TState> codec, Action diverged)
     where TState : class, new()
 {
-    // With more, applying all of them twice would cost a busy object too much.
+    // The determinism check applies every command twice. It is skipped above this count, because it would slow down a busy object.
     private const int ReplayCheckCommandsMax = 4096;
 
-    // A larger state is never in memory twice, unless its last snapshot failed.
+    // A larger state is released before its copy is deserialized, so that it is not in memory twice. The exception is after a failed snapshot.
     private const int SmallBytesMax = 8 * 1024 * 1024;
 
-    // A step with a version is a migration.
+    // The commands and migrations applied since _base. A nonzero version marks a migration.
     private readonly List<(ReadOnlyMemory<byte> Command, int Version)> _since = [];
     private StateBytes? _base;
     private bool _isBaseOwn;
     private bool _hasFailedRebase;
     private TState? _value;
 
-    /// <summary>The state. After a command has thrown it is rebuilt here.</summary>
+    /// <summary>The state. After a command has thrown, the next access rebuilds it.</summary>
     public TState Value => _value ??= Replay().State;
 
     public int Version => (Value as IVersionedState)?.Version ?? 0;
@@ -30,7 +30,7 @@ internal sealed class ObjectState<TState>(ObjectCodec<TState> codec, Action dive
     /// <summary>The paths of stored values that only a later build knows.</summary>
     public SortedSet<string> Dropped { get; } = new(StringComparer.Ordinal);
 
-    /// <summary>The size of the commands that a rebuild applies; 0 while the state needs none.</summary>
+    /// <summary>The total size of the commands that a pending rebuild replays, or 0 if no rebuild is pending.</summary>
     public long RebuildBytes => _value is null ? _since.Sum(static step => (long)step.Command.Length) : 0;
 
     /// <summary>Frees the memory of a state that is about to be loaded again.</summary>
@@ -40,8 +40,8 @@ internal sealed class ObjectState<TState>(ObjectCodec<TState> codec, Action dive
         _since.Clear();
     }
 
-    /// <param name="bytes">The state; null for a new one.</param>
-    /// <exception cref="InvalidDataException">This build cannot read it.</exception>
+    /// <param name="bytes">The serialized state, or null for a new state.</param>
+    /// <exception cref="InvalidDataException">This build cannot read the state.</exception>
     public void Load(StateBytes? bytes)
     {
         Release();
@@ -50,12 +50,12 @@ internal sealed class ObjectState<TState>(ObjectCodec<TState> codec, Action dive
         _value = ReadBase();
     }
 
-    /// <summary>Applies a command, or the migrations up to a version that the state lacks. If that throws, nothing changes.</summary>
-    /// <param name="step">The command's bytes, or the version.</param>
+    /// <summary>Applies a command, or runs the migrations up to a version. If the step throws, its changes are discarded.</summary>
+    /// <param name="step">The serialized command, or the target version of a migration.</param>
     /// <param name="command">A copy of the command that has never been applied; null for a migration.</param>
-    /// <param name="call">The command's call, which takes the result; null if nobody waits here.</param>
+    /// <param name="call">The command's call, which receives the result. Null if no caller waits on this replica.</param>
     /// <param name="isRehearsal">Whether the effect is discarded.</param>
-    /// <returns>What it threw; null if it succeeded.</returns>
+    /// <returns>The exception that the step threw, or null if it succeeded.</returns>
     public Exception? Apply((ReadOnlyMemory<byte> Command, int Version) step, ICommand<TState>? command, ObjectCall<TState>? call, bool isRehearsal)
     {
         TState state = Value;
@@ -83,11 +83,11 @@ internal sealed class ObjectState<TState>(ObjectCodec<TState> codec, Action dive
     }
 
     /// <summary>
-    /// Serializes the state, and continues with a copy that was read from those bytes. All replicas then have exactly the state of one that starts
-    /// from here, down to the order within dictionaries.
+    /// Serializes the state, and replaces it with a copy that is deserialized from those bytes. Every replica then has exactly the state that loading
+    /// the snapshot would give, including the order within dictionaries.
     /// </summary>
-    /// <param name="replays">Whether the commands since the last time are applied to another copy too, which must come out the same.</param>
-    /// <param name="failure">Why the state cannot be written and read again; it is unchanged then.</param>
+    /// <param name="replays">Whether to check determinism by replaying the commands since the last rebase on a second copy.</param>
+    /// <param name="failure">Why the state could not be round-tripped. The state is unchanged in that case.</param>
     /// <returns>The bytes, and a function that compares another state with this one; null on failure.</returns>
     public (StateBytes Bytes, Func<TState, StateDifference?> Compare)? TryRebase(bool replays, out Exception? failure)
     {
@@ -99,7 +99,7 @@ internal sealed class ObjectState<TState>(ObjectCodec<TState> codec, Action dive
             if (replays && isSmall && _since.Count <= ReplayCheckCommandsMax && Replay() is (var replayed, IsComplete: true)
                 && compare(replayed) is not null && !codec.WriteState(replayed).Hash.Span.SequenceEqual(bytes.Hash.Span))
             {
-                // If a query has changed the state, the replayed one is right.
+                // Continue with the replayed state. It is the correct one if a query mutated the live state.
                 _value = replayed;
                 (bytes, compare) = Capture();
                 diverged();
@@ -130,7 +130,7 @@ internal sealed class ObjectState<TState>(ObjectCodec<TState> codec, Action dive
         }
     }
 
-    // In a method of its own, so that no local variable keeps a released state alive.
+    // A separate method, so that no local variable keeps a released state alive.
     private (StateBytes Bytes, Func<TState, StateDifference?> Compare) Capture()
     {
         StateBytes bytes = codec.WriteState(Value);
@@ -151,7 +151,8 @@ internal sealed class ObjectState<TState>(ObjectCodec<TState> codec, Action dive
             }
             catch (Exception thrown) when (thrown is not OutOfMemoryException)
             {
-                // It did not throw the first time. Starting again without it would take quadratic time with many such commands.
+                // The command did not throw the first time, so it is not deterministic. Continue, because restarting without each such command would
+                // take quadratic time.
                 diverged();
                 isComplete = false;
             }
@@ -171,7 +172,7 @@ internal sealed class ObjectState<TState>(ObjectCodec<TState> codec, Action dive
         }
     }
 
-    /// <exception cref="InvalidDataException">This build cannot read it.</exception>
+    /// <exception cref="InvalidDataException">This build cannot read the command.</exception>
     public ICommand<TState> ReadCommand(ReadOnlyMemory<byte> bytes)
     {
         try

@@ -1,12 +1,12 @@
 namespace RaftKv.Objects;
 
-/// <summary>Keeps a replica declared, and migrates the state once every replica knows the new version. For one thread at a time.</summary>
+/// <summary>Keeps a replica's declaration stored, and migrates the state once every replica supports the new version. Not thread-safe.</summary>
 /// <param name="host">The store.</param>
 /// <param name="name">The object's name.</param>
 /// <param name="roster">The declarations.</param>
 /// <param name="sender">Writes the migration's entry.</param>
 /// <param name="targetVersion">See <see cref="IVersionedState.TargetVersion"/>.</param>
-/// <param name="wake">Has the replica take another step.</param>
+/// <param name="wake">Schedules another step of the replica.</param>
 internal sealed class ObjectUpgrades<TState>(
     ObjectHost host, string name, ReplicaRoster roster, CommandSender<TState> sender, int targetVersion, Action wake)
 {
@@ -19,8 +19,10 @@ internal sealed class ObjectUpgrades<TState>(
     private volatile bool _hasTriedToMigrate;
     private bool? _isRehearsed;
 
-    /// <summary>Whether the first attempts to declare the replica and to migrate have ended. Commands and queries wait for them.</summary>
-    /// <remarks>They wait again after a stall, until the declaration keeps older builds from storing snapshots.</remarks>
+    /// <summary>
+    /// Whether the first attempts to declare the replica and to migrate have finished. Commands and linearizable queries wait until then.
+    /// </summary>
+    /// <remarks>After a stall, they wait again until the declaration is updated, because it stops older builds from storing snapshots.</remarks>
     public bool HasJoined
     {
         get => field && (roster.Current.Own is not { StalledAt: > 0 } || host.Proposer.RefusesPuts);
@@ -29,7 +31,7 @@ internal sealed class ObjectUpgrades<TState>(
 
     public bool HasWork { get; private set; } = true;
 
-    /// <summary>The migration has failed in the log. It is not tried again before a restart.</summary>
+    /// <summary>Called when a migration in the log has thrown. The migration is not retried until a restart.</summary>
     public void NoteFailedMigration() => _isRehearsed = false;
 
     /// <summary>Keeps the declarations up to date. A stalled replica does this too.</summary>
@@ -45,7 +47,7 @@ internal sealed class ObjectUpgrades<TState>(
     /// <param name="rehearse">Runs the migrations up to a version without keeping the result; returns whether they succeeded.</param>
     public void Maintain(int version, Func<int, bool> rehearse)
     {
-        // Read first: what an attempt has achieved is visible once it has ended.
+        // Read the flags first. If an attempt has finished, its effects are then visible to the reads below.
         (bool hasTriedToDeclare, bool hasTriedToMigrate) = (_hasTriedToDeclare, _hasTriedToMigrate);
         bool isDeclared = roster.IsDeclared;
         bool isMigrationDue = version < targetVersion && _isRehearsed != false;
@@ -72,7 +74,7 @@ internal sealed class ObjectUpgrades<TState>(
         }
     }
 
-    // A member that does not respond may be down with an older build, or run a release that declares nothing.
+    // Migrate only if every member responds. An unresponsive member may be down with an older build, or run a release without declarations.
     private async Task MigrateAsync()
     {
         try

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace RaftKv.Objects;
 
-/// <summary>The problems that a replica continues with, the most urgent first.</summary>
+/// <summary>The problems that do not stop a replica, most urgent first.</summary>
 internal enum WarningKind
 {
     Hung,
@@ -13,7 +13,7 @@ internal enum WarningKind
     Space,
 }
 
-/// <summary>A replica's warnings. Each is logged when it appears. For any thread.</summary>
+/// <summary>A replica's current warnings. Each is logged when it is raised. Thread-safe.</summary>
 internal sealed class ObjectWarnings(ILogger logger, string name)
 {
     private readonly string?[] _texts = new string?[(int)WarningKind.Space + 1];

@@ -4,9 +4,12 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Objects;
 
-/// <summary>Declares what this replica knows, and checks its commands and snapshots against what the other replicas have declared.</summary>
+/// <summary>
+/// Stores this replica's declaration (its schema and version), and checks its commands and snapshots against the other replicas' declarations.
+/// </summary>
 /// <remarks>
-/// Declarations keep a rolling upgrade available. Safety does not depend on them: a replica that meets data that it cannot read stops.
+/// Declarations keep the object available during a rolling upgrade. Safety does not depend on them, because a replica stops at data that it cannot
+/// read.
 /// </remarks>
 internal sealed class ReplicaRoster(ObjectHub hub, ObjectKeys keys, ObjectSchema? schema, ReadOnlyMemory<byte> schemaBytes)
 {
@@ -20,8 +23,8 @@ internal sealed class ReplicaRoster(ObjectHub hub, ObjectKeys keys, ObjectSchema
 
     /// <inheritdoc cref="Declaration.Replica"/>
     /// <remarks>
-    /// Bits 46 and 47 are clear, so that counting up never reaches the flag in an entry's key. Release dc9170f0 reads the top 16 bits as a build, and
-    /// so records every outcome while this replica runs.
+    /// Bits 46 and 47 are clear, so that incrementing the ID never sets the flag in an entry's key. Release dc9170f0 reads the top 16 bits as a build
+    /// ID. It takes this replica for another build, and therefore records every outcome while this replica runs.
     /// </remarks>
     public long Replica { get; } = hub.Host.Node.DrawNumber() & ~(3L << 46);
 
@@ -39,7 +42,7 @@ internal sealed class ReplicaRoster(ObjectHub hub, ObjectKeys keys, ObjectSchema
     /// <summary>Whether the store has this replica's current declaration.</summary>
     public bool IsDeclared => _current.Own?.StalledAt == StalledAt;
 
-    /// <summary>Whether a declaration has held something back since the last check that its replica still runs.</summary>
+    /// <summary>Whether another member's declaration has blocked an action since the last check that its replica is still running.</summary>
     public bool IsInDoubt => _isInDoubt;
 
     /// <summary>Reads the declarations from this member's store.</summary>
@@ -62,7 +65,7 @@ internal sealed class ReplicaRoster(ObjectHub hub, ObjectKeys keys, ObjectSchema
             known.Declared.Replica == read.Replica && known.Declared.StoredAt == read.StoredAt;
     }
 
-    /// <summary>Extends the stored schema, and stores this replica's declaration in place of those of its member's earlier runs.</summary>
+    /// <summary>Extends the stored schema, stores this replica's declaration, and deletes the declarations of stopped replicas.</summary>
     /// <exception cref="InvalidDataException">This build would misread the stored data.</exception>
     public async Task DeclareAsync()
     {
@@ -79,22 +82,22 @@ internal sealed class ReplicaRoster(ObjectHub hub, ObjectKeys keys, ObjectSchema
         await DeleteAsync(Refresh().Others.Select(static other => other.Declared).Where(HasEnded)).InPlace();
     }
 
-    /// <summary>Deletes this replica's declaration, so that it holds nobody back.</summary>
+    /// <summary>Deletes this replica's declaration, so that it no longer blocks other replicas.</summary>
     public Task WithdrawAsync() => DeleteAsync(_current.Own is { } own ? [own] : []);
 
-    /// <summary>Asks the members what they run, and deletes the declarations of replicas that have ended.</summary>
+    /// <summary>Probes which members run the object, and deletes the declarations of stopped replicas.</summary>
     /// <returns>The members' responses.</returns>
     public async Task<Dictionary<long, MemberProbe.Answer?>> VerifyAsync()
     {
         _isInDoubt = false;
         Declaration[] declared = [.. _current.Others.Select(static other => other.Declared)];
         Dictionary<long, MemberProbe.Answer?> answers = await hub.Probe.AskAsync(keys.Name).InPlace();
-        // A member that is opening the object again replaces its old declaration itself.
+        // A member that is reopening the object replaces its own old declaration.
         await DeleteAsync(declared.Where(one => HasEnded(one) || answers.GetValueOrDefault(one.Member) is { LatestVersion: null })).InPlace();
         return answers;
     }
 
-    /// <summary>Why a command must not be sent yet; null if every running replica can read it.</summary>
+    /// <summary>Returns why a command must not be sent yet, or null if every running replica can read it.</summary>
     public string? FindRefusal(RosterView view, ReadOnlyMemory<byte> command)
     {
         foreach (OtherReplica other in view.Others.Where(static other => other.HasOtherSchema))
@@ -108,14 +111,16 @@ internal sealed class ReplicaRoster(ObjectHub hub, ObjectKeys keys, ObjectSchema
         return null;
     }
 
-    /// <summary>Why the state must not be migrated to a version yet; null if every replica knows that version.</summary>
+    /// <summary>Returns why the state must not be migrated to a version yet, or null if every replica supports that version.</summary>
     public string? FindRefusal(RosterView view, int version) =>
         Array.Find(view.Others, other => other.Declared.LatestVersion < version && Holds(other, mustRespond: false)) is { } older
             ? $"The replica of '{keys.Name}' on member {older.Declared.Member} does not know version {version} of the state."
             : null;
 
-    /// <summary>A replica whose state has a member that a snapshot of this build would drop; null if there is none.</summary>
-    /// <remarks>An unreachable member counts too, because it may only be restarting. A stalled replica does not: it has no state.</remarks>
+    /// <summary>Finds a replica whose state has a property that a snapshot by this build would drop. Returns null if there is none.</summary>
+    /// <remarks>
+    /// Replicas on unreachable members are included, because they may only be restarting. Stalled replicas are excluded, because they have no state.
+    /// </remarks>
     public OtherReplica? FindBetterInformed() =>
         Array.Find(_current.Others, other => other is { ExtraMember: not null, Declared.StalledAt: 0 } && Holds(other, mustRespond: false));
 
@@ -148,7 +153,7 @@ internal sealed class ReplicaRoster(ObjectHub hub, ObjectKeys keys, ObjectSchema
         return true;
     }
 
-    /// <summary>Whether a replica is known to have ended, without asking its member.</summary>
+    /// <summary>Whether a replica is known to have stopped, without probing its member.</summary>
     public bool HasEnded(Declaration declared) => declared.Member == _host.Node.Status.NodeId.Value
         ? !hub.Runners.Any(runner => runner.Id == declared.Replica && runner.LatestVersion is not null)
         : _host.Node.Members.List() is { Count: > 0 } members && members.All(member => member.NodeId.Value != declared.Member);
@@ -199,9 +204,9 @@ internal sealed record RosterView(long Revision, ObjectSchema? Stored, long Sche
 /// <summary>Another replica's declaration, compared with this replica's.</summary>
 internal sealed record OtherReplica(Declaration Declared, bool IsOtherBuild, bool HasOtherSchema)
 {
-    /// <summary>The path of a member of its state that this build lacks; null if there is none.</summary>
+    /// <summary>The path of a property in the other replica's state that this build lacks, or null if there is none.</summary>
     public string? ExtraMember { get; init; }
 
-    /// <summary>Whether it lacks a member of this build's state.</summary>
+    /// <summary>Whether the other replica lacks a property of this build's state.</summary>
     public bool LacksMember { get; init; }
 }

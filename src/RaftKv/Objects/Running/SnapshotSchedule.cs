@@ -1,25 +1,28 @@
 namespace RaftKv.Objects;
 
-/// <summary>When a replica asks for a checkpoint, and when it deletes the entries that a snapshot holds. For one thread at a time.</summary>
+/// <summary>Decides when a replica takes a snapshot, and when it deletes the entries that a snapshot covers. Not thread-safe.</summary>
 /// <param name="time">The member's clock.</param>
-/// <param name="requestTimeout">How long entries outlive their snapshot: until then a caller on a slower replica may wait for their results.</param>
+/// <param name="requestTimeout">
+/// How long entries are kept after their snapshot. A caller on a slower replica may wait this long for their results.
+/// </param>
 internal sealed class SnapshotSchedule(TimeProvider time, TimeSpan requestTimeout)
 {
     private const long LogBytesMin = 1024 * 1024;
 
     private const long TightLogBytesMin = 64 * 1024;
 
-    // What an entry costs beside its value.
+    // The overhead of an entry, in addition to its value.
     private const int EntryBytes = 128;
 
-    // A snapshot that is due by time alone writes no more than this in a second, on average.
+    // The maximum average write rate of snapshots that are triggered by time alone.
     private const double BytesPerSecondMax = 100_000;
 
-    // The first ones come soon, so that a developer hears of a mistake. An object that is seldom changed gets few.
+    // The interval starts short, so that a developer sees serialization errors early. It then doubles, so that a rarely changed object gets few
+    // snapshots.
     private static readonly TimeSpan IntervalMin = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan IntervalMax = TimeSpan.FromHours(1);
 
-    // The others leave the work to the leader, unless it has no such object.
+    // Followers wait this much longer, so that the leader does the work if it runs the object.
     public static readonly TimeSpan FollowerDelay = TimeSpan.FromSeconds(3);
 
     private readonly Queue<(long Revision, long SeenAt)> _snapshots = new();
@@ -31,8 +34,12 @@ internal sealed class SnapshotSchedule(TimeProvider time, TimeSpan requestTimeou
     private long _snapshot;
     private bool _isRequested;
 
-    /// <summary>Whether the entries since the last checkpoint outweigh a snapshot, so that writing one at most doubles what is written.</summary>
-    /// <param name="roomBytes">What the store still takes. The snapshot comes earlier if the entries would use up the room for it.</param>
+    /// <summary>
+    /// Whether the entries since the last checkpoint are larger than a snapshot. Taking one then at most doubles the bytes written.
+    /// </summary>
+    /// <param name="roomBytes">
+    /// The space left in the store. The snapshot is taken earlier if the entries would use up the space that it needs.
+    /// </param>
     public bool IsLogLong(long roomBytes) =>
         _logBytes >= Math.Min(Math.Max(LogBytesMin, _stateBytes), Math.Max(Math.Max(TightLogBytesMin, _stateBytes / 8), roomBytes - _stateBytes));
 
@@ -42,13 +49,15 @@ internal sealed class SnapshotSchedule(TimeProvider time, TimeSpan requestTimeou
     /// <summary>Makes a snapshot due at once.</summary>
     public void Request() => _isRequested = true;
 
-    /// <summary>Counts a rollback, which has replayed the log. After several of them a snapshot is cheaper than the next one.</summary>
+    /// <summary>
+    /// Counts a rollback, which replays the log, toward the next snapshot. After several rollbacks, a snapshot is cheaper than more replays.
+    /// </summary>
     public void NoteRollback(long replayedBytes) => _logBytes += replayedBytes / 8;
 
-    /// <summary>The replica has loaded the snapshot of a revision, or 0 for none.</summary>
+    /// <summary>Called when the replica has loaded the snapshot at a revision. The revision is 0 if there is no snapshot.</summary>
     public void Reset(long revision)
     {
-        // Earlier snapshots keep their turn, or a replica that loads often would never delete entries.
+        // Keep the pending truncations unless the revision went back. Otherwise a replica that reloads often would never delete entries.
         if (revision < _snapshot)
             _snapshots.Clear();
         (_snapshot, _logBytes, _stateBytes, _lastCommand) = (0, 0, 0, 0);
@@ -56,7 +65,7 @@ internal sealed class SnapshotSchedule(TimeProvider time, TimeSpan requestTimeou
 
     public void NoteCommands(KeyValue entry) => (_lastCommand, _logBytes) = (entry.ModRevision, _logBytes + entry.Value.Length + EntryBytes);
 
-    // The interval grows also if the snapshot fails, because each attempt stays in the log and is repeated at every start.
+    // The interval doubles even if the snapshot fails, because each failed checkpoint stays in the log and is replayed at every start.
     public void NoteCheckpoint()
     {
         (_logBytes, _checkpointAt, _isRequested) = (0, time.GetTimestamp(), false);
@@ -71,7 +80,7 @@ internal sealed class SnapshotSchedule(TimeProvider time, TimeSpan requestTimeou
         _snapshots.Enqueue((header.Revision, time.GetTimestamp()));
     }
 
-    /// <summary>How long until commands have waited for a snapshot for long enough; zero or less if they have.</summary>
+    /// <summary>Returns the time until the next snapshot is due. Zero or less means that it is due now.</summary>
     public TimeSpan UntilSnapshot(bool leads) => _isRequested ? TimeSpan.Zero
         : _lastCommand <= _snapshot ? TimeSpan.MaxValue
         : TimeSpan.FromSeconds(Math.Max(_interval.TotalSeconds, _stateBytes / BytesPerSecondMax)) - Waited(_checkpointAt, leads);
@@ -79,7 +88,7 @@ internal sealed class SnapshotSchedule(TimeProvider time, TimeSpan requestTimeou
     /// <summary>Whether entries wait to be deleted.</summary>
     public bool HasTruncations => _snapshots.Count > 0;
 
-    /// <summary>The revision up to which entries may go now; 0 if that has been told before.</summary>
+    /// <summary>Returns the revision up to which entries may be deleted now, or 0 if nothing new is due.</summary>
     public long TakeTruncation(bool leads)
     {
         long revision = 0;

@@ -2,32 +2,34 @@ using System.Buffers.Binary;
 
 namespace RaftKv.Objects;
 
-/// <summary>Finds out soon after a command whether the replicas' states differ, without the cost of a snapshot. For one thread at a time.</summary>
+/// <summary>Detects soon after a command whether the replicas' states differ, without the cost of a snapshot. Not thread-safe.</summary>
 /// <remarks>
-/// One replica writes a request, at which every replica hashes its state, and then writes its own hash. Equal states can have different bytes, so a
-/// different hash only calls for a snapshot, at which the replicas compare their states exactly.
+/// One replica writes a hash request to the log. Every replica hashes its state at that entry, and the requester then writes its own hash. Equal
+/// states can serialize differently, so a mismatch only triggers a snapshot, at which the replicas compare their states exactly.
 /// </remarks>
 internal sealed class StateComparison(TimeProvider time)
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(30);
 
-    // The writer of a request, or of the snapshot that should follow it, may have stopped.
+    // A request is repeated after this time, because the replica that should write the hash or the snapshot may have stopped.
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(15);
 
     private (long Since, TimeSpan Wait)? _next;
     private long _lastCommand;
     private long _request;
 
-    /// <summary>This replica's hash at the last request, as <see cref="ObjectEntry.Follows"/> holds it; null if it has none.</summary>
+    /// <summary>This replica's hash at the last request, encoded as for <see cref="ObjectEntry.Follows"/>. Null if there is none.</summary>
     public long? Hash { get; private set; }
 
-    /// <summary>Whether another replica had another hash, and there has been no checkpoint since.</summary>
+    /// <summary>Whether another replica reported a different hash since the last checkpoint.</summary>
     public bool Differs { get; set; }
 
     /// <summary>How long until a request is due; negative if it is overdue.</summary>
     public TimeSpan UntilDue => _next is var (since, wait) ? wait - time.GetElapsedTime(since) : TimeSpan.FromDays(1);
 
-    /// <summary>The replica has loaded a snapshot, so its state up to there is that of the snapshot's writer.</summary>
+    /// <summary>
+    /// Called when the replica has loaded a snapshot. Its state then equals that of the snapshot's writer, so nothing needs comparing.
+    /// </summary>
     public void Reset() => (_next, _lastCommand, Hash, Differs) = (null, 0, null, false);
 
     public void NoteCommands(long revision) => (_lastCommand, _next) = (revision, _next ?? (time.GetTimestamp(), Interval));
@@ -46,7 +48,7 @@ internal sealed class StateComparison(TimeProvider time)
             }
             catch (Exception)
             {
-                // The snapshot fails in the same way, and reports the exception.
+                // Trigger a snapshot, which fails in the same way and reports the exception.
                 Differs = true;
             }
             _next = (time.GetTimestamp(), RetryInterval);

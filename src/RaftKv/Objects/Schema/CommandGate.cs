@@ -75,7 +75,7 @@ internal static class CommandGate
     private static bool KnowsEnumValue(string json, Dictionary<string, string> own, Dictionary<string, string> other)
     {
         string? name = own.FirstOrDefault(member => member.Value == json).Key;
-        // Combined flags have no name. A converter for names reads numbers too.
+        // A combination of flags has no name, so compare its bits. A converter that writes names can also read numbers.
         return name is null
             ? !long.TryParse(json, out long flags) || (flags & Bits(own) & ~Bits(other)) == 0
             : other.ContainsValue(json) || (json[0] != '"' && other.ContainsKey(name));

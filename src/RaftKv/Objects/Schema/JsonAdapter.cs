@@ -3,7 +3,9 @@ using System.Text.Json;
 
 namespace RaftKv.Objects;
 
-/// <summary>Rewrites JSON of another build for this one. It adds missing properties, and removes unknown ones where that is safe.</summary>
+/// <summary>
+/// Adapts JSON that another build wrote to this build's schema. Adds missing properties, and removes unknown ones where that is safe.
+/// </summary>
 internal sealed class JsonAdapter
 {
     private readonly ObjectSchema _own;
@@ -11,7 +13,8 @@ internal sealed class JsonAdapter
     private readonly bool _ignoresCase;
     private readonly HashSet<string> _commandsToFill;
 
-    // A build that has a member newer than an unknown one is no predecessor of the writer. It may have renamed that member.
+    // The generation of this build's newest property. An unknown property from an older generation must not be dropped, because this build may have
+    // renamed it.
     private readonly int _newestMember;
 
     public JsonAdapter(ObjectSchema own, ObjectSchema? stored, bool ignoresCase)
@@ -48,7 +51,7 @@ internal sealed class JsonAdapter
 
     private bool NeedsFilling(Shape own, Shape? stored) => own.Pair(stored, "").Any(pair => Filling(pair.Own, pair.Other) is not null);
 
-    // What a missing property means, if the deserializer would assume something else.
+    // Returns the JSON to insert for a missing property, or null if the deserializer's default is correct.
     private string? Filling(Shape own, Shape? stored)
     {
         if (stored?.Omitted is { } omitted)

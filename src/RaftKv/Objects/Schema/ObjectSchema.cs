@@ -4,7 +4,9 @@ using System.Text.Json.Serialization;
 
 namespace RaftKv.Objects;
 
-/// <summary>The state and the commands that a build knows. The stored schema of an object is the union over all builds that have run it.</summary>
+/// <summary>
+/// Describes the state and the commands of one build. An object's stored schema is the union of the schemas of all builds that have run it.
+/// </summary>
 internal sealed class ObjectSchema
 {
     /// <summary>The name of the state's class, for messages.</summary>
@@ -47,12 +49,12 @@ internal sealed class ObjectSchema
         return this;
     }
 
-    /// <summary>The path of a stored member of this state that another build lacks; null if there is none.</summary>
+    /// <summary>Returns the path of a stored property of this schema's state that the other schema lacks, or null if there is none.</summary>
     public string? FindMemberUnknownTo(ObjectSchema other) => State.Pair(other.State, Name)
         .Where(static pair => pair.Other is null && !pair.Own.IsComputed).Select(static pair => pair.Path).FirstOrDefault();
 
     /// <summary>Rejects a build that would read stored enum values as other members.</summary>
-    /// <exception cref="InvalidDataException">An enum member has another number than in the stored schema.</exception>
+    /// <exception cref="InvalidDataException">An enum member's number differs from that in the stored schema.</exception>
     public void RequireSameNumbers(ObjectSchema stored)
     {
         foreach ((string path, Shape own, Shape? other) in State.Pair(stored.State, Name).Concat(Commands.Pair(stored.Commands, "")))
@@ -77,7 +79,7 @@ internal sealed class ObjectSchema
     {
         ObjectSchema union = stored is null ? new ObjectSchema { Name = Name } : Read(stored.Write());
         union.Generation++;
-        // Both sides must run.
+        // Uses | rather than ||, because both calls must run.
         return Add(State, union.State, union.Generation) | Add(Commands, union.Commands, union.Generation) ? union.Link() : null;
     }
 

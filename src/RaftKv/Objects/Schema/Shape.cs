@@ -2,7 +2,7 @@ using System.Text.Json.Serialization;
 
 namespace RaftKv.Objects;
 
-/// <summary>The JSON that a build reads at one member path. It has no names of classes, so renaming a class changes nothing.</summary>
+/// <summary>Describes the JSON that a build reads at one member path. It contains no class names, so renaming a class does not change it.</summary>
 internal sealed class Shape
 {
     private Shape? _target;
@@ -54,7 +54,9 @@ internal sealed class Shape
     [JsonIgnore]
     public string? LostInitializer { get; set; }
 
-    /// <summary>Whether the application's own options omit the property's default value, as they did in data that has no schema.</summary>
+    /// <summary>
+    /// Whether the application's own JSON options omit the property's default value. They also did so in data written before schemas existed.
+    /// </summary>
     [JsonIgnore]
     public bool WasOmittedByOptions { get; set; }
 
@@ -73,7 +75,7 @@ internal sealed class Shape
             yield return ("[]", Items);
     }
 
-    /// <summary>The child at a step that <see cref="Children"/> returned for any shape.</summary>
+    /// <summary>Returns the child for a path step in the format of <see cref="Children"/>, or null if there is none.</summary>
     public Shape? Child(string step) => step[0] switch
     {
         '.' => Members?.GetValueOrDefault(step[1..]),

@@ -2,33 +2,35 @@ using RaftKv.Commands;
 
 namespace RaftKv.Objects;
 
-/// <summary>What one replica of an object knows. The replica stores it when it opens.</summary>
+/// <summary>Describes the schema, version and status of one replica to the other replicas. The replica stores it when it opens.</summary>
 internal sealed class Declaration
 {
     private ObjectSchema? _schema;
 
     public required long Member { get; init; }
 
-    /// <summary>The replica's id. The ids of its entries count up from it.</summary>
+    /// <summary>The replica's ID. The IDs of its entries increment from this value.</summary>
     public required long Replica { get; init; }
 
     /// <inheritdoc cref="IVersionedState.LatestVersion"/>
     public required int LatestVersion { get; init; }
 
-    /// <summary>The written schema; empty if the serializer has none, or if it does not fit a request.</summary>
+    /// <summary>The serialized schema. Empty if the serializer has none, or if it does not fit in a request.</summary>
     public required ReadOnlyMemory<byte> SchemaBytes { get; init; }
 
     /// <summary>The revision of the entry at which the replica waits for a snapshot; 0 while it runs.</summary>
     public required long StalledAt { get; init; }
 
-    /// <summary>Whether a command that succeeded elsewhere has thrown on the replica, which therefore records all outcomes at once.</summary>
+    /// <summary>
+    /// Whether a command that succeeded elsewhere has thrown on this replica. The replica then records all its outcomes immediately.
+    /// </summary>
     /// <remarks>
-    /// The other replicas give it a head start. Any replica can adopt a failure, but adopting a success takes a snapshot, so a stream of such
-    /// commands would otherwise keep this replica stalled. No outcome depends on the head start for its correctness.
+    /// The other replicas delay their records to give this replica a head start. Any replica can adopt a recorded failure, but adopting a success
+    /// requires a snapshot. Without the head start, a stream of such commands would keep this replica stalled. Correctness does not depend on it.
     /// </remarks>
     public required bool RecordsFirst { get; init; }
 
-    /// <summary>The revision at which it was stored.</summary>
+    /// <summary>The revision at which the declaration was stored.</summary>
     public long StoredAt { get; private init; }
 
     public ObjectSchema? Schema => SchemaBytes.IsEmpty ? null : _schema ??= ObjectSchema.Read(SchemaBytes);
@@ -47,7 +49,7 @@ internal sealed class Declaration
         return reader.Failed ? throw ObjectValue.Foreign(pair.Key) : declaration;
     }
 
-    /// <summary>Whether the replica wrote the entry with an id.</summary>
+    /// <summary>Whether this replica wrote the entry with the given ID.</summary>
     public bool HasSent(long id) => (ulong)(id - Replica) < 1UL << 34;
 
     public ReadOnlyMemory<byte> Write(ReadOnlySpan<byte> key) => ObjectValue.Write(key, isTransient: false, writer =>

@@ -4,7 +4,7 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Objects;
 
-/// <summary>The place of a command in an object's log: the revision of its entry, and its index there.</summary>
+/// <summary>The position of a command in an object's log: the revision of its entry, and its index in that entry.</summary>
 internal readonly record struct CommandPosition(long Revision, int Index)
 {
     public static CommandPosition? Parse(string text) => text.Split('.') is [var first, var second]
@@ -30,7 +30,7 @@ internal static class FailureRecord
         return reader.Complete ? failed : throw ObjectValue.Foreign(pair.Key);
     }
 
-    /// <summary>The put of a record. Each record has a key of its own, so that none replaces another.</summary>
+    /// <summary>Creates the put for a record. Each record gets a unique key, so that records never overwrite each other.</summary>
     public static Operation Put(ObjectHost host, ObjectKeys keys, long revision, IReadOnlyList<int> indexes)
     {
         byte[] key = keys.Failure(revision, host.Node.DrawNumber());

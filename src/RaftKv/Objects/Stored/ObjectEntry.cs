@@ -5,17 +5,17 @@ namespace RaftKv.Objects;
 /// <summary>One write to an object's log: the commands of several callers, a migration, or a checkpoint for a snapshot.</summary>
 internal sealed class ObjectEntry
 {
-    /// <summary>As <see cref="Follows"/>: whichever checkpoint is the last.</summary>
+    /// <summary>A value of <see cref="Follows"/> for a checkpoint that takes effect regardless of the previous one.</summary>
     public const long AnyCheckpoint = -1;
 
-    /// <summary>As <see cref="Follows"/>: a request of a <see cref="StateComparison"/>. Lower values are hashes.</summary>
-    /// <remarks>Earlier releases ignore both, as they ignore every checkpoint that does not follow the last one.</remarks>
+    /// <summary>A value of <see cref="Follows"/> for a hash request of a <see cref="StateComparison"/>. Lower values are hashes.</summary>
+    /// <remarks>Earlier releases ignore requests and hashes, because they ignore every checkpoint that does not follow the last one.</remarks>
     public const long HashRequest = -2;
 
     /// <summary>The commands; none for a checkpoint or a migration.</summary>
     public required IReadOnlyList<ReadOnlyMemory<byte>> Commands { get; init; }
 
-    /// <summary>The revision of the checkpoint before this one, or 0. Of several that replicas ask for at once, the first counts.</summary>
+    /// <summary>The revision of the previous checkpoint, or 0. If several replicas write a checkpoint at once, only the first takes effect.</summary>
     public long Follows { get; init; }
 
     /// <summary>The version that a migration brings the state to; 0 for other entries.</summary>
@@ -23,10 +23,10 @@ internal sealed class ObjectEntry
 
     public bool IsCheckpoint => Commands.Count == 0 && Version == 0;
 
-    /// <summary>The key and value that it was read from.</summary>
+    /// <summary>The key and value that the entry was read from.</summary>
     public KeyValue? Source { get; private init; }
 
-    /// <exception cref="InvalidDataException">It is none.</exception>
+    /// <exception cref="InvalidDataException">The value is not an entry.</exception>
     public static ObjectEntry Read(KeyValue pair)
     {
         WireReader reader = ObjectValue.Open(pair);

@@ -6,7 +6,7 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Objects;
 
-/// <summary>What a replicated object uses of its store.</summary>
+/// <summary>The parts of a store that replicated objects use.</summary>
 internal sealed class ObjectHost
 {
     public required IRaftNode Node { get; init; }
@@ -32,16 +32,18 @@ internal sealed class ObjectHost
 
     public required Func<long> StoreBytesUsed { get; init; }
 
-    /// <summary>The size from which the store refuses puts; 0 for none.</summary>
+    /// <summary>The size at which the store rejects puts, or 0 for no quota.</summary>
     public required long QuotaBytes { get; init; }
 
-    /// <summary>Tells the cluster what keeps objects from filling the history, given how large the store was. It may be called again.</summary>
+    /// <summary>
+    /// Configures the cluster so that objects do not fill the history. Takes the store's size at the object's first use. Idempotent.
+    /// </summary>
     public required Func<long, Task> LimitHistoryAsync { get; init; }
 
-    /// <summary>The most that one command or chunk may have: a request, less the keys and what frames them.</summary>
+    /// <summary>The maximum size of one command or chunk: the request limit minus room for keys and framing.</summary>
     public int PayloadBytesMax => Proposer.RequestBytesMax - 384;
 
-    /// <summary>How many more bytes the store takes.</summary>
+    /// <summary>The bytes left until the store reaches its quota.</summary>
     public long RoomBytes => QuotaBytes == 0 ? long.MaxValue : QuotaBytes - StoreBytesUsed();
 
     public ValueTask<TransactionResult> TransactAsync(Transaction transaction) =>

@@ -5,10 +5,10 @@ namespace RaftKv.Objects;
 /// <summary>The keys of one replicated object. Numbers in them are hexadecimal and of a fixed length, so that they sort.</summary>
 internal sealed class ObjectKeys
 {
-    /// <summary>What the keys of all objects begin with.</summary>
+    /// <summary>The prefix of the keys of all objects.</summary>
     public const string Root = "raftkv/objects/";
 
-    /// <summary>Set in the id in an entry's key if its sender reports no result before the entry is settled.</summary>
+    /// <summary>A flag in the ID part of an entry's key. It means that the sender reports no result until the entry is settled.</summary>
     private const long Contested = 1L << 47;
 
     private const int NameLengthMax = 64;
@@ -43,13 +43,13 @@ internal sealed class ObjectKeys
 
     public string Name { get; }
 
-    /// <summary>The key that says which snapshot counts.</summary>
+    /// <summary>The key of the current snapshot's header.</summary>
     public KeyRange Header { get; }
 
-    /// <summary>The key that is put with each entry, so that its version says how many there have been.</summary>
+    /// <summary>The key that is put with each entry. Its version is therefore the number of entries written so far.</summary>
     public KeyRange Counter { get; }
 
-    /// <summary>All entries. Their order is that of their revisions, which is only about that of their keys.</summary>
+    /// <summary>All entries. The log order is by mod revision, which the key order only approximates.</summary>
     public KeyRange Entries { get; }
 
     /// <summary>The records of commands that failed.</summary>
@@ -61,7 +61,7 @@ internal sealed class ObjectKeys
     /// <summary>The key of the stored <see cref="ObjectSchema"/>.</summary>
     public KeyRange Schema { get; }
 
-    /// <summary>What each replica knows.</summary>
+    /// <summary>The declarations of all replicas.</summary>
     public KeyRange Declarations { get; }
 
     /// <summary>The header, the schema and the declarations: all that decides whether a replica may store a snapshot.</summary>
@@ -69,32 +69,32 @@ internal sealed class ObjectKeys
 
     public KeyRange Chunks { get; }
 
-    /// <summary>All keys but the chunks.</summary>
+    /// <summary>The keys that a replica follows: all except the chunks.</summary>
     public KeyRange Followed { get; }
 
     /// <summary>The key of a new entry.</summary>
-    /// <param name="seen">A revision that its writer has seen, so one before its own.</param>
+    /// <param name="seen">A revision that the writer has seen. It is lower than the entry's own revision.</param>
     /// <param name="id">A number that no other entry has.</param>
-    /// <remarks>The leading zero of the id tells the entry from one of release 4ad1ca47, which reads it all the same.</remarks>
+    /// <remarks>The extra zero before the ID distinguishes the key from those of release 4ad1ca47, which can still parse it.</remarks>
     public byte[] Entry(long seen, long id) => KeyRange.Bytes($"{_entries}{seen:x12}0{id | Contested:x16}");
 
     /// <inheritdoc cref="Contested"/>
     public bool IsContested(ReadOnlySpan<byte> key) => HasFlags(key) && (Number(key) & Contested) != 0;
 
-    /// <summary>Whether release dc9170f0 wrote an entry while it ran alone. It then reported a success without recording it.</summary>
+    /// <summary>Whether release dc9170f0 wrote the entry while no other build was running. It then reported a success without recording it.</summary>
     public bool IsUncontested(ReadOnlySpan<byte> key) => HasFlags(key) && !IsContested(key);
 
     public byte[] Failure(long revision, long id) => KeyRange.Bytes($"{_failures}{revision:x12}{id:x16}");
 
-    /// <summary>The records of failures in the entries from one revision to another, both included.</summary>
+    /// <summary>The failure records for the entries in an inclusive range of revisions.</summary>
     public KeyRange FailuresOf(long first, long last) => KeyRange.Between($"{_failures}{first:x12}", $"{_failures}{last + 1:x12}");
 
     public byte[] Declaration(long member, long replica) => KeyRange.Bytes($"{_declarations}{member:x16}{replica:x16}");
 
-    /// <summary>The id in the key of an entry.</summary>
+    /// <summary>Extracts the ID from an entry's key.</summary>
     public long IdOf(ReadOnlySpan<byte> key) => Number(key) & ~Contested;
 
-    /// <summary>Where all entries up to a revision are, among a few later ones.</summary>
+    /// <summary>A key range that contains all entries up to a revision. It may also contain a few later ones.</summary>
     public KeyRange EntriesUpTo(long revision) => KeyRange.Between(_entries, $"{_entries}{revision:x12}");
 
     public byte[] Chunk(long revision, int index) => KeyRange.Bytes($"{_chunks}{revision:x12}{index:x8}");
@@ -105,7 +105,7 @@ internal sealed class ObjectKeys
 
     public KeyRange ChunksBefore(long revision) => KeyRange.Between(_chunks, $"{_chunks}{revision:x12}");
 
-    /// <summary>All keys that decide outcomes: the records of failures from a revision on, the settled revision and the header.</summary>
+    /// <summary>All keys that decide outcomes: the failure records from the given revision onward, the settled revision and the header.</summary>
     public KeyRange DecisionsFrom(long revision) => KeyRange.Between(KeyRange.Bytes($"{_failures}{revision:x12}"), Schema.Start);
 
     private bool HasFlags(ReadOnlySpan<byte> key) => key.Length > _entries.Length + RevisionDigits + IdDigits;

@@ -4,19 +4,21 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Objects;
 
-/// <summary>Reads an object's keys from this member's store. Each call sees one revision.</summary>
-/// <remarks>Calls throw <see cref="RaftKvException"/> as reads do, and <see cref="InvalidDataException"/> for what is not an object's.</remarks>
+/// <summary>Reads an object's keys from this member's store. Each call reads at a single revision.</summary>
+/// <remarks>
+/// Calls throw <see cref="RaftKvException"/> if the store cannot be read, and <see cref="InvalidDataException"/> if the object's data is invalid.
+/// </remarks>
 internal sealed class ObjectReader(StoreReader reader, ObjectKeys keys)
 {
-    // Queries wait while so much is applied.
+    // Limits one batch, because queries wait while it is applied.
     private const long ChangeBytesMax = 256 * 1024;
 
     /// <summary>The snapshot, and all entries after it.</summary>
     public ObjectChanges ReadAll() => reader.Read(ReadAll);
 
-    /// <summary>Some of what came after a revision; all that there is, if the entries since then are not all there.</summary>
-    /// <param name="applied">The revision.</param>
-    /// <param name="count">How many entries there were up to it.</param>
+    /// <summary>Reads the next batch of changes after a revision. Falls back to a full load if some entries since then are missing.</summary>
+    /// <param name="applied">The revision that the replica has reached.</param>
+    /// <param name="count">The number of entries up to that revision.</param>
     public ObjectChanges ReadAfter(long applied, long count) => reader.Read(view =>
     {
         if (view.Revision == applied)
@@ -41,7 +43,9 @@ internal sealed class ObjectReader(StoreReader reader, ObjectKeys keys)
     public (KeyValue? Schema, KeyValue[] Declarations, long Revision) ReadDeclarations() => reader.Read(view =>
         (Pairs(view, keys.Schema, RangeOptions.Default).FirstOrDefault(), Pairs(view, keys.Declarations, RangeOptions.Default), view.Revision));
 
-    /// <summary>A value that changes when a replica that has stopped may be able to continue: with a snapshot, a skip or a deletion.</summary>
+    /// <summary>
+    /// Returns a value that changes when a faulted replica may be able to resume: after a snapshot, a skipped command or a deletion.
+    /// </summary>
     public (long, long, long) ReadLandmark() => reader.Read(view => (
         Pairs(view, KeyRange.Between(keys.Failures.Start, keys.Declarations.Start), new RangeOptions { KeysOnly = true })
             .Select(static pair => pair.ModRevision).DefaultIfEmpty().Max(),
@@ -69,7 +73,7 @@ internal sealed class ObjectReader(StoreReader reader, ObjectKeys keys)
         };
     }
 
-    // Null if an entry is missing, or the object was deleted.
+    // Returns null if an entry is missing, or the object was deleted.
     private ObjectChanges? ReadHistory(MvccReadTransaction view, long applied, long count)
     {
         ChangeBatch read = view.ReadChanges(new ChangeQuery
@@ -94,7 +98,7 @@ internal sealed class ObjectReader(StoreReader reader, ObjectKeys keys)
             {
                 hasDeclarations = true;
             }
-            // The value of an entry that has been deleted since may have left the history.
+            // Skip empty values: the history drops the value of an entry that was deleted later. The count check below detects the gap.
             else if (change.Kind == ChangeKind.Put && !change.Current.Value.IsEmpty)
             {
                 if (keys.Header.Contains(key))
@@ -116,7 +120,7 @@ internal sealed class ObjectReader(StoreReader reader, ObjectKeys keys)
             };
     }
 
-    // The history was compacted, but the entries may all be there as keys.
+    // Used if the history was compacted. The missing entries may still exist as current keys.
     private ObjectChanges? ReadKeys(MvccReadTransaction view, long applied, long count)
     {
         ObjectEntry[] entries = EntriesAfter(view, applied);

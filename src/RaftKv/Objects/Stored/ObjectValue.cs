@@ -5,16 +5,18 @@ using RaftKv.Commands;
 
 namespace RaftKv.Objects;
 
-/// <summary>What frames every value of an object: its format, whether it leaves the history when deleted, and a checksum with its key.</summary>
+/// <summary>
+/// The header of every value that an object stores: the format, a flag for transient values, and a checksum that also covers the key.
+/// </summary>
 internal static class ObjectValue
 {
-    /// <summary>The format of values that release 4ad1ca47 must refuse: migrations, and snapshots that are migrated or compressed.</summary>
+    /// <summary>The format of values that release 4ad1ca47 must reject: migrations, and snapshots that are migrated or compressed.</summary>
     public const byte SecondFormat = 2;
 
     private const byte Format = 1;
     private const int FrameBytes = 6;
 
-    /// <summary>What values begin with that are not kept in the history.</summary>
+    /// <summary>The prefix of transient values, which are dropped from the history once they are replaced or deleted.</summary>
     public static ReadOnlyMemory<byte> Transient { get; } = new byte[] { Format, 1 };
 
     public static ReadOnlyMemory<byte> Write(ReadOnlySpan<byte> key, bool isTransient, Action<WireWriter> body, bool isSecondFormat = false)
@@ -31,8 +33,8 @@ internal static class ObjectValue
         return value;
     }
 
-    /// <summary>Begins to read the body.</summary>
-    /// <exception cref="InvalidDataException">It is no value that this build writes.</exception>
+    /// <summary>Verifies the header, and returns a reader for the body.</summary>
+    /// <exception cref="InvalidDataException">The format is unknown, or the checksum does not match.</exception>
     public static WireReader Open(KeyValue pair)
     {
         ReadOnlySpan<byte> value = pair.Value.Span;

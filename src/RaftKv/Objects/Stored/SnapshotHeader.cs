@@ -2,13 +2,13 @@ using RaftKv.Commands;
 
 namespace RaftKv.Objects;
 
-/// <summary>Says which snapshot of an object counts.</summary>
+/// <summary>Identifies and describes the current snapshot of an object.</summary>
 internal sealed record SnapshotHeader
 {
-    /// <summary>The revision of the checkpoint whose state it is.</summary>
+    /// <summary>The revision of the checkpoint at which the state was serialized.</summary>
     public required long Revision { get; init; }
 
-    /// <summary>How many entries there have been, with that checkpoint.</summary>
+    /// <summary>The number of entries up to and including that checkpoint.</summary>
     public required long Count { get; init; }
 
     /// <summary>The length of the state.</summary>
@@ -26,7 +26,7 @@ internal sealed record SnapshotHeader
     /// <summary>The revision at which the header was stored.</summary>
     public long StoredAt { get; private init; }
 
-    /// <exception cref="InvalidDataException">It is none.</exception>
+    /// <exception cref="InvalidDataException">The value is not a snapshot header.</exception>
     public static SnapshotHeader Read(KeyValue pair)
     {
         WireReader reader = ObjectValue.Open(pair);

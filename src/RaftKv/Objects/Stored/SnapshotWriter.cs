@@ -4,15 +4,16 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Objects;
 
-/// <summary>Stores the snapshots of an object, and deletes the entries that they hold. Any replica may do either at any time.</summary>
-/// <remarks>Calls throw <see cref="RaftKvException"/> as writes do.</remarks>
+/// <summary>Stores the snapshots of an object, and deletes the entries that they cover. Any replica may do either at any time.</summary>
+/// <remarks>Calls throw <see cref="RaftKvException"/> if a write fails.</remarks>
 internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
 {
     private const int ChunkBytesMax = 256 * 1024;
     private const int EntriesAtOnce = 1024;
     private const int CommitAttemptsMax = 16;
 
-    // With the longest name, a commit that also compares the count of entries does not fit the smallest RequestBytesMax.
+    // The entry count is checked only if requests may be this large. With the longest object name, the check does not fit in the minimum
+    // RequestBytesMax.
     private const int CountedCommitBytesMax = 1024;
 
     private readonly ObjectReader _reader = new(host.Reader, keys);
@@ -20,20 +21,24 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
     private long? _storeBytes;
 
     /// <summary>
-    /// An entry of this replica is being applied. At the first one the store counts as small or large: before, it may not have caught up, and by
-    /// the first snapshot the application may have filled it.
+    /// Called when one of this replica's entries is applied. The first call records the store's size, which decides the default history limit.
+    /// Earlier, the store may not have caught up. By the first snapshot, the application may already have filled it.
     /// </summary>
     public void NoteOwnEntry() => _storeBytes ??= host.StoreBytesUsed();
 
-    /// <summary>Whether the store has room for a snapshot beside the present one. Writing it anyway would raise the alarm for all writers.</summary>
+    /// <summary>
+    /// Whether the store has room for a snapshot in addition to the current one. Exceeding the quota would raise an alarm that blocks all writers.
+    /// </summary>
     public bool HasRoomFor(StateBytes state) => host.RoomBytes > state.Length + (state.Length / 16);
 
-    /// <summary>Stores the state of a checkpoint in place of the snapshot before it, unless a later one is there.</summary>
+    /// <summary>Stores a checkpoint's state as the new snapshot, unless a later snapshot exists.</summary>
     /// <param name="checkpoint">The checkpoint's entry.</param>
     /// <param name="header">The header to store.</param>
     /// <param name="state">The contents of the chunks.</param>
-    /// <param name="applied">The revision up to which the state agrees with the failure records. A later skip makes it obsolete.</param>
-    /// <param name="approve">Gets the present header, and throws if the snapshot must not replace it any more.</param>
+    /// <param name="applied">
+    /// The revision up to which the state reflects the failure records. A command that is skipped later invalidates the snapshot.
+    /// </param>
+    /// <param name="approve">Receives the current header, and throws if the new snapshot must no longer replace it.</param>
     public async Task WriteAsync(KeyValue checkpoint, SnapshotHeader header, StateBytes state, long applied, Action<SnapshotHeader?> approve)
     {
         if (!_hasLimitedHistory && host.Node.Status.ActiveFormat.Machine >= MachineFormat.Second)
@@ -54,7 +59,10 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
         }
     }
 
-    /// <summary>Deletes the chunks of checkpoints between two revisions, unless they are the snapshot. A writer then fails to commit them.</summary>
+    /// <summary>
+    /// Deletes the chunks of the checkpoints in a revision range, except those of the current snapshot. A writer of those chunks then fails to
+    /// commit.
+    /// </summary>
     public async Task DeleteStrayChunksAsync(long first, long last)
     {
         await new ReadThread(host.Node, default);
@@ -69,7 +77,7 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
             await host.TransactAsync(Transaction.When(Compare.ModRevision(keys.Header).Equal(present?.StoredAt ?? 0)).Then(deletions)).InPlace();
     }
 
-    /// <summary>Deletes the entries up to the revision of a stored snapshot, and then the records of their failures.</summary>
+    /// <summary>Deletes the entries up to the revision of a stored snapshot, and then their failure records.</summary>
     public async Task TruncateAsync(long revision)
     {
         await new ReadThread(host.Node, default);
@@ -85,7 +93,7 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
             rest = rest.After(run.Length == 0 ? page[^1].Key : run[^1].Key);
             if (run.Length == 0)
                 continue;
-            // A writer that is far behind may put a new entry among these at any moment.
+            // A lagging writer may insert a new entry into this key range at any time, so delete only if all its entries are covered.
             KeyRange held = KeyRange.Between(run[0].Key, rest.Start);
             Compare isAllHeld = Compare.ModRevision(held).Less(revision + 1);
             await host.TransactAsync(Transaction.When(hasSnapshot, isAllHeld).Then(Operation.Delete(held))).InPlace();
@@ -94,8 +102,8 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
             await host.TransactAsync(Transaction.When(hasSnapshot).Then(Operation.Delete(keys.FailuresOf(0, revision)))).InPlace();
     }
 
-    // The checkpoint must be in the store as this replica saw it: not deleted with its object, and not moved by a write that this member alone has
-    // missed. Its revision could otherwise be that of another snapshot.
+    // The condition that the checkpoint still has the revision that this replica saw. It fails if the object was deleted, or if this member alone
+    // missed a write. In those cases, the revision could belong to another snapshot.
     private static Compare IsSeenRight(KeyValue checkpoint) => Compare.ModRevision(KeyRange.Single(checkpoint.Key)).Equal(checkpoint.ModRevision);
 
     private async Task WriteChunksAsync(KeyValue checkpoint, StateBytes state)
@@ -111,13 +119,13 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
         }
     }
 
-    // The commit takes effect only if nothing that was approved has changed.
+    // The commit is conditional: it fails if the keys that the approval was based on have changed.
     private async Task<bool> TryCommitAsync(KeyValue checkpoint, SnapshotHeader header, long applied, Action<SnapshotHeader?> approve)
     {
         byte[] firstChunk = keys.Chunk(header.Revision, 0);
         for (int attempt = 0; attempt < CommitAttemptsMax; attempt++)
         {
-            // What follows a write runs on the member's own threads, which must not be held up.
+            // After a write, execution continues on the member's own threads. Switch to a read thread, so that the reads below do not block them.
             await new ReadThread(host.Node, default);
             long seen = host.Signal.Revision;
             SnapshotHeader? present = _reader.ReadHeader();
@@ -141,8 +149,8 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
         };
     }
 
-    // If this member alone lacks an entry, the other members count more entries up to the same revision, and refuse its snapshot. They can tell
-    // only while no further entry has been written.
+    // Makes the operations conditional on the entry count. If this member alone lacks an entry, the other members have a higher count at the same
+    // revision, and reject its snapshot. The check works only until another entry is written.
     private Operation[] UnlessMiscounted(params Operation[] operations)
     {
         if (host.PayloadBytesMax < CountedCommitBytesMax || host.Reader.Get(keys.Counter.Start.Span) is not { } counter)

@@ -6,7 +6,7 @@ namespace RaftKv.Objects;
 /// <summary>A serialized state. It is kept in pieces, so that a large one needs no contiguous memory and is never copied to grow.</summary>
 internal sealed class StateBytes(IReadOnlyList<ReadOnlyMemory<byte>> pieces)
 {
-    // Below the size from which arrays go to the large object heap.
+    // Below the threshold of the large object heap.
     private const int PieceBytes = 64 * 1024;
 
     private byte[]? _hash;
