@@ -23,7 +23,7 @@ public sealed record MembershipOrder
     /// <summary>Whether to make the change even if the cluster would lose its quorum. See <see cref="MembershipChange.Force"/>.</summary>
     public bool Force { get; init; }
 
-    /// <exception cref="RaftKvException">It is no change.</exception>
+    /// <exception cref="RaftKvException">The action is unknown, or an ID or the address is invalid.</exception>
     internal MembershipChange ToChange()
     {
         MembershipChange change = Action switch

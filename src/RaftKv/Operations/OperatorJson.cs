@@ -2,7 +2,7 @@ using System.Text.Json.Serialization;
 
 namespace RaftKv.Operations;
 
-/// <summary>The form of messages between operators and members: docs/internals/wire.md.</summary>
+/// <summary>The JSON context for messages between operators and members (docs/internals/wire.md).</summary>
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
 [JsonSerializable(typeof(OperatorRequest))]
 [JsonSerializable(typeof(OperatorResponse))]

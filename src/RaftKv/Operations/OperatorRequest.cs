@@ -1,6 +1,6 @@
 namespace RaftKv.Operations;
 
-/// <summary>The one message that an operator sends on a connection, as JSON. Fields that a member does not know are passed over.</summary>
+/// <summary>An operator's request, sent as JSON. Each connection carries one request. A member ignores fields that it does not know.</summary>
 internal sealed record OperatorRequest(string Operation)
 {
     public const string Status = "status";
@@ -22,13 +22,13 @@ internal sealed record OperatorRequest(string Operation)
 
     public long Member { get; init; }
 
-    /// <summary>The key, or the first of a range.</summary>
+    /// <summary>The key, or the start of the range.</summary>
     public ReadOnlyMemory<byte> Key { get; init; }
 
-    /// <summary>Whether it is about the keys from <see cref="Key"/> up to <see cref="End"/>.</summary>
+    /// <summary>Whether the request is for the range from <see cref="Key"/> to <see cref="End"/>, instead of a single key.</summary>
     public bool IsRange { get; init; }
 
-    /// <summary>The first key after the range; null for none.</summary>
+    /// <summary>The exclusive end of the range, or null if it is unbounded.</summary>
     public byte[]? End { get; init; }
 
     public ReadOnlyMemory<byte> Value { get; init; }
@@ -46,7 +46,7 @@ internal sealed record OperatorRequest(string Operation)
     /// <summary>The name of a replicated object.</summary>
     public string? Object { get; init; }
 
-    /// <summary>The position of one of its commands.</summary>
+    /// <summary>The position of a command in the object's log.</summary>
     public string? Position { get; init; }
 
     public static OperatorRequest About(string operation, KeyRange range) =>

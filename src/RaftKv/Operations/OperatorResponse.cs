@@ -3,12 +3,12 @@ using RaftKv.Housekeeping;
 namespace RaftKv.Operations;
 
 /// <summary>
-/// The last message that a member sends for a request, as JSON. Pages of keys come before it in the same form, and the pieces of a backup as they
-/// are, each after <see cref="PieceMark"/>.
+/// A member's response to an operator, sent as JSON. The final response may be preceded by pages of keys in the same format, or by raw chunks of a
+/// backup. Each raw chunk begins with <see cref="PieceMark"/>.
 /// </summary>
 internal sealed record OperatorResponse
 {
-    /// <summary>A byte with which no JSON begins.</summary>
+    /// <summary>The first byte of a raw chunk. JSON never begins with it.</summary>
     public const byte PieceMark = 0;
 
     /// <summary>Whether more messages follow.</summary>
@@ -22,19 +22,19 @@ internal sealed record OperatorResponse
 
     public IReadOnlyList<OperatorPair>? Pairs { get; init; }
 
-    /// <summary>What the members know for a diagnosis, as JSON.</summary>
+    /// <summary>The members' diagnostic data, as JSON.</summary>
     public string? Facts { get; init; }
 
     public long Revision { get; init; }
 
-    /// <summary>Keys that were counted or deleted, or the bytes of a backup.</summary>
+    /// <summary>The number of keys that were counted or deleted, or the size of a backup in bytes.</summary>
     public long Count { get; init; }
 }
 
-/// <summary>What a <see cref="RaftKvException"/> has.</summary>
+/// <summary>The wire form of a <see cref="RaftKvException"/>.</summary>
 internal sealed record OperatorFailure(string Message, RaftKvError Error, WriteOutcome Outcome);
 
-/// <summary>What a <see cref="KeyValue"/> has.</summary>
+/// <summary>The wire form of a <see cref="KeyValue"/>.</summary>
 internal sealed record OperatorPair(
     ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value, long CreateRevision, long ModRevision, long Version, long Lease)
 {
