@@ -1,11 +1,11 @@
 namespace RaftKv;
 
-/// <summary>A session that the store has opened for a client. It gives each write in flight a slot of its own.</summary>
+/// <summary>A write session that the store has opened for a client. It assigns a separate slot to each write in flight.</summary>
 internal sealed class ClientSession(long id, int slotsMax)
 {
     private readonly Lock _lock = new();
 
-    // How many writes each slot has had. The slot released last is reused first, so that few writers need few slots.
+    // The last sequence number of each slot. The most recently freed slot is reused first, so that few writers need few slots.
     private readonly List<long> _sequences = [];
     private readonly Stack<int> _free = new();
     private volatile bool _isEvicted;
@@ -13,7 +13,7 @@ internal sealed class ClientSession(long id, int slotsMax)
     /// <summary>Whether a server has reported that it no longer knows the session.</summary>
     public bool IsEvicted { get => _isEvicted; set => _isEvicted = value; }
 
-    /// <summary>Takes a slot; null when all are in use.</summary>
+    /// <summary>Assigns a slot and a sequence number to a write. Returns null if all slots are in use.</summary>
     public WriteId? Take()
     {
         lock (_lock)
@@ -29,7 +29,7 @@ internal sealed class ClientSession(long id, int slotsMax)
         }
     }
 
-    /// <summary>The write has ended for its caller. If it is still in flight, it is applied before the next write of its slot, or never.</summary>
+    /// <summary>Frees a write's slot. If the write is still in flight, it is applied before the slot's next write or not at all.</summary>
     public void Release(int slot)
     {
         lock (_lock)

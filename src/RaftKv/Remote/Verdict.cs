@@ -1,31 +1,31 @@
 namespace RaftKv;
 
-/// <summary>When something that failed may go better.</summary>
+/// <summary>How a failed request may be retried.</summary>
 internal enum Retry : byte
 {
-    /// <summary>Never: it would fail again, everywhere.</summary>
+    /// <summary>Do not retry: the request would fail again on any member.</summary>
     Never = 0,
 
-    /// <summary>At another member.</summary>
+    /// <summary>Retry on another member.</summary>
     Elsewhere = 1,
 
-    /// <summary>A little later, perhaps at another member.</summary>
+    /// <summary>Retry after a delay, possibly on another member.</summary>
     Later = 2,
 
-    /// <summary>With another token.</summary>
+    /// <summary>Retry with a new authentication token.</summary>
     WithToken = 3,
 }
 
-/// <summary>What a failed attempt means.</summary>
-/// <param name="Error">Why it failed.</param>
-/// <param name="Retry">When it may go better.</param>
-/// <param name="Outcome">Whether a write may have happened.</param>
+/// <summary>The classification of a failed attempt.</summary>
+/// <param name="Error">Why the attempt failed.</param>
+/// <param name="Retry">How the request may be retried.</param>
+/// <param name="Outcome">Whether a write may have been applied.</param>
 internal readonly record struct Verdict(RaftKvError Error, Retry Retry, WriteOutcome Outcome)
 {
     /// <summary>Whether the outcome comes from the session's record of the write, and so covers all earlier attempts too.</summary>
     public bool IsFinal { get; init; }
 
-    /// <summary>Whether the write may have happened, given whether an earlier attempt may have.</summary>
+    /// <summary>Whether the write's outcome is unknown after this attempt. <paramref name="wasInDoubt"/> is whether it was unknown before.</summary>
     public bool LeavesDoubt(bool wasInDoubt) => (wasInDoubt && !IsFinal) || Outcome == WriteOutcome.Unknown;
 
     /// <summary>The outcome for the caller if this attempt is the last one.</summary>

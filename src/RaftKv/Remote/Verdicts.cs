@@ -1,6 +1,6 @@
 namespace RaftKv;
 
-/// <summary>What the status texts of etcd and RaftKv mean for a client.</summary>
+/// <summary>Maps the status messages of etcd and RaftKv servers to a <see cref="Verdict"/>.</summary>
 internal static class Verdicts
 {
     private static readonly Dictionary<string, Verdict> ByText = new()
@@ -21,7 +21,7 @@ internal static class Verdicts
         ["etcdserver: invalid auth token"] = Refusal(RaftKvError.AccessDenied, Retry.WithToken),
         ["etcdserver: revision of auth store is old"] = Refusal(RaftKvError.AccessDenied, Retry.WithToken),
         ["etcdserver: user name is empty"] = Refusal(RaftKvError.AccessDenied, Retry.WithToken),
-        // etcd may notice only when it applies the write, which it then does all the same.
+        // The outcome is unknown, because etcd may detect the full store only while applying the write, and then still applies it.
         ["etcdserver: mvcc: database space exceeded"] = new(RaftKvError.NoSpace, Retry.Never, WriteOutcome.Unknown),
         [WriteStatuses.NoSession] = Refusal(RaftKvError.Timeout),
         [WriteStatuses.AnswerTooLarge] = Refusal(RaftKvError.AnswerTooLarge) with { IsFinal = true },
@@ -32,12 +32,12 @@ internal static class Verdicts
         ["etcdserver: server stopped"] = new(RaftKvError.Stopped, Retry.Later, WriteOutcome.Unknown),
     };
 
-    /// <summary>The request may have arrived, and no response has.</summary>
+    /// <summary>No response was received, but the request may have reached the server.</summary>
     public static Verdict NoResponse => new(RaftKvError.Timeout, Retry.Later, WriteOutcome.Unknown);
 
-    /// <summary>The meaning of a status text; null if it has no fixed one.</summary>
+    /// <summary>Returns the verdict for a status message, or null if the message is not a known one.</summary>
     public static Verdict? Find(string text) => ByText.TryGetValue(text, out Verdict known) ? known : null;
 
-    /// <summary>The attempt has changed nothing.</summary>
+    /// <summary>Creates the verdict for an attempt that changed nothing.</summary>
     public static Verdict Refusal(RaftKvError error, Retry retry = Retry.Never) => new(error, retry, WriteOutcome.NotApplied);
 }

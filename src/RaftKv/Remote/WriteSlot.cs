@@ -1,19 +1,19 @@
 namespace RaftKv;
 
-/// <summary>How a write continues after a server has refused it.</summary>
+/// <summary>How to resend a write after a server has rejected it.</summary>
 internal enum Resend : byte
 {
     /// <summary>The <see cref="Verdict"/> of the status decides.</summary>
     ByVerdict,
 
-    /// <summary>It has not happened, and is sent at once in a new session.</summary>
+    /// <summary>The write was not applied. Resend it immediately in a new session.</summary>
     InNewSession,
 
-    /// <summary>It has not happened, and is sent without a session.</summary>
+    /// <summary>The write was not applied. Resend it without a session.</summary>
     WithoutSession,
 }
 
-/// <summary>The slot of one remote write. The write keeps it for as long as one of its attempts may have happened.</summary>
+/// <summary>The session slot of one remote write. The write keeps its slot for as long as any of its attempts may have been applied.</summary>
 internal struct WriteSlot
 {
     private ClientSession? _session;
@@ -23,7 +23,7 @@ internal struct WriteSlot
 
     public WriteId Id { get; private set; }
 
-    /// <summary>Takes a slot; false when the session has none left.</summary>
+    /// <summary>Takes a slot. Returns false if the session has no free slot.</summary>
     public bool TryTake(ClientSession session)
     {
         if (session.Take() is not { } id)
@@ -32,12 +32,12 @@ internal struct WriteSlot
         return true;
     }
 
-    /// <summary>An attempt has failed with a status.</summary>
-    /// <param name="status">Its text.</param>
-    /// <param name="isInDoubt">Whether an earlier attempt may have happened.</param>
+    /// <summary>Decides how to resend the write after an attempt has failed.</summary>
+    /// <param name="status">The status message of the failure.</param>
+    /// <param name="isInDoubt">Whether an earlier attempt may have been applied.</param>
     public Resend Failed(string status, bool isInDoubt)
     {
-        // Under the same number the session would only repeat that status.
+        // The retry needs a new sequence number. With the same one, the session would return the same status again.
         if (status == WriteStatuses.Unchanged)
             Release();
         if (status != WriteStatuses.NoSession)
@@ -47,7 +47,8 @@ internal struct WriteSlot
             return Resend.ByVerdict;
         Release();
 
-        // Where more clients write than the store keeps sessions, even a new session may be evicted before its first write.
+        // Give up on sessions after a second eviction. If there are more clients than the store keeps sessions for, even a new session may be evicted
+        // before its first write.
         Resend next = _wasEvicted ? Resend.WithoutSession : Resend.InNewSession;
         _wasEvicted = true;
         return next;

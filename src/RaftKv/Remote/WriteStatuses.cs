@@ -24,10 +24,10 @@ internal static class WriteStatuses
     /// <summary>The transaction has run, and both its response and its effect are lost.</summary>
     public const string BranchUnknown = "raftkv: the transaction has run, but its response was too large to keep; it may have taken either branch";
 
-    /// <summary>etcd's refusal under load.</summary>
+    /// <summary>etcd's status for an overloaded server.</summary>
     public const string TooManyRequests = "etcdserver: too many requests";
 
-    /// <summary>A witness refuses every request.</summary>
+    /// <summary>A witness rejects every request with this status.</summary>
     public const string Witness = "etcdserver: rpc not supported for witness: it stores no data; use another member";
 
     /// <summary>The status for a write in a session that failed with <see cref="RaftKvError.AnswerTooLarge"/>.</summary>
@@ -39,8 +39,8 @@ internal static class WriteStatuses
     };
 
     /// <summary>
-    /// The error to report in etcd's terms. Clients take most of etcd's errors as proof that nothing was written, so a write that may have
-    /// happened is reported as a timeout, whatever its last attempt failed with.
+    /// Returns the error to report through the etcd API. Clients treat most etcd errors as proof that nothing was written. A write that may have been
+    /// applied is therefore reported as a timeout, except for the three errors that are passed through.
     /// </summary>
     public static RaftKvError ErrorToReport(RaftKvException failed) =>
         failed.Outcome == WriteOutcome.NotApplied || failed.Error is RaftKvError.NoLeader or RaftKvError.Stopped or RaftKvError.AnswerTooLarge
