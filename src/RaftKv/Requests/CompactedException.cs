@@ -15,7 +15,9 @@ public sealed class CompactedException(long requestedRevision, long compactedRev
     /// <summary>The oldest revision that can still be read.</summary>
     public long CompactedRevision => compactedRevision;
 
-    /// <summary>For a watch that cannot be given a revision. What its consumer does about a compaction helps here too.</summary>
+    /// <summary>
+    /// Creates the error for a revision that is too large to deliver to a watch. The consumer recovers in the same way as after a compaction.
+    /// </summary>
     internal static CompactedException TooLarge(long revision, long bytesMax) => new(revision, revision + 1)
     {
         Reason = $"The changes of revision {revision} exceed the {bytesMax} bytes that MemoryBudgetBytes allows for them. "

@@ -3,10 +3,10 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace RaftKv;
 
-/// <summary>Reads values that are JSON.</summary>
+/// <summary>Deserializes JSON values.</summary>
 internal static class JsonValues
 {
-    /// <exception cref="JsonException">It is no such JSON; the message names the key.</exception>
+    /// <exception cref="JsonException">The value is not valid JSON for the type. The message includes the key.</exception>
     public static T? Read<T>(KeyValue pair, JsonTypeInfo<T> type)
     {
         try

@@ -89,7 +89,7 @@ public sealed class KeyRange
         return Encoding.UTF8.GetBytes(text);
     }
 
-    /// <summary>The same range starting later: what is left after a page that ended with <paramref name="lastKey"/>.</summary>
+    /// <summary>Returns the rest of the range after a page that ended with <paramref name="lastKey"/>.</summary>
     internal KeyRange After(ReadOnlyMemory<byte> lastKey)
     {
         byte[] next = new byte[lastKey.Length + 1];

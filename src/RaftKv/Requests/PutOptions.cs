@@ -7,8 +7,10 @@ public sealed class PutOptions
 {
     internal static PutOptions Default { get; } = new();
 
-    /// <summary>The options that keep the expiry of a key, for a put whose condition is that the key has not changed since it was read.</summary>
-    /// <remarks>Naming the lease instead would require the permissions of all other keys that share it.</remarks>
+    /// <summary>
+    /// Returns options that keep a key's lease. Use them only for a put that is conditional on the key being unchanged since it was read.
+    /// </summary>
+    /// <remarks>Passing the lease ID instead would require permissions for all other keys that share the lease.</remarks>
     internal static PutOptions? KeepingLease(long? lease) => lease is null or 0 ? null : new() { KeepsLease = true };
 
     /// <summary>Whether to return the key-value pair that the put replaces.</summary>

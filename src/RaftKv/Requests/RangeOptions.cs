@@ -45,7 +45,7 @@ public sealed class RangeOptions : ReadOptions
 
     internal bool IsBounded => (ModRevisionMin | ModRevisionMax | CreateRevisionMin | CreateRevisionMax) != 0;
 
-    /// <summary>Whether no more is asked for than the first format of the machine has.</summary>
+    /// <summary>Whether the options use only features of the first state machine format.</summary>
     internal bool IsPlain => !CountOnly && !IsSorted && !IsBounded;
 
     internal bool Keeps(KeyValue pair) => pair.ModRevision >= ModRevisionMin && pair.CreateRevision >= CreateRevisionMin
