@@ -1,6 +1,6 @@
 namespace RaftKv.Transactions;
 
-/// <summary>The keys that any of several ranges holds, as ranges that do not touch each other.</summary>
+/// <summary>The union of several key ranges, stored as disjoint, non-adjacent ranges.</summary>
 internal sealed class KeyCover
 {
     private readonly SortedSet<KeyRange> _ranges = new(Comparer<KeyRange>.Create((x, y) => KeyOrder.Instance.Compare(x.Start, y.Start)));
@@ -31,7 +31,7 @@ internal sealed class KeyCover
             ? _ranges.GetViewBetween(range, _ranges.Max).Min
             : null;
 
-    // Whether the first, which begins no later, ends where the second begins or behind that.
+    // Whether two ranges overlap or touch. The first must not start after the second.
     private static bool Reaches(KeyRange first, KeyRange second) =>
         first.End is not { } end || KeyOrder.Instance.Compare(end, second.Start) >= 0;
 

@@ -1,6 +1,6 @@
 namespace RaftKv.Transactions;
 
-/// <summary>The order of keys: byte by byte.</summary>
+/// <summary>Compares keys lexicographically by bytes.</summary>
 internal sealed class KeyOrder : IComparer<ReadOnlyMemory<byte>>
 {
     public static KeyOrder Instance { get; } = new();

@@ -7,7 +7,7 @@ public abstract class Operation
     {
     }
 
-    /// <summary>Whether it may store something, in whichever branch.</summary>
+    /// <summary>Whether the operation contains a put in any branch.</summary>
     internal bool Puts => this switch
     {
         PutOperation => true,
@@ -15,7 +15,7 @@ public abstract class Operation
         _ => false,
     };
 
-    /// <summary>Whether it has a put with a time to live, in whichever branch.</summary>
+    /// <summary>Whether the operation contains a put with a time to live in any branch.</summary>
     internal bool HasTimeToLive => this is PutOperation { TimeToLive: not null } or TransactionOperation { Transaction.HasTimeToLive: true };
 
     /// <summary>Stores a value under a key.</summary>

@@ -5,7 +5,7 @@ public sealed class PutOperation : Operation
 {
     internal PutOperation(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions options) => Set(key, value, options);
 
-    // Only for an owner who shows it to nobody.
+    // Mutates the operation for reuse. Call it only on an instance that is not shared.
     internal void Set(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions options)
     {
         Key = key;

@@ -1,17 +1,17 @@
 namespace RaftKv.Transactions;
 
-/// <summary>What may be sent. The limits come from the options; the rules on overlapping writes are etcd's.</summary>
+/// <summary>Validates requests before they are proposed. The limits come from the options. The rules for overlapping writes are etcd's.</summary>
 internal sealed class RequestRules(int keyBytesMax, int requestBytesMax, int transactionOperationsMax)
 {
-    // Within what every version reads from the log.
+    // Low enough that every release can read the transaction from the log.
     private const int NestingMax = 250;
 
     public static readonly TimeSpan TimeToLiveMax = TimeSpan.FromSeconds(9_000_000_000);
 
-    /// <summary>A key is at most this long.</summary>
+    /// <summary>The maximum key size, in bytes.</summary>
     public int KeyBytesMax => keyBytesMax;
 
-    /// <summary>A request is at most as large as this once encoded; checked on the encoded form.</summary>
+    /// <summary>The maximum encoded size of a request, in bytes.</summary>
     public int RequestBytesMax => requestBytesMax;
 
     /// <exception cref="InvalidRequestException">The put cannot have this time to live.</exception>
@@ -51,7 +51,7 @@ internal sealed class RequestRules(int keyBytesMax, int requestBytesMax, int tra
         }
     }
 
-    /// <summary>Checks an operation that is sent by itself.</summary>
+    /// <summary>Validates a top-level operation.</summary>
     public void Check(Operation operation)
     {
         if (operation is TransactionOperation whole)

@@ -12,13 +12,13 @@ namespace RaftKv.Transactions;
 /// <example><c>Transaction.When(Compare.Version("k").Equal(0)).Then(Operation.Put("k", "v")).Else(Operation.Get("k"))</c></example>
 public sealed class Transaction
 {
-    // Keeps the lists themselves, so nobody may change them afterwards.
+    // The lists are not copied, so the caller must not modify them afterwards.
     internal Transaction(IReadOnlyList<Compare> compares, IReadOnlyList<Operation> success, IReadOnlyList<Operation> failure)
     {
         Compares = compares;
         Success = success;
         Failure = failure;
-        // Known from the start, so that asking never descends into a nest that is too deep for the stack.
+        // Computed here rather than on demand, because recursing into a deeply nested transaction could overflow the stack.
         IsReadOnly = success.All(IsRead) && failure.All(IsRead);
         HasTimeToLive = success.Any(Expires) || failure.Any(Expires);
     }

@@ -2,10 +2,10 @@ using RaftKv.Transactions;
 
 namespace RaftKv;
 
-/// <summary>What is known about a write when only the fact that it has run is known.</summary>
+/// <summary>Infers whether an operation changed the store, when it is known to have run but its result is lost.</summary>
 internal static class TransactionWrites
 {
-    /// <summary>Whether the operation writes whichever way its conditions turn out.</summary>
+    /// <summary>Whether the operation writes regardless of how its conditions evaluate.</summary>
     public static bool AreCertain(Operation operation) => operation switch
     {
         TransactionOperation { Transaction: var nested } =>

@@ -3,13 +3,12 @@ using System.Text;
 namespace RaftKv.Transactions;
 
 /// <summary>
-/// The keys that one branch of a transaction, with everything nested in it, could put and delete; refuses a branch in which one
-/// key could be written twice.
+/// The keys that one branch of a transaction could put and delete, including its nested transactions. Rejects a branch that could write a key twice.
 /// </summary>
 /// <remarks>
-/// Two puts of a key that could both run, or a put inside a deleted range, whichever comes first and however deep either is nested, are
-/// refused. The two branches of a nested transaction may repeat each other, for only one of them runs. Deletions may overlap. The rule
-/// is for requests alone: what is in the log applies.
+/// A branch is rejected if two puts of the same key could both run, or if a put falls in a deleted range. Order and nesting depth do not matter. The
+/// two branches of a nested transaction may write the same key, because only one of them runs. Deletes may overlap. The rule applies only to new
+/// requests: entries that are already in the log are always applied.
 /// </remarks>
 internal sealed class WriteSet
 {
