@@ -3,20 +3,20 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Watch;
 
-/// <summary>Reads one batch from the history, for a watch that is behind what was read for all.</summary>
-/// <param name="view">The store.</param>
-/// <param name="watcher">The watch; it is not moved on.</param>
-/// <param name="revisionBytesMax">The most memory that its changes of one revision may take.</param>
+/// <summary>Reads one batch from the history, for a watch that lags behind the shared <see cref="ChangeWindow"/>.</summary>
+/// <param name="view">A read view of the store.</param>
+/// <param name="watcher">The watch. Its position is not advanced.</param>
+/// <param name="revisionBytesMax">The memory limit for the watch's changes of one revision.</param>
 internal sealed class CatchUp(MvccReadTransaction view, Watcher watcher, long revisionBytesMax)
 {
     private readonly List<WatchEvent> _events = [];
     private long _bytes;
 
-    /// <summary>How often the history was walked, as opposed to looked into for one revision.</summary>
+    /// <summary>The number of history scans. Lookups of a single revision are not counted.</summary>
     public int Walks { get; private set; }
 
-    /// <param name="pages">Tells which revisions are for the watch; null when nobody would share them.</param>
-    /// <exception cref="CompactedException">The history no longer has the watch's next revision, or that is too large.</exception>
+    /// <param name="pages">A shared index of the revisions that match the watch. Null if no other watch would use it.</param>
+    /// <exception cref="CompactedException">The watch's next revision was compacted, or is too large.</exception>
     public WatchBatch Read(KeyPages? pages)
     {
         if (watcher.Next < view.CompactedRevision)
@@ -31,7 +31,7 @@ internal sealed class CatchUp(MvccReadTransaction view, Watcher watcher, long re
         return Read(watcher.Next, changesMax: 10_000);
     }
 
-    // The revision to go on from; null when much of the page is for the watch.
+    // Reads only the revisions that the index lists for the watch, and returns the next revision. Returns null if a scan would be as fast.
     private long? ReadFew(KeyPages pages)
     {
         Walks += pages.Get(view, watcher.Next, out KeyPage page) ? 1 : 0;
@@ -46,7 +46,7 @@ internal sealed class CatchUp(MvccReadTransaction view, Watcher watcher, long re
         return end;
     }
 
-    // Returns the revision to go on from.
+    // Returns the next revision to read.
     private long Read(long from, int changesMax)
     {
         ChangeBatch read = view.ReadChanges(new ChangeQuery

@@ -4,12 +4,12 @@ using RaftKv.Machine;
 namespace RaftKv.Watch;
 
 /// <summary>
-/// Follows the changes of a range for one consumer, who takes them at his own pace: nothing is queued for him, so a slow one costs no memory
-/// and misses nothing.
+/// Delivers the changes of a range to one consumer, which pulls them at its own pace. Nothing is queued, so a slow consumer uses no memory and misses
+/// nothing.
 /// </summary>
 internal sealed class ChangeFeed(WatchHub hub, RevisionSignal signal, TimeProvider time, KeyRange keys, WatchOptions options)
 {
-    // Fixed when the watch is asked for: a change made between that and the first wait for it is not missed.
+    // Fixed when the watch is created, so that changes made before the enumeration starts are not missed.
     private readonly long _from = options.FromRevision == 0 ? signal.Revision + 1 : options.FromRevision;
 
     /// <param name="cancellationToken">Ends the feed with <see cref="OperationCanceledException"/>.</param>
@@ -37,7 +37,7 @@ internal sealed class ChangeFeed(WatchHub hub, RevisionSignal signal, TimeProvid
         }
     }
 
-    // A member whose state is being rebuilt goes on where it was.
+    // While the member's state is being rebuilt, waits and then resumes at the same revision.
     private async ValueTask<WatchBatch> ReadAsync(Watcher watcher, CancellationToken cancellationToken)
     {
         while (true)

@@ -4,16 +4,16 @@ using RaftKv.Storage.Mvcc;
 namespace RaftKv.Watch;
 
 /// <summary>
-/// The newest changes of the store in memory, as they were read for all watches together: from one revision on and before another. Not
-/// thread-safe: the hub's lock guards it.
+/// An in-memory cache of the latest changes, shared by all watches. It covers a contiguous range of revisions. Not thread-safe: the hub's lock guards
+/// it.
 /// </summary>
-/// <param name="bytesMax">Most bytes of keys and values; the oldest revisions go first.</param>
+/// <param name="bytesMax">The size limit. The oldest revisions are evicted first.</param>
 internal sealed class ChangeWindow(long bytesMax)
 {
     private readonly LinkedList<WindowPart> _parts = new();
     private long _bytes;
 
-    // Watches of the same keys are woken together and ask one after the other. Forgotten whenever the window moves on.
+    // The last batch, for reuse: watches of the same keys wake together and read one after another. Cleared when the window advances.
     private (Watcher? For, long From, WatchBatch? Batch) _last;
 
     /// <summary>The first revision that is covered.</summary>
@@ -22,17 +22,17 @@ internal sealed class ChangeWindow(long bytesMax)
     /// <summary>The revision after the last one that is covered.</summary>
     public long End { get; private set; }
 
-    /// <summary>Whether more can be added in front without anything going.</summary>
+    /// <summary>The bytes that can be added without evicting anything.</summary>
     public long BytesLeft => bytesMax - _bytes;
 
-    /// <summary>Forgets everything, and covers what comes from a revision on.</summary>
+    /// <summary>Empties the window, and restarts it at the given revision.</summary>
     public void Restart(long end)
     {
         _parts.Clear();
         (_bytes, End, _last) = (0, end, default);
     }
 
-    /// <summary>Adds what was read from <see cref="End"/> on.</summary>
+    /// <summary>Appends changes that were read starting at <see cref="End"/>.</summary>
     /// <returns>The changes.</returns>
     public IReadOnlyList<WatchEvent> Append(ChangeBatch read, WatchCover cover)
     {
@@ -49,8 +49,8 @@ internal sealed class ChangeWindow(long bytesMax)
         return part.Changes;
     }
 
-    /// <summary>Adds what was read before <see cref="Start"/>, if there is room.</summary>
-    /// <returns>Whether it was added.</returns>
+    /// <summary>Prepends changes that were read up to <see cref="Start"/>, if there is room.</summary>
+    /// <returns>Whether the changes were added.</returns>
     public bool TryPrepend(ChangeBatch read, long from, WatchCover cover)
     {
         WindowPart part = new(read, from, Start, cover);
@@ -61,8 +61,8 @@ internal sealed class ChangeWindow(long bytesMax)
         return true;
     }
 
-    /// <summary>Collects what is for a watch, from its next revision on, up to the size of a batch.</summary>
-    /// <returns>The changes, which other watches may be given too; null when the window does not have what the watch needs.</returns>
+    /// <summary>Collects one batch of changes for a watch, starting at its next revision.</summary>
+    /// <returns>The batch, which other watches may share. Null if the window does not cover the watch's revision or keys.</returns>
     public WatchBatch? Collect(Watcher watcher)
     {
         if (_last.From == watcher.Next && _last.For?.IsLike(watcher) == true)
@@ -75,7 +75,7 @@ internal sealed class ChangeWindow(long bytesMax)
         return _last.Batch;
     }
 
-    // Returns the revision to go on from, or 0.
+    // Returns the next revision to read, or 0 if the window does not cover the watch.
     private long Collect(Watcher watcher, List<WatchEvent> events)
     {
         if (watcher.Next < Start || watcher.Next >= End)

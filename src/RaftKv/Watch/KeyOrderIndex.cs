@@ -1,13 +1,13 @@
 namespace RaftKv.Watch;
 
-/// <summary>Orders some changes by their keys, so that those of a range are found without looking at the others.</summary>
+/// <summary>An index of changes by key, to find the changes in a range without scanning all of them.</summary>
 internal sealed class KeyOrderIndex
 {
     private readonly Func<int, ReadOnlyMemory<byte>> _keyAt;
     private readonly int[] _places;
 
-    /// <param name="count">How many changes there are.</param>
-    /// <param name="keyAt">The key of each.</param>
+    /// <param name="count">The number of changes.</param>
+    /// <param name="keyAt">Returns the key of the change at an index.</param>
     public KeyOrderIndex(int count, Func<int, ReadOnlyMemory<byte>> keyAt)
     {
         _keyAt = keyAt;
@@ -15,7 +15,7 @@ internal sealed class KeyOrderIndex
         Array.Sort(_places, (left, right) => keyAt(left).Span.SequenceCompareTo(keyAt(right).Span));
     }
 
-    /// <summary>The places of the changes of a range, ascending; null when they are so many that to look at all changes is as quick.</summary>
+    /// <summary>Returns the indexes of the changes in a range, ascending. Returns null if so many match that a full scan is as fast.</summary>
     public int[]? Find(KeyRange keys)
     {
         int first = FirstAtLeast(keys.Start.Span);

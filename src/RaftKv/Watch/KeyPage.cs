@@ -3,13 +3,13 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Watch;
 
-/// <summary>Which keys some revisions of the history changed, without any value. Immutable.</summary>
+/// <summary>An immutable index of the keys that a range of revisions changed. It holds no values.</summary>
 internal sealed class KeyPage
 {
     /// <summary>A page ends with the revision that reaches this size.</summary>
     public const int BytesUsual = 256 * 1024;
 
-    // A revision that alone has more is not listed.
+    // A single revision that exceeds this size is not indexed.
     private const int BytesMax = 4 * BytesUsual;
     private const int ChangeBytes = 20;
 
@@ -17,7 +17,7 @@ internal sealed class KeyPage
     private readonly (long Revision, int KeyEnd)[] _changes;
     private readonly KeyOrderIndex? _byKey;
 
-    /// <summary>Reads from one revision on, and at most up to before another.</summary>
+    /// <summary>Reads the keys of the revisions from <paramref name="start"/>, and stops before <paramref name="endMax"/> at the latest.</summary>
     public KeyPage(MvccReadTransaction view, long start, long endMax)
     {
         ArrayBufferWriter<byte> keys = new();
@@ -48,10 +48,10 @@ internal sealed class KeyPage
 
     public long Bytes => 256 + _keys.Length + ((long)_changes.Length * ChangeBytes);
 
-    /// <summary>Whether it is so small that reading it again costs less than keeping it.</summary>
+    /// <summary>Whether the page is so small that rereading it costs less than caching it.</summary>
     public bool IsSmall => _byKey is not null && _changes.Length < 256 && Bytes < BytesUsual;
 
-    /// <summary>The revisions that changed keys of a range, ascending; null when they are many, or not known.</summary>
+    /// <summary>Returns the revisions that changed keys in a range, ascending. Returns null if there are many, or if the page has no index.</summary>
     public IEnumerable<long>? RevisionsOf(KeyRange keys) => _byKey?.Find(keys)?.Select(place => _changes[place].Revision).Distinct();
 
     private ReadOnlyMemory<byte> KeyAt(int place) => _keys.AsMemory((place == 0 ? 0 : _changes[place - 1].KeyEnd).._changes[place].KeyEnd);

@@ -3,23 +3,23 @@ using RaftKv.Storage.Mvcc;
 namespace RaftKv.Watch;
 
 /// <summary>
-/// The keys of the history that watches are catching up on, read once for all of them. Each then reads only the revisions that are for it. For one
-/// store; thread-safe.
+/// A cache of <see cref="KeyPage"/>s, shared by the watches of one store that are catching up. Each watch then reads only the revisions that match
+/// it. Thread-safe.
 /// </summary>
-/// <param name="bytesMax">How much is kept; the page that was not used for longest goes first.</param>
+/// <param name="bytesMax">The size limit. The least recently used page is evicted first.</param>
 internal sealed class KeyPages(long bytesMax)
 {
     private readonly Lock _lock = new();
 
-    // The one that was used last comes last. They are some dozens, and do not overlap.
+    // Ordered from least to most recently used. A list suffices, because there are only dozens of pages. They do not overlap.
     private readonly List<KeyPage> _pages = [];
     private long _bytes;
 
-    /// <summary>The page that has a revision of a view. It may reach beyond the view.</summary>
-    /// <returns>Whether it had to be read.</returns>
+    /// <summary>Gets the page that contains a revision, and reads it if it is not cached. A cached page may extend beyond the view.</summary>
+    /// <returns>Whether the page had to be read.</returns>
     public bool Get(MvccReadTransaction view, long revision, out KeyPage page)
     {
-        // Held while reading, for whoever waits here most likely wants the same page.
+        // The lock is held during the read, because a waiting thread most likely needs the same page.
         lock (_lock)
         {
             int known = _pages.FindLastIndex(kept => kept.Start <= revision && revision < kept.End);

@@ -3,19 +3,19 @@ using RaftKv.Raft;
 namespace RaftKv.Watch;
 
 /// <summary>
-/// An interval tree of the watched ranges: a treap by their starts, in which each node knows the furthest end below it. Those that hold a key are
-/// found in logarithmic time for each. Not thread-safe.
+/// An interval tree of the watched ranges: a treap ordered by start key, in which each node stores the highest end in its subtree. A search takes
+/// logarithmic time per matching range. Not thread-safe.
 /// </summary>
 internal sealed class RangeTree
 {
-    // The shape does not depend on the keys, and is the same in each run.
+    // A fixed seed makes the tree deterministic. The priorities are independent of the keys, which keeps the tree balanced.
     private readonly SplittableRandom _priorities = new(1);
     private Node? _root;
 
-    /// <summary>How many nodes all searches have looked at.</summary>
+    /// <summary>The total number of nodes that searches have visited.</summary>
     public long Steps { get; private set; }
 
-    /// <summary>Adds a group whose range no other one has.</summary>
+    /// <summary>Adds a group. No other group in the tree may have the same range.</summary>
     public void Add(WatchGroup group)
     {
         (Node? before, Node? after) = Split(_root, group.Keys);
@@ -26,7 +26,7 @@ internal sealed class RangeTree
 
     public void Clear() => _root = null;
 
-    /// <summary>Collects the groups whose ranges hold a key.</summary>
+    /// <summary>Collects the groups whose ranges contain a key.</summary>
     public void Find(ReadOnlySpan<byte> key, List<WatchGroup> found) => Find(_root, key, found);
 
     private void Find(Node? node, ReadOnlySpan<byte> key, List<WatchGroup> found)
@@ -74,7 +74,7 @@ internal sealed class RangeTree
     private static int Compare(KeyRange left, KeyRange right) =>
         left.Start.Span.SequenceCompareTo(right.Start.Span) is not 0 and var order ? order : CompareEnds(left, right);
 
-    // No end comes after every end.
+    // An unbounded end sorts after every other end.
     private static int CompareEnds(KeyRange left, KeyRange right) =>
         left.End is { } one && right.End is { } other ? one.Span.SequenceCompareTo(other.Span) : right.End.HasValue.CompareTo(left.End.HasValue);
 
@@ -88,7 +88,7 @@ internal sealed class RangeTree
 
         public Node? Right { get; private set; }
 
-        /// <summary>The range here or below that ends last.</summary>
+        /// <summary>The range with the highest end in this subtree.</summary>
         public KeyRange Furthest { get; private set; } = group.Keys;
 
         public Node With(Node? left, Node? right)

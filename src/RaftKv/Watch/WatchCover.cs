@@ -4,9 +4,9 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Watch;
 
-/// <summary>What is read for all watches together: the keys from the first that is watched to the last.</summary>
+/// <summary>The key range that is read once for all watches. It spans from the lowest to the highest watched key.</summary>
 /// <param name="Keys">The keys; null while nothing is watched.</param>
-/// <param name="WithPrevious">Whether the pairs before the changes are read too.</param>
+/// <param name="WithPrevious">Whether previous values are read too.</param>
 internal sealed record WatchCover(KeyRange? Keys, bool WithPrevious)
 {
     public static WatchCover None { get; } = new(null, false);
@@ -14,7 +14,7 @@ internal sealed record WatchCover(KeyRange? Keys, bool WithPrevious)
     public bool Covers(Watcher watcher) =>
         (WithPrevious || !watcher.Options.IncludePrevious) && Keys is not null && Covers(Keys, watcher.Keys);
 
-    /// <summary>The least that covers this and a watch.</summary>
+    /// <summary>Returns the smallest cover that includes both this cover and the watch.</summary>
     public WatchCover With(Watcher watcher) =>
         Covers(watcher) ? this : new WatchCover(Union(Keys ?? watcher.Keys, watcher.Keys), WithPrevious || watcher.Options.IncludePrevious);
 

@@ -36,12 +36,12 @@ public sealed class WatchEvent
     /// </summary>
     public KeyValue? Previous { get; init; }
 
-    /// <summary>The same without the pair before, for those who did not ask for it.</summary>
+    /// <summary>A copy without the previous pair, for watches that did not request it.</summary>
     internal WatchEvent WithoutPrevious => _bare ??= new WatchEvent { Kind = Kind, Key = Key, Revision = Revision, Current = Current };
 
     internal static WatchEventKind KindOf(ChangeKind kind) => kind == ChangeKind.Put ? WatchEventKind.Put : WatchEventKind.Delete;
 
-    /// <summary>A change as the store tells it.</summary>
+    /// <summary>Converts a change from the storage engine to an event.</summary>
     internal static WatchEvent Of(StoreChange change) => new()
     {
         Kind = KindOf(change.Kind),

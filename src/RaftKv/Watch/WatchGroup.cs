@@ -1,6 +1,6 @@
 namespace RaftKv.Watch;
 
-/// <summary>Watches of the same keys, in the order in which they began to wait.</summary>
+/// <summary>The waiting watches of one key range, in the order in which they began to wait.</summary>
 internal sealed class WatchGroup(WatchName name, KeyRange keys)
 {
     public WatchName Name => name;

@@ -6,17 +6,17 @@ using RaftKv.Storage.Mvcc;
 namespace RaftKv.Watch;
 
 /// <summary>
-/// Reads the changes of the store once for all watches that are up to date, and wakes those that a change is for. Nothing is queued for a watch: it
-/// takes its changes from what was read, or from the history when it was away for longer.
+/// Reads the store's changes once for all up-to-date watches, and wakes the watches that a change matches. Nothing is queued per watch. A watch reads
+/// from the shared window, or from the history if it has fallen behind.
 /// </summary>
 /// <param name="reader">Reads this member's store.</param>
-/// <param name="signal">Tells how far the store is.</param>
-/// <param name="memory">How much of what was read is kept for watches that come later, and how much one revision may take.</param>
+/// <param name="signal">Signals the store's current revision.</param>
+/// <param name="memory">Limits the size of the window, and the memory for one revision.</param>
 /// <param name="time">The clock.</param>
-/// <param name="waiting">How woken watches go on.</param>
+/// <param name="waiting">Controls whether woken watches continue inline.</param>
 internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreMemory memory, TimeProvider time, TaskCreationOptions waiting)
 {
-    /// <summary>How long to wait for a member whose state is being rebuilt before it is asked again.</summary>
+    /// <summary>The retry interval while the member's state is being rebuilt.</summary>
     public static readonly TimeSpan RepairPause = TimeSpan.FromMilliseconds(200);
 
     private const long ReadBytesMax = 1024 * 1024;
@@ -32,19 +32,19 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
     private KeyPages? _pages;
     private long _reads;
 
-    // What lies between there and the window is too much for it.
+    // The window cannot be extended back before this revision, because the changes in between do not fit.
     private long _unreachable;
 
-    /// <summary>Watches that are being followed.</summary>
+    /// <summary>The number of active watches.</summary>
     public int Watches => Volatile.Read(ref _watches);
 
-    /// <summary>How often the history was read, for one watch or for all.</summary>
+    /// <summary>The number of history reads, both shared and for single watches.</summary>
     public long Reads => Volatile.Read(ref _reads);
 
-    // A larger revision would not stay in the window.
+    // A larger revision would be evicted from the window immediately, so it is not read for all watches.
     private long SharedRevisionBytesMax => Math.Max(memory.WatchCacheBytes, 4 * ReadBytesMax);
 
-    /// <summary>Another store is in the place of this one: what it has from a revision on is yet to be seen.</summary>
+    /// <summary>Called when the store was replaced by one at the given revision. Discards the window, which describes the old store.</summary>
     public void Restart(long revision)
     {
         lock (_lock)
@@ -63,7 +63,7 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
             _sets.Remove(set);
     }
 
-    /// <summary>The store is closed: sets without a watch are to hear of it too.</summary>
+    /// <summary>Called when the store is closed. Wakes all sets, including those that have no watch.</summary>
     public void End()
     {
         WatchSet[] sets;
@@ -75,7 +75,7 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
 
     public void Join(Watcher watcher)
     {
-        // From here on a compaction takes nothing from it that the window has.
+        // From now on, the watch can still read compacted revisions from the window.
         watcher.HasBegun = watcher.Next > reader.CompactedRevision;
         lock (_lock)
         {
@@ -84,7 +84,7 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
         }
     }
 
-    /// <summary>Reads the changes that a compaction is about to remove into the window, as far as they fit, on the applying thread.</summary>
+    /// <summary>Copies the changes that a compaction is about to remove into the window, as far as they fit. Runs on the apply thread.</summary>
     public void ReadBeforeCompaction(MvccStore store)
     {
         if (Watches == 0)
@@ -97,13 +97,13 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
         }
         catch (StorageException)
         {
-            // Each watch meets it when it reads for itself.
+            // Each watch hits the same error on its own read, and reports it.
         }
         foreach (Watcher watcher in woken)
             watcher.Wake();
     }
 
-    /// <summary>Wakes all waiting watches, so that each reads and learns why the store refuses.</summary>
+    /// <summary>Wakes all waiting watches, so that each attempts a read and gets the store's error.</summary>
     public void Interrupt()
     {
         List<Watcher> woken = [];
@@ -124,8 +124,8 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
         }
     }
 
-    /// <summary>Completes when there may be something for a watch from <see cref="Watcher.Next"/> on, which moves past what is not for it.</summary>
-    /// <returns>Why the store is closed; null while it is not.</returns>
+    /// <summary>Completes when a watch may have changes. <see cref="Watcher.Next"/> is advanced past revisions that do not match the watch.</summary>
+    /// <returns>The reason why the store is closed, or null while it is open.</returns>
     public async Task<Exception?> UntilNewsAsync(Watcher watcher, CancellationToken cancellationToken)
     {
         watcher.Waiting = new TaskCompletionSource(waiting);
@@ -143,8 +143,10 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
         return signal.ClosedBy;
     }
 
-    /// <summary>Has a watch woken when there may be something from <see cref="Watcher.Next"/> on, which moves past what is not for it.</summary>
-    /// <returns>Whether it waits: false when there may be something at once, or the store is closed.</returns>
+    /// <summary>
+    /// Registers a watch to be woken when it may have changes. <see cref="Watcher.Next"/> is advanced past revisions that do not match it.
+    /// </summary>
+    /// <returns>Whether the watch is now waiting. False if it may already have changes, the store is closed, or the member is a witness.</returns>
     public bool TryWait(Watcher watcher)
     {
         bool begins;
@@ -172,8 +174,8 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
             _index.Remove(watcher);
     }
 
-    /// <summary>Moves a watch back.</summary>
-    /// <returns>Whether it was waiting, and so has to be woken.</returns>
+    /// <summary>Moves a watch back to an earlier revision.</summary>
+    /// <returns>Whether the watch was waiting. If so, the caller must wake it.</returns>
     public bool Rewind(Watcher watcher, long next)
     {
         lock (_lock)
@@ -185,7 +187,7 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
         }
     }
 
-    /// <summary>Up to which revision all of some watches were given what is for them; 0 while one of them lacks something.</summary>
+    /// <summary>Returns the revision up to which all given watches have received their changes, or 0 if any of them has unread changes.</summary>
     public long Reached(IEnumerable<Watcher> watchers)
     {
         lock (_lock)
@@ -195,11 +197,11 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
         }
     }
 
-    /// <summary>Reads what is for a watch, and moves it on.</summary>
-    /// <exception cref="CompactedException">The history no longer has its next revision.</exception>
+    /// <summary>Reads a watch's next batch, and advances the watch.</summary>
+    /// <exception cref="CompactedException">The watch's next revision was compacted.</exception>
     public WatchBatch Read(Watcher watcher)
     {
-        // Most watches find their changes in memory, and need not enter the store.
+        // Most watches find their changes in the window, and need not access the store.
         WatchBatch? batch;
         lock (_lock)
             batch = watcher.HasBegun && reader.Serves(_store) ? _window.Collect(watcher) : null;
@@ -216,8 +218,8 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
 
     private WatchBatch ReadStore(Watcher watcher) => reader.Use(store =>
     {
-        // A watch that begins is refused what was given up, though it may still be at hand. One that goes on misses nothing.
-        // Of the compacted revision itself, the previous values were given up.
+        // A new watch is rejected for a compacted revision, even if the window still has it. A running watch may use the window, so that it misses
+        // nothing. A new watch also bypasses the window at the compacted revision itself, whose previous values were discarded.
         bool isGone = !watcher.HasBegun && watcher.Next <= store.CompactedRevision;
         KeyPages? pages;
         lock (_lock)
@@ -236,7 +238,7 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
         return read;
     });
 
-    // Ends when nobody watches any more, or when something is in the way that each watch is to be told of; the next one to wait begins it anew.
+    // Follows the store until no watch remains, or until an error occurs that each watch must see. The next watch that waits restarts it.
     private async Task FollowAsync()
     {
         List<Watcher> woken = [];
@@ -274,7 +276,7 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
         }
         catch (Exception)
         {
-            // Each watch meets it when it reads for itself.
+            // Each watch hits the same error on its own read, and reports it.
             return false;
         }
     }
@@ -299,7 +301,7 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
         }
     }
 
-    // Its keys alone tell whom to wake. Each of those reads for itself, and the others cost no memory.
+    // Skips a revision that is too large for the window. Only its keys are read, to wake the matching watches, which then read it themselves.
     private void PassLargeRevision(MvccStore store, List<Watcher> woken)
     {
         long large = _window.End;
@@ -316,7 +318,7 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
         Forget(large + 1);
     }
 
-    // Another member's store in place of this one's may tell the same revisions otherwise.
+    // Discards cached changes if the store was replaced, because the new store may have different changes at the same revisions.
     private void Know(MvccStore store)
     {
         if (_store != store)
@@ -332,7 +334,7 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
         _unreachable = 0;
     }
 
-    // Many watches resume at a time, from about the same revision: after this member was started again, for example.
+    // Extends the window backward for a lagging watch. Many watches often resume together from about the same revision, as after a restart.
     private void ReachBack(MvccStore store, long from)
     {
         bool isShared = _watches > 1 && _window.BytesLeft > memory.WatchCacheBytes / 2;

@@ -1,13 +1,16 @@
 namespace RaftKv.Watch;
 
-/// <summary>The watches that wait, by their keys. A change costs by those that it is for. Not thread-safe: the hub's lock guards it.</summary>
+/// <summary>
+/// Indexes the waiting watches by key, so that the cost of a change depends only on the watches that it matches. Not thread-safe: the hub's lock
+/// guards it.
+/// </summary>
 internal sealed class WatchIndex
 {
     private readonly Dictionary<WatchName, WatchGroup> _groups = [];
     private readonly RangeTree _ranges = new();
     private readonly List<WatchGroup> _found = [];
 
-    // Those that want to hear of everything.
+    // The watches that report progress. Every revision wakes them.
     private readonly LinkedList<Watcher> _attentive = new();
 
     /// <inheritdoc cref="RangeTree.Steps"/>
@@ -21,7 +24,7 @@ internal sealed class WatchIndex
             GroupOf(watcher).Watchers.AddLast(watcher.Place);
     }
 
-    /// <summary>Takes a watch out, if it is there.</summary>
+    /// <summary>Removes a watch, if it is in the index.</summary>
     public void Remove(Watcher watcher)
     {
         if (watcher.Place.List is not { } waiting)
@@ -31,7 +34,7 @@ internal sealed class WatchIndex
             Remove(_groups[watcher.Name]);
     }
 
-    /// <summary>Takes out all that a change is for: each goes on from there.</summary>
+    /// <summary>Removes the watches that a change matches, and advances each to the change's revision.</summary>
     public void Take(WatchEvent change, List<Watcher> taken)
     {
         if (_groups.TryGetValue(WatchName.Of(change.Key), out WatchGroup? single))
@@ -42,14 +45,14 @@ internal sealed class WatchIndex
         _found.Clear();
     }
 
-    /// <summary>Takes out those that want to hear of everything.</summary>
+    /// <summary>Removes the watches that report progress, and adds them to the list.</summary>
     public void TakeAttentive(List<Watcher> taken)
     {
         taken.AddRange(_attentive);
         _attentive.Clear();
     }
 
-    /// <summary>Takes out all, which go on from a revision or, if they wait for a later one, from that.</summary>
+    /// <summary>Removes all watches, and advances each to at least the given revision.</summary>
     public void TakeAll(long revision, List<Watcher> taken)
     {
         int first = taken.Count;

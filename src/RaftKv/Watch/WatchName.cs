@@ -1,9 +1,9 @@
 namespace RaftKv.Watch;
 
-/// <summary>Which keys a group of watches is for: equal for equal ranges, and easily made of a key to find who watches it alone.</summary>
+/// <summary>A key or key range with value equality, used to look up a group of watches. It is cheap to create from a single key.</summary>
 /// <param name="Start">The key, or the start of the range.</param>
-/// <param name="End">The end of the range; null for none, and for a single key.</param>
-/// <param name="IsSingle">Whether it is one key.</param>
+/// <param name="End">The end of the range. Null for an unbounded range or a single key.</param>
+/// <param name="IsSingle">Whether it identifies a single key.</param>
 internal readonly record struct WatchName(ReadOnlyMemory<byte> Start, ReadOnlyMemory<byte>? End, bool IsSingle)
 {
     public static WatchName Of(KeyRange keys) => keys.IsSingle ? Of(keys.Start) : new WatchName(keys.Start, keys.End, IsSingle: false);

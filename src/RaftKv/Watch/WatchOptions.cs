@@ -29,7 +29,7 @@ public sealed class WatchOptions
     /// <value>Bytes, 1 KiB to 64 MiB; default 1 MiB. Bounds the memory of a watch together with the size of a transaction.</value>
     public int BatchBytesMax { get; init; } = 1024 * 1024;
 
-    /// <summary>The same from a revision on, unless these name one.</summary>
+    /// <summary>Returns options that start at the given revision, unless a start revision is already set.</summary>
     internal WatchOptions Since(long revision) => FromRevision != 0 ? this : new WatchOptions
     {
         FromRevision = revision,

@@ -22,7 +22,7 @@ public sealed class WatchSet : IDisposable
     private readonly Lock _lock = new();
     private readonly Dictionary<long, Watcher> _watches = [];
 
-    // Those that there may be something for, each at most once.
+    // The watches that may have changes. Each is queued at most once.
     private readonly Queue<Watcher> _woken = [];
     private TaskCompletionSource? _news;
     private bool _isDisposed;
@@ -129,7 +129,7 @@ public sealed class WatchSet : IDisposable
         }
     }
 
-    /// <summary>There may be something for a watch; null for the end of the store.</summary>
+    /// <summary>Queues a watch that may have changes, and wakes the consumer. Null only wakes the consumer, when the store is closed.</summary>
     internal void Wake(Watcher? watcher)
     {
         TaskCompletionSource? news;
@@ -157,7 +157,7 @@ public sealed class WatchSet : IDisposable
         return false;
     }
 
-    // Null when there was nothing after all.
+    // Returns null if the watch had no changes after all.
     private WatchNews? Read(Watcher watcher)
     {
         long known = _signal.Revision;
@@ -179,7 +179,7 @@ public sealed class WatchSet : IDisposable
         }
         catch
         {
-            // Whoever asks again is told again, and misses nothing.
+            // Requeue the watch, so that the next read retries it and no change is missed.
             Wake(watcher);
             throw;
         }
@@ -189,7 +189,7 @@ public sealed class WatchSet : IDisposable
             : null;
     }
 
-    // A member whose state is being rebuilt goes on where it was.
+    // Retries a watch while the member's state is being rebuilt. The watch resumes at the same revision.
     private async Task WakeLaterAsync(Watcher watcher)
     {
         await _signal.PauseAsync(WatchHub.RepairPause, _time).ConfigureAwait(false);
@@ -200,7 +200,7 @@ public sealed class WatchSet : IDisposable
     {
         if (!_hub.TryWait(watcher))
             Wake(watcher);
-        // Somebody may have removed it meanwhile.
+        // Another thread may have removed the watch meanwhile.
         if (watcher.IsOver)
             _hub.StopWaiting(watcher);
     }

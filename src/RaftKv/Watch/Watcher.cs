@@ -2,14 +2,14 @@ using RaftKv.Coordination;
 
 namespace RaftKv.Watch;
 
-/// <summary>One watch, as the hub knows it. The hub's lock guards what changes while it waits.</summary>
+/// <summary>The hub's state for one watch. While the watch waits, the hub's lock guards its mutable properties.</summary>
 internal sealed class Watcher
 {
     private bool _isOver;
 
-    /// <param name="keys">The keys it watches.</param>
-    /// <param name="options">What it wants of them.</param>
-    /// <param name="next">The first revision to give it.</param>
+    /// <param name="keys">The watched keys.</param>
+    /// <param name="options">The watch's options.</param>
+    /// <param name="next">The first revision to deliver.</param>
     public Watcher(KeyRange keys, WatchOptions options, long next)
     {
         (Keys, Options, Next, Name) = (keys, options, next, WatchName.Of(keys));
@@ -22,32 +22,34 @@ internal sealed class Watcher
 
     public WatchName Name { get; }
 
-    /// <summary>The first revision that it was not given.</summary>
+    /// <summary>The first revision that has not been delivered.</summary>
     public long Next { get; set; }
 
-    /// <summary>Whether its first revision was in the history when it began, or it has been served since.</summary>
+    /// <summary>
+    /// Whether the watch started after the compacted revision, or has read a batch since. It may then read compacted revisions from the window.
+    /// </summary>
     public bool HasBegun { get; set; }
 
-    /// <summary>The set that it belongs to, which is told when there may be something for it; null for a watch by itself.</summary>
+    /// <summary>The set to notify when the watch may have changes. Null for a standalone watch.</summary>
     public WatchSet? Set { get; init; }
 
-    /// <summary>Its number in the set.</summary>
+    /// <summary>The watch's ID in its set.</summary>
     public long Id { get; init; }
 
-    /// <summary>Whether it was taken out of its set. Set before it is taken out of the hub's index.</summary>
+    /// <summary>Whether the watch was removed from its set. It is set before the watch is removed from the hub's index.</summary>
     public bool IsOver
     {
         get => Volatile.Read(ref _isOver);
         set => Volatile.Write(ref _isOver, value);
     }
 
-    /// <summary>Completed when there may be something for a watch by itself; null while it does not wait.</summary>
+    /// <summary>For a standalone watch, completes when it may have changes. Null until it first waits.</summary>
     public TaskCompletionSource? Waiting { get; set; }
 
-    /// <summary>Its place among the waiting.</summary>
+    /// <summary>The watch's node in a list of waiting watches.</summary>
     public LinkedListNode<Watcher> Place { get; }
 
-    /// <summary>Tells whoever follows it that there may be something for it.</summary>
+    /// <summary>Notifies the consumer that the watch may have changes.</summary>
     public void Wake()
     {
         if (Set is null)
@@ -56,7 +58,7 @@ internal sealed class Watcher
             Set.Wake(this);
     }
 
-    /// <summary>Whether both get the same batches when they go on from the same revision.</summary>
+    /// <summary>Whether both watches get identical batches when they read from the same revision.</summary>
     public bool IsLike(Watcher other) => Name == other.Name && Options.IncludePrevious == other.Options.IncludePrevious
         && Options.ExcludePuts == other.Options.ExcludePuts && Options.ExcludeDeletes == other.Options.ExcludeDeletes
         && Options.BatchBytesMax == other.Options.BatchBytesMax;

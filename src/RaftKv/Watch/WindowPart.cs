@@ -2,22 +2,22 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Watch;
 
-/// <summary>The changes of some revisions in a <see cref="ChangeWindow"/>: of one reading, or of several small ones.</summary>
+/// <summary>A segment of a <see cref="ChangeWindow"/>: the changes from one read, or from several small reads.</summary>
 internal sealed class WindowPart
 {
-    // What a change takes beside its key and its values, and a part beside its changes.
+    // The estimated memory overhead of each change, and of the part itself.
     private const int ObjectBytes = 256;
 
-    // A part takes more readings up to this many changes. So there are few parts, however small the writes are.
+    // Small reads are merged up to this many changes, so that small writes do not create many parts.
     private const int GatheredMax = 256;
 
-    // So many are quicker to look through than to sort.
+    // Up to this many changes, a linear scan is faster than building an index.
     private const int UnsortedMax = 64;
 
     private readonly List<WatchEvent> _changes;
     private KeyOrderIndex? _byKey;
 
-    /// <summary>Takes what was read from one revision on, as far as it is before another.</summary>
+    /// <summary>Creates a part from the changes in the revision range [start, end).</summary>
     public WindowPart(ChangeBatch read, long start, long end, WatchCover cover)
     {
         (Start, End, Cover) = (start, end, cover);
@@ -36,7 +36,7 @@ internal sealed class WindowPart
 
     public IReadOnlyList<WatchEvent> Changes => _changes;
 
-    /// <summary>Takes in the part that follows, if both are small.</summary>
+    /// <summary>Merges the following part into this one, if both are small and have the same cover.</summary>
     public bool TryAppend(WindowPart next, long bytesMax)
     {
         bool fits = next._changes.Count == 0 || (_changes.Count + next._changes.Count <= GatheredMax && Bytes + next.Bytes <= bytesMax);
@@ -47,7 +47,7 @@ internal sealed class WindowPart
         return true;
     }
 
-    /// <summary>The changes of a range from a revision on, in order.</summary>
+    /// <summary>Returns the changes in a key range, starting at a revision, in order.</summary>
     public IEnumerable<WatchEvent> Of(KeyRange keys, long from)
     {
         int first = FirstFrom(from);
