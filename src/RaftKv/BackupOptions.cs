@@ -10,7 +10,7 @@ public sealed record BackupOptions
     private static readonly TimeSpan Shortest = TimeSpan.FromMilliseconds(10);
     private static readonly TimeSpan Longest = TimeSpan.FromDays(366);
 
-    // A string, because records compare their fields.
+    // A string rather than a list, so that record equality compares it by value.
     private string? _unreadable;
 
     /// <summary>The backup folder, or the URL of a bucket. Set either this or <see cref="Target"/>.</summary>
@@ -44,15 +44,15 @@ public sealed record BackupOptions
     [ConfigurationKeyName(ConfiguredOptions.NoKey)]
     public TimeSpan Timeout { get; set; } = TimeSpan.FromSeconds(30);
 
-    /// <summary><see cref="Interval"/> in a configuration. Not for programs.</summary>
+    /// <summary>Binds <see cref="Interval"/> from configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(Interval))]
     public IConfigurationSection? IntervalSection { get => null; set => Interval = Read(value, Interval); }
 
-    /// <summary><see cref="FullInterval"/> in a configuration. Not for programs.</summary>
+    /// <summary>Binds <see cref="FullInterval"/> from configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(FullInterval))]
     public IConfigurationSection? FullIntervalSection { get => null; set => FullInterval = Read(value, FullInterval); }
 
-    /// <summary><see cref="Timeout"/> in a configuration. Not for programs.</summary>
+    /// <summary>Binds <see cref="Timeout"/> from configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(Timeout))]
     public IConfigurationSection? TimeoutSection { get => null; set => Timeout = Read(value, Timeout); }
 

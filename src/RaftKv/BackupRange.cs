@@ -15,6 +15,6 @@ public sealed class BackupRange
     /// <summary>The last revision.</summary>
     public required long LastRevision { get; init; }
 
-    /// <summary>When the first revision was saved.</summary>
+    /// <summary>When the last revision was saved.</summary>
     public required DateTimeOffset LastTime { get; init; }
 }

@@ -3,19 +3,19 @@ using System.Reflection;
 
 namespace RaftKv.Backups;
 
-/// <summary>The URL of a bucket in place of a backup folder, and the package that serves it.</summary>
+/// <summary>Recognizes a bucket URL given as a backup folder, and loads the backup target from the matching package.</summary>
 internal static class BucketUrl
 {
     private const string S3 = "RaftKv.Backups.S3";
     private const string AzureBlobs = "RaftKv.Backups.AzureBlobs";
 
-    /// <summary>Whether the text is meant as such a URL. It may be malformed.</summary>
+    /// <summary>Whether the text looks like a bucket URL. It may still be malformed.</summary>
     public static bool Is([NotNullWhen(true)] string? text) => text is not null && PackageOf(text) is not null;
 
-    /// <summary>The text if it is not such a URL, and so must be a path; otherwise null.</summary>
+    /// <summary>Returns the text if it is a path, or null if it is a bucket URL.</summary>
     public static string? PathOrNull(string? text) => Is(text) ? null : text;
 
-    /// <summary>What is wrong with a URL; null if nothing is, or if the text is not such a URL. No request is sent.</summary>
+    /// <summary>Returns an error message for an invalid bucket URL, or null for a valid one or a path. Sends no request.</summary>
     public static string? Mistake(string setting, string? url)
     {
         if (!Is(url))

@@ -4,7 +4,7 @@ namespace RaftKv;
 /// <remarks>The cache's puts carry <see cref="PutOptions.CachePrefix"/>, which reaches the store through any decorator.</remarks>
 internal sealed class CacheDeclarations(TimeProvider time)
 {
-    // Each declaration is permanent, and a decorator might give every user a prefix.
+    // Bounded, because each declaration is permanent and a decorator might add a different prefix for each user.
     private const int PrefixesMax = 64;
 
     private static readonly TimeSpan RetryInterval = TimeSpan.FromMinutes(1);
@@ -16,7 +16,9 @@ internal sealed class CacheDeclarations(TimeProvider time)
     /// <summary>The first byte of every cache entry. No text, JSON or protobuf begins with it.</summary>
     public static ReadOnlyMemory<byte> Mark { get; } = new byte[] { 1 };
 
-    /// <summary>The prefix to declare before a put, including what a decorator put in front of it; null if there is nothing to declare.</summary>
+    /// <summary>
+    /// Returns the prefix that must be declared before this put, including any prefix that a decorator added. Returns null if there is none.
+    /// </summary>
     public ReadOnlyMemory<byte>? Due(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options)
     {
         if (options is not { CachePrefix: { IsEmpty: false } given } || !value.Span.StartsWith(Mark.Span))
@@ -42,7 +44,9 @@ internal sealed class CacheDeclarations(TimeProvider time)
         }
     }
 
-    /// <summary>Pauses declarations for a minute: servers are upgraded while their clients run.</summary>
+    /// <summary>
+    /// Records that a server refused a declaration. Declarations resume after a minute, because the server may have been upgraded by then.
+    /// </summary>
     /// <returns>Whether this is the first refusal.</returns>
     public bool Refused() => Interlocked.Exchange(ref _refusedAt, time.GetTimestamp()) == 0;
 }

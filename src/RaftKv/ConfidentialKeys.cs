@@ -1,9 +1,9 @@
 namespace RaftKv;
 
-/// <summary>The keys below some prefixes, which are kept from somebody.</summary>
+/// <summary>The set of keys under confidential prefixes, which are hidden from unauthorized users.</summary>
 internal sealed class ConfidentialKeys(IEnumerable<string> prefixes)
 {
-    // By their starts. Each has an end, for no text in UTF-8 ends with the byte 255.
+    // Sorted by start key. Every range has an end, because UTF-8 never contains the byte 255.
     private readonly KeyRange[] _ranges =
     [
         .. prefixes.Select(KeyRange.Prefix)
@@ -18,7 +18,7 @@ internal sealed class ConfidentialKeys(IEnumerable<string> prefixes)
 
     public bool Overlaps(KeyRange keys) => _ranges.Any(range => range.Contains(keys.Start.Span) || keys.Contains(range.Start.Span));
 
-    /// <summary>The parts of a range that have none of them, in their order.</summary>
+    /// <summary>Returns the parts of a range that contain no confidential keys, in key order.</summary>
     public IEnumerable<KeyRange> Outside(KeyRange keys)
     {
         KeyRange rest = keys;

@@ -36,8 +36,9 @@ public static class JsonExtensions
         return JsonValues.Read(pair, type);
     }
 
-    // A third argument "new() { Lease = id }" would fit the JSON overload as well as those for text and bytes. A priority counts only within one
-    // class, so these two stand for them here. Being generic, they give way to the originals, and never tie with them.
+    // These two overloads resolve an ambiguity: a third argument "new() { Lease = id }" matches both the JSON overload and those for strings and
+    // bytes. OverloadResolutionPriority works only within one class, so those overloads are repeated here. The copies are generic, so the compiler
+    // prefers the originals and never reports a tie.
 
     /// <inheritdoc cref="IKeyValueStore.PutAsync"/>
     [OverloadResolutionPriority(1), EditorBrowsable(EditorBrowsableState.Never)]

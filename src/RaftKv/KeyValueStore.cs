@@ -214,7 +214,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         _rules.CheckKey(key);
         ValueTask fresh = FreshenAsync(read, cancellationToken);
         bool waits = !fresh.IsCompleted;
-        // The caller may use its memory again once the call has returned. A short key is kept with the method's own state.
+        // The caller may reuse the key's buffer after the call returns, so copy it. A short key is copied inline, which avoids an allocation.
         ShortKey kept = default;
         int length = key.Length;
         if (waits && length > ShortKey.BytesMax)
@@ -269,7 +269,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         RangeOptions read = options ?? RangeOptions.Default;
         _rules.CheckRange(range);
         RequestRules.CheckPages(read);
-        // Not in place: what follows in an iterator is the caller's code.
+        // Do not use InPlace here: the caller's code runs after an await in an iterator, and must not run on the library's threads.
         await FreshenAsync(read, cancellationToken).ConfigureAwait(false);
         long left = read.Limit == 0 ? long.MaxValue : read.Limit;
         long revision = read.Revision;
@@ -563,9 +563,8 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// be opened again.
     /// </summary>
     /// <remarks>
-    /// A leader with <see cref="KeyValueStoreOptions.Backup"/> first saves a last backup, for at most half of the stop timeout.
-    /// Every request, whether or not it asks the leader, then fails with <see cref="RaftKvError.Stopped"/>. Watches end with
-    /// <see cref="ObjectDisposedException"/>.
+    /// A leader with <see cref="KeyValueStoreOptions.Backup"/> first saves a last backup, for at most half of the stop timeout. Afterwards every
+    /// request fails with <see cref="RaftKvError.Stopped"/>, including serializable reads. Watches end with <see cref="ObjectDisposedException"/>.
     /// </remarks>
     public ValueTask DisposeAsync() => new(_parts.CloseAsync());
 
@@ -580,12 +579,12 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         return _node.IsOpen ? ValueTask.CompletedTask : _node.UntilOpenAsync(cancellationToken);
     }
 
-    // What follows an await in an iterator is the caller's code, which must not run on the library's threads.
+    // Does not use InPlace: the caller's code runs after an await in an iterator, and must not run on the library's threads.
     private async IAsyncEnumerable<WatchBatch> WatchOnceOpenAsync(
         KeyRange range, WatchOptions watch, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         await _node.DemandAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
-        // Other callers that waited for the store may have written already.
+        // Start at the revision at which the store opened, because other callers that waited for it may have written already.
         WatchOptions since = watch.Since(_node.FirstRevision + 1);
         await foreach (WatchBatch batch in WatchAsync(range, since, cancellationToken).ConfigureAwait(false))
             yield return batch;
@@ -601,7 +600,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         }
         catch (RaftKvException upgrading) when (upgrading.Error == RaftKvError.FormatNotActive)
         {
-            // The next entry tries again.
+            // The next cache put retries the declaration.
         }
         return await ProposePutAsync(key, value, options, token).InPlace();
     }

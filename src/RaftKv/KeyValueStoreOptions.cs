@@ -78,7 +78,7 @@ public sealed class KeyValueStoreOptions
     public IReadOnlyDictionary<NodeId, EndPoint> Members
     {
         get => _members;
-        // The binder of configurations knows no such keys and puts null here, beside what MembersSection reads.
+        // The configuration binder cannot parse NodeId keys and assigns null. Keep the value that MembersSection read.
         init => _members = value ?? _members;
     }
 
@@ -289,51 +289,51 @@ public sealed class KeyValueStoreOptions
     /// <value>Default null, for no logging.</value>
     public ILoggerFactory? LoggerFactory { get; init; }
 
-    /// <summary><see cref="NodeId"/> in a configuration. Not for programs.</summary>
+    /// <summary>Binds <see cref="NodeId"/> from configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(NodeId))]
     public IConfigurationSection? NodeIdSection { get => null; init => NodeId = _configured.NodeId(value, NodeId); }
 
-    /// <summary><see cref="Listen"/> in a configuration. Not for programs.</summary>
+    /// <summary>Binds <see cref="Listen"/> from configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(Listen))]
     public IConfigurationSection? ListenSection { get => null; init => Listen = _configured.Listen(value, Listen); }
 
-    /// <summary><see cref="Members"/> in a configuration. Not for programs.</summary>
+    /// <summary>Binds <see cref="Members"/> from configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(Members))]
     public IConfigurationSection? MembersSection { get => null; init => _members = _configured.Members(value, _members); }
 
-    /// <summary><see cref="Peers"/> in a configuration. Not for programs.</summary>
+    /// <summary>Binds <see cref="Peers"/> from configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(Peers))]
     public IConfigurationSection? PeersSection { get => null; init => Peers = _configured.List(value) ?? Peers; }
 
-    /// <summary><see cref="JoinThrough"/> in a configuration. Not for programs.</summary>
+    /// <summary>Binds <see cref="JoinThrough"/> from configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(JoinThrough))]
     public IConfigurationSection? JoinThroughSection { get => null; init => JoinThrough = _configured.Address(value, JoinThrough); }
 
-    /// <summary><see cref="Address"/> in a configuration. Not for programs.</summary>
+    /// <summary>Binds <see cref="Address"/> from configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(Address))]
     public IConfigurationSection? AddressSection { get => null; init => Address = _configured.Address(value, Address); }
 
-    /// <summary><see cref="AlsoListen"/> in a configuration, where it cannot be set. Not for programs.</summary>
+    /// <summary>Reports an error if <see cref="AlsoListen"/> is set in configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(AlsoListen))]
     public IConfigurationSection? AlsoListenSection { get => null; init => _configured.Refuse(value); }
 
-    /// <summary><see cref="Certificates"/> in a configuration, where they cannot be set. Not for programs.</summary>
+    /// <summary>Reports an error if <see cref="Certificates"/> is set in configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(Certificates))]
     public IConfigurationSection? CertificatesSection { get => null; init => _configured.Refuse(value); }
 
-    /// <summary><see cref="TickInterval"/> in a configuration. Not for programs.</summary>
+    /// <summary>Binds <see cref="TickInterval"/> from configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(TickInterval))]
     public IConfigurationSection? TickIntervalSection { get => null; init => TickInterval = _configured.Duration(value, TickInterval); }
 
-    /// <summary><see cref="RequestTimeout"/> in a configuration. Not for programs.</summary>
+    /// <summary>Binds <see cref="RequestTimeout"/> from configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(RequestTimeout))]
     public IConfigurationSection? RequestTimeoutSection { get => null; init => RequestTimeout = _configured.Duration(value, RequestTimeout); }
 
-    /// <summary><see cref="StopTimeout"/> in a configuration. Not for programs.</summary>
+    /// <summary>Binds <see cref="StopTimeout"/> from configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(StopTimeout))]
     public IConfigurationSection? StopTimeoutSection { get => null; init => StopTimeout = _configured.Duration(value, StopTimeout); }
 
-    /// <summary><see cref="ReplaceVoterAfter"/> in a configuration. Not for programs.</summary>
+    /// <summary>Binds <see cref="ReplaceVoterAfter"/> from configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(ReplaceVoterAfter))]
     public IConfigurationSection? ReplaceVoterAfterSection
     {
@@ -341,7 +341,7 @@ public sealed class KeyValueStoreOptions
         init => ReplaceVoterAfter = _configured.Duration(value, ReplaceVoterAfter);
     }
 
-    /// <summary><see cref="RemoveMemberAfter"/> in a configuration. Not for programs.</summary>
+    /// <summary>Binds <see cref="RemoveMemberAfter"/> from configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(RemoveMemberAfter))]
     public IConfigurationSection? RemoveMemberAfterSection
     {
@@ -349,7 +349,7 @@ public sealed class KeyValueStoreOptions
         init => RemoveMemberAfter = _configured.Duration(value, RemoveMemberAfter);
     }
 
-    /// <summary><see cref="AttestationInterval"/> in a configuration. Not for programs.</summary>
+    /// <summary>Binds <see cref="AttestationInterval"/> from configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(AttestationInterval))]
     public IConfigurationSection? AttestationIntervalSection
     {
@@ -357,11 +357,11 @@ public sealed class KeyValueStoreOptions
         init => AttestationInterval = _configured.Duration(value, AttestationInterval);
     }
 
-    /// <summary><see cref="HistoryTimeMax"/> in a configuration. Not for programs.</summary>
+    /// <summary>Binds <see cref="HistoryTimeMax"/> from configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(HistoryTimeMax))]
     public IConfigurationSection? HistoryTimeMaxSection { get => null; init => HistoryTimeMax = _configured.Duration(value, HistoryTimeMax); }
 
-    /// <summary><see cref="CompactionInterval"/> in a configuration. Not for programs.</summary>
+    /// <summary>Binds <see cref="CompactionInterval"/> from configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(CompactionInterval))]
     public IConfigurationSection? CompactionIntervalSection
     {
@@ -371,7 +371,7 @@ public sealed class KeyValueStoreOptions
 
     internal const int KeyBytesLimit = 32 * 1024;
 
-    /// <summary>What each part gets of the budget.</summary>
+    /// <summary>Divides the memory budget among the components.</summary>
     internal StoreMemory DivideMemory()
     {
         long budget = Math.Max(BudgetBytesMin, MemoryBudgetBytes != 0 ? MemoryBudgetBytes : GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 2);
@@ -379,7 +379,7 @@ public sealed class KeyValueStoreOptions
         long node = Fit(MemoryBytesMax, NodeDefaults.MemoryBytesMax, Math.Max(budget / 8 * 3, nodeMin));
         long cache = Fit(CacheBytes, CacheBytesDefault, budget / 4);
         long watches = Fit(WatchCacheBytes, WatchCacheBytesDefault, budget / 32);
-        // The node never fills all of its shares at once.
+        // The node never uses its whole share at once, so calls may overcommit: they get at least a third of the budget.
         long calls = Math.Max(budget / 3, budget - Math.Min(node, budget) - Math.Min(cache, budget) - (2 * Math.Min(watches, budget)));
         return new StoreMemory
         {
@@ -395,15 +395,15 @@ public sealed class KeyValueStoreOptions
     }
 
     /// <summary>
-    /// The clock for ticks and deadlines. A member cannot even take up its format while they stand still, and one that reaches nobody has no
-    /// elections that a test could want to pace.
+    /// The clock for ticks and deadlines. A standalone member uses the system clock, because it could not even activate its format with a stopped
+    /// fake clock. Such a member has no elections that a test would need to control.
     /// </summary>
     internal TimeProvider MemberTime => Listen is null && ListenSocket is null && OpenTransport is null && Peers is null && PeerSource is null
         && Connections is null
         ? TimeProvider.System
         : TimeProvider;
 
-    /// <summary>What the node needs to know of these options.</summary>
+    /// <summary>Creates the node's options from these options.</summary>
     internal RaftNodeOptions ForNode() => new()
     {
         NodeId = NodeId,
@@ -453,7 +453,7 @@ public sealed class KeyValueStoreOptions
     /// <returns>One message for each error, with the names of the options. The list is empty if the options are valid.</returns>
     public IReadOnlyList<string> FindMistakes() => [.. Mistakes(), .. ForNode().FindMistakes()];
 
-    /// <summary>One sentence for each mistake among the options that the façade adds; the node checks its own.</summary>
+    /// <summary>Returns one message for each invalid option of the key-value layer. The node validates its own options.</summary>
     internal IEnumerable<string> Mistakes()
     {
         foreach (string mistake in _configured.Mistakes.Concat(Backup?.Mistakes() ?? []).Concat(Restore?.Mistakes() ?? []))

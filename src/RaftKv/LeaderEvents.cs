@@ -2,7 +2,7 @@ using RaftKv.Node;
 
 namespace RaftKv;
 
-/// <summary>Calls the handlers of <see cref="KeyValueStore.LeaderChanged"/>; follows the member only once there is one.</summary>
+/// <summary>Calls the handlers of <see cref="KeyValueStore.LeaderChanged"/>. It starts watching the leader when the first handler is added.</summary>
 internal sealed class LeaderEvents(KeyValueStore store)
 {
     private readonly Lock _lock = new();

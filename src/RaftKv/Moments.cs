@@ -3,7 +3,7 @@ using System.Text.RegularExpressions;
 
 namespace RaftKv;
 
-/// <summary>Reads a point in time that a person wrote down. One without a zone is refused: members and tools may run in different ones.</summary>
+/// <summary>Parses a timestamp that a user entered. A time zone is required, because members and tools may run in different zones.</summary>
 internal static class Moments
 {
     public const string Wanted = "a time with its zone, such as 2026-03-01T12:00:00Z or 2026-03-01T13:00:00+01:00";

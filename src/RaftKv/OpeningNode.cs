@@ -25,7 +25,8 @@ internal sealed class OpeningNode : IRaftNode
     // Waiting requests continue on the thread pool, not on the thread that opened the node.
     private readonly TaskCompletionSource _opened = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    // The open node, or null if it was closed first. It continues inline, so that a fault is noticed even while the thread pool is blocked.
+    // Completes with the open node, or with null if it was closed first. Continuations run inline, so that a fault is noticed even while the thread
+    // pool is blocked.
     private readonly TaskCompletionSource<IRaftNode?> _settled = new();
     private volatile IRaftNode? _node;
     private volatile RaftNodeStatus _status;
@@ -61,7 +62,7 @@ internal sealed class OpeningNode : IRaftNode
 
     public RaftNodeStatus Status => _node?.Status ?? _status;
 
-    /// <summary>The node, for what <see cref="IRaftNode"/> lacks. Null until it is open, and in a simulation.</summary>
+    /// <summary>The concrete node, for operations that <see cref="IRaftNode"/> lacks. Null until it is open, and in a simulation.</summary>
     public RaftNode? Member => _node as RaftNode;
 
     public NodeId? Leader => _node?.Leader;
@@ -92,7 +93,7 @@ internal sealed class OpeningNode : IRaftNode
             if (_attempt is null && _opensOnDemand && !_leaving.IsCancellationRequested)
             {
                 _attempt = TryOpenAsync(CancellationToken.None);
-                // Waiting requests find the failure in the status.
+                // Observe the exception, so that it is not reported as unobserved. Waiting requests get the failure from the status.
                 _ = _attempt.ContinueWith(
                     static failed => failed.Exception, default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
             }
@@ -236,7 +237,7 @@ internal sealed class OpeningNode : IRaftNode
 
     private async Task<RaftKvException?> StoppedLaterAsync() => await _settled.Task.InPlace() is { } node ? await node.Stopped.InPlace() : null;
 
-    // An exception on one of the node's own timers stops the member with that reason.
+    // Rethrows the exception on one of the node's own timers, which stops the member with that reason.
     private void ReportTimerFailure(Exception unexpected)
     {
         if (_node is { } node)

@@ -7,10 +7,12 @@ using RaftKv.Operations;
 
 namespace RaftKv;
 
-/// <summary>Answers <c>raftkv</c>. It waits on the connection's own thread, so it works while the pool is blocked.</summary>
+/// <summary>
+/// Serves requests from <c>raftkv</c>. It blocks on the connection's own thread, so it works even while the thread pool is starved.
+/// </summary>
 /// <param name="store">The store.</param>
-/// <param name="beginCopy">Opens it for a backup.</param>
-/// <param name="logger">Hears who asks for what. Keys and values stay out of it.</param>
+/// <param name="beginCopy">Opens a copy of the store for a backup.</param>
+/// <param name="logger">Logs each operation and the remote address. Keys and values are never logged.</param>
 internal sealed class OperatorService(KeyValueStore store, Func<StoreCopy> beginCopy, ILogger logger)
 {
     private const int PageBytes = 256 * 1024;
@@ -106,7 +108,7 @@ internal sealed class OperatorService(KeyValueStore store, Func<StoreCopy> begin
         return new OperatorResponse { Revision = copy.Revision };
     }
 
-    // The response is text, which is sent in pieces as a backup is.
+    // The response is JSON text, sent in raw chunks like a backup.
     private OperatorResponse ServeObject(OperatorRequest request, IOperatorConnection connection, CancellationToken stopping)
     {
         string name = request.Object ?? "";

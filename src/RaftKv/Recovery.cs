@@ -4,7 +4,7 @@ using RaftKv.Raft;
 
 namespace RaftKv;
 
-/// <summary>Waits until a member that was just started has applied what it had, and has the backup that it is to begin with.</summary>
+/// <summary>Waits until a newly started member has replayed its log, and has completed any restore from a backup.</summary>
 internal static class Recovery
 {
     public static async Task CompleteAsync(
@@ -14,7 +14,8 @@ internal static class Recovery
         await new FoundingRestore(node, machine, options, cancellationToken).CompleteAsync().InPlace();
     }
 
-    // Applying what is committed takes as long as it takes. A sole member whose disk takes nothing gets no further, and opens as it is.
+    // Waits without a timeout for committed entries to be applied. The exception is a single voter whose disk accepts no writes: it cannot commit the
+    // rest of its log, so it opens with what it has.
     private static async Task ApplyAsync(RaftNode node, KeyValueStoreOptions options, CancellationToken cancellationToken)
     {
         while (true)
@@ -32,7 +33,7 @@ internal static class Recovery
             }
             catch (TimeoutException)
             {
-                // Once more.
+                // Recovery is still in progress. Keep waiting.
             }
         }
     }

@@ -7,7 +7,7 @@ namespace RaftKv;
 /// <summary>Selects the state to restore from the backups that <see cref="BackupOptions"/> saved. The default is the latest state.</summary>
 public sealed record RestoreOptions
 {
-    // A string, because records compare their fields.
+    // A string rather than a list, so that record equality compares it by value.
     private string? _unreadable;
 
     /// <summary>The backup folder or URL, which is not modified. Set either this or <see cref="Target"/>.</summary>
@@ -31,7 +31,7 @@ public sealed record RestoreOptions
     /// <value>Default null. The restore then fails if the choice is ambiguous.</value>
     public string? History { get; set; }
 
-    /// <summary><see cref="Time"/> in a configuration. Not for programs.</summary>
+    /// <summary>Binds <see cref="Time"/> from configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(Time))]
     public IConfigurationSection? TimeSection
     {

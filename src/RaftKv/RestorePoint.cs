@@ -24,7 +24,7 @@ public sealed class RestorePoint
     /// <inheritdoc cref="BackupRange.History"/>
     public string History => BackupName.Describe(_plan.History.Id);
 
-    /// <summary>The file that holds it.</summary>
+    /// <summary>The backup file that contains the state.</summary>
     internal BackupName File => _plan.Last;
 
     /// <summary>Finds a state by the names of the backup files.</summary>
@@ -66,7 +66,7 @@ public sealed class RestorePoint
         return RestoredDirectory.Make(options, directory => Build(directory, options, revisionBump, progress));
     }
 
-    /// <summary>Makes the member's store, and leaves it open.</summary>
+    /// <summary>Builds the member's store, and returns it open.</summary>
     internal MvccStore Build(IStorageDirectory directory, KeyValueStoreOptions options, long revisionBump, Action<long, long>? progress)
     {
         long first = checked(_plan.Newest + revisionBump);

@@ -2,16 +2,16 @@ using System.Runtime.CompilerServices;
 
 namespace RaftKv;
 
-/// <summary>A copy of a short key that needs no array.</summary>
+/// <summary>An inline copy of a short key, which avoids allocating an array.</summary>
 [InlineArray(BytesMax)]
 internal struct ShortKey
 {
-    /// <summary>Most keys are shorter.</summary>
+    /// <summary>The capacity, which is enough for most keys.</summary>
     public const int BytesMax = 64;
 
     private byte _first;
 
-    /// <summary>Takes a key, unless it is too long.</summary>
+    /// <summary>Copies the key. Does nothing if the key is too long.</summary>
     public void Take(ReadOnlySpan<byte> key)
     {
         if (key.Length <= BytesMax)

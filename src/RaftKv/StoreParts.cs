@@ -108,7 +108,9 @@ internal sealed class StoreParts
     /// <summary>The application's clock for leases, which a test may advance; null when leases use the member's clock.</summary>
     public TimeProvider? GivenLeaseTime { get; }
 
-    /// <summary>Lists at most the given number of leases that this process holds for locks and elections; null before the first.</summary>
+    /// <summary>
+    /// Lists up to the given number of leases that this process holds for locks and elections. Null until a lock or an election is first used.
+    /// </summary>
     public Func<int, long[]>? HeldLeases { get; set; }
 
     /// <inheritdoc cref="KeyValueStore.Status"/>
@@ -227,7 +229,7 @@ internal sealed class StoreParts
         backups.WarnIfUnsaved();
     }
 
-    // Only after the node has stopped: until then, a caller may be waiting for a result.
+    // Whether closing has exceeded the stop timeout. Never true before the node has stopped, because a caller may still be waiting for a result.
     private bool IsClosingTooLong() => Volatile.Read(ref _closingSince) is not 0 and var since
         && _options.MemberTime.GetElapsedTime(since) >= _options.StopTimeout && Node.Status.StopReason is not null;
 

@@ -16,7 +16,7 @@ public static class StoreRecovery
     private const int PieceBytes = 1024 * 1024;
     private const int EtcdMagicAt = 16;
 
-    // The store is opened only to be asked.
+    // A small cache is enough, because the store is opened only to read or update its metadata.
     private static readonly MvccOptions Small = new() { CacheBytes = 1024 * 1024 };
 
     private static ReadOnlySpan<byte> EtcdMagic => [0xED, 0xDA, 0x0C, 0xED];
@@ -75,7 +75,7 @@ public static class StoreRecovery
         ArgumentNullException.ThrowIfNull(backup);
         ArgumentOutOfRangeException.ThrowIfNegative(revisionBump);
         long revision = 0;
-        // After a failure the directory stays marked, so that a member refuses to start empty in it.
+        // After a failure, the directory keeps its bootstrap marker, so that a member cannot start in it with an empty store.
         ClusterRecovery.Found(options.ForNode(), directory =>
         {
             Copy(backup, directory);
@@ -125,7 +125,7 @@ public static class StoreRecovery
         ClusterRecovery.Found(options.ForNode(), [group]);
     }
 
-    // Examined as a whole before it takes effect.
+    // The copy is verified as a whole before it becomes the store.
     private static void Copy(Stream backup, IStorageDirectory directory)
     {
         using StoreRestore copy = StoreRestore.Begin(directory, length: 0);
