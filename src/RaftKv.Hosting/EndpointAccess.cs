@@ -7,15 +7,18 @@ using Microsoft.Extensions.Options;
 
 namespace RaftKv;
 
-/// <summary>What an application has said about who may reach its endpoints.</summary>
+/// <summary>Inspects the authorization that an application has configured for its endpoints.</summary>
 internal static class EndpointAccess
 {
-    /// <summary>Whether a request comes from a known user, whom the application's authorization has let in.</summary>
+    /// <summary>Whether a request is from an authenticated user, on an endpoint that requires authorization.</summary>
     public static bool IsAuthorized(HttpContext context) =>
         context.User.Identity is { IsAuthenticated: true } && context.GetEndpoint() is { } endpoint
         && !AllowsAnonymous(endpoint) && RequiresAuthorization(endpoint, context.RequestServices);
 
-    /// <summary>Whether an application that has started outside Development says nothing about who may reach an endpoint with a mark.</summary>
+    /// <summary>
+    /// Whether an endpoint with the given metadata marker neither requires authorization nor explicitly allows anonymous access. Always false in
+    /// Development. Call it after the application has started.
+    /// </summary>
     public static bool IsLeftOpen(IServiceProvider services, object mark) =>
         services.GetService<IHostEnvironment>()?.IsDevelopment() != true
         && services.GetRequiredService<EndpointDataSource>().Endpoints.Any(

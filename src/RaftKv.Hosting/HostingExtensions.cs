@@ -20,7 +20,7 @@ public static class HostingExtensions
     private const string Section = "RaftKv";
     private const string Clusters = "Clusters";
 
-    // The second one belongs to AddRaftKvClient.
+    // Subsections that are not options of the default store. "Client" belongs to AddRaftKvClient.
     private static readonly string[] OtherSections = [Clusters, "Client"];
 
     /// <summary>Adds a store that is configured by the section <c>RaftKv</c>.</summary>
@@ -56,7 +56,7 @@ public static class HostingExtensions
 
     /// <inheritdoc cref="AddRaftKv(IHostApplicationBuilder, string, Action{RaftKvOptions})"/>
     /// <param name="services">The application's services.</param>
-    /// <param name="key">The key.</param>
+    /// <param name="key">The service key.</param>
     /// <param name="configure">Sets options in code. These override the configuration.</param>
     public static RaftKvBuilder AddRaftKv(this IServiceCollection services, string key, Action<RaftKvOptions>? configure = null)
     {

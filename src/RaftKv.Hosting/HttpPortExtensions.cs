@@ -26,7 +26,7 @@ public static class HttpPortExtensions
         if (!services.Any(static service => service.ServiceType == typeof(PeerEndpoint)))
         {
             services.AddSingleton<PeerEndpoint>();
-            // The first filter is the outermost: before that for host names, too.
+            // The first filter is the outermost, so peer requests also bypass host filtering.
             services.Insert(0, ServiceDescriptor.Singleton<IStartupFilter>(static provider => provider.GetRequiredService<PeerEndpoint>()));
             DeferredStopServer.Decorate(services);
         }

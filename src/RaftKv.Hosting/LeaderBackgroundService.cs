@@ -32,7 +32,7 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
     /// <value>Default 10 s; 100 ms to one day. If it is too short, a failover or a process pause ends the leadership.</value>
     protected virtual TimeSpan TimeToLive => Usual.TimeToLive;
 
-    // Work that is over at once would make the turns follow each other as fast as the cluster writes.
+    // A pause between leaderships. Without it, work that returns immediately would cause elections as fast as the cluster can write.
     private static readonly TimeSpan TurnMin = TimeSpan.FromSeconds(1);
 
     private static HoldOptions Usual { get; } = new();
@@ -68,7 +68,7 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
             }
             catch (Exception failed) when (ObjectFaults.Find(failed) is { } persists)
             {
-                // Ending the host would take this member's vote with it. A replica whose object runs takes the job.
+                // Do not stop the host, because the cluster would lose this member's vote. A replica whose object is running takes over the work.
                 HostingLog.TurnEnded(StoreLoggers.Of(Store), GetType().Name, failed.Message);
                 do
                     await Task.Delay(TurnMin, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -91,7 +91,7 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
         }
         catch (OperationCanceledException) when (turn.Lost.IsCancellationRequested)
         {
-            // The turn is over; the next one comes.
+            // The leadership has ended. The caller campaigns again.
         }
     }
 }

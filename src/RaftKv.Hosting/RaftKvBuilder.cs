@@ -25,6 +25,6 @@ public sealed class RaftKvBuilder
     /// <exception cref="InvalidOperationException">The application has a client instead of an embedded store.</exception>
     public KeyValueStore GetStore(IServiceProvider provider) => provider.GetRequiredKeyedService<KeyValueStore>(Key);
 
-    /// <summary>The store, or whatever stands for it.</summary>
+    /// <summary>Resolves the <see cref="IKeyValueStore"/>, which may be an embedded store, a client or a decorator.</summary>
     internal IKeyValueStore GetAny(IServiceProvider provider) => provider.GetRequiredKeyedService<IKeyValueStore>(Key);
 }

@@ -237,6 +237,6 @@ public sealed class RaftKvOptions
     /// <summary>The section that the options were read from.</summary>
     internal string Section { get; set; } = "RaftKv";
 
-    /// <summary>A sentence for each value of the configuration that cannot be read.</summary>
+    /// <summary>One error message for each configuration value that could not be read.</summary>
     internal List<string> Unreadable { get; } = [];
 }

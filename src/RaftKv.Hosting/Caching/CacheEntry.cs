@@ -7,7 +7,7 @@ namespace RaftKv.Hosting.Caching;
 /// <summary>A cached value as it is stored. docs/format.md describes the bytes.</summary>
 /// <param name="EndsAt">The absolute expiration in milliseconds since 1970; 0 for none.</param>
 /// <param name="Sliding">The sliding expiration; zero for none. It is stored in whole seconds.</param>
-/// <param name="UsedUntil">A time in seconds since 1970 after which the entry has not been used; 0 if unknown.</param>
+/// <param name="UsedUntil">An upper bound for the time of the last use, in seconds since 1970. 0 if unknown.</param>
 /// <param name="Value">The value.</param>
 internal readonly record struct CacheEntry(long EndsAt, TimeSpan Sliding, long UsedUntil, ReadOnlyMemory<byte> Value)
 {
@@ -19,10 +19,13 @@ internal readonly record struct CacheEntry(long EndsAt, TimeSpan Sliding, long U
     /// <summary>The sliding expiration, rounded up.</summary>
     public long SlidingSeconds => (long)Math.Ceiling(Sliding.TotalSeconds);
 
-    // 68 years. An entry with a longer sliding expiration is stored without the time of its last use.
+    // The limit is 68 years. An entry with a longer sliding expiration is stored without the time of its last use.
     private bool TracksUse => SlidingSeconds is > 0 and <= int.MaxValue;
 
-    /// <summary>Of two absolute expirations the earlier one applies. A sliding expiration beyond the longest lease is none.</summary>
+    /// <summary>
+    /// Creates an entry. If both absolute expirations are set, the earlier applies. A sliding expiration that exceeds the maximum lease time is
+    /// ignored.
+    /// </summary>
     /// <exception cref="ArgumentOutOfRangeException">The entry would already have expired.</exception>
     public static CacheEntry Make(ReadOnlyMemory<byte> value, DistributedCacheEntryOptions options, DateTimeOffset now)
     {
@@ -52,7 +55,7 @@ internal readonly record struct CacheEntry(long EndsAt, TimeSpan Sliding, long U
         byte[] stored = new byte[HeaderBytes + Value.Length];
         CacheDeclarations.Mark.CopyTo(stored);
         BinaryPrimitives.WriteInt64LittleEndian(stored.AsSpan(1), EndsAt);
-        // Release 0.1.0 asks only whether this field is zero, so replicas of both releases can share entries.
+        // Release 0.1.0 checks only whether this field is zero, so replicas of both releases can share entries.
         long sliding = UsedUntil == 0 ? (long)Sliding.TotalMilliseconds : long.MinValue | (SlidingSeconds << 32) | UsedUntil;
         BinaryPrimitives.WriteInt64LittleEndian(stored.AsSpan(9), sliding);
         Value.CopyTo(stored.AsMemory(HeaderBytes));

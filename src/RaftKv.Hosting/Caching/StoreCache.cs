@@ -7,9 +7,9 @@ using RaftKv.Transactions;
 namespace RaftKv.Hosting.Caching;
 
 /// <summary>
-/// A cache in the cluster. An entry expires by the clock of the replica that reads it, and a lease removes it a little later. An entry with a sliding
-/// expiration has its own lease, which each use keeps alive. Leases do not run down while the cluster is stopped, so the entry also records
-/// its last use.
+/// An <see cref="IDistributedCache"/> on the store. An entry expires by the clock of the replica that reads it, and a lease deletes it a little
+/// later. An entry with a sliding expiration has its own lease, which each use renews. Leases do not count down while the cluster is stopped, so the
+/// entry also records its last use.
 /// </summary>
 internal sealed class StoreCache(IKeyValueStore store, string prefix, TimeProvider time) : IDistributedCache
 {
@@ -60,7 +60,7 @@ internal sealed class StoreCache(IKeyValueStore store, string prefix, TimeProvid
             }
             catch (RaftKvException gone) when (gone.Error == RaftKvError.LeaseNotFound && !isNew)
             {
-                // It ended, or was revoked, since it was looked at.
+                // The lease expired or was revoked after it was chosen. Retry with a new lease.
             }
         }
     }
@@ -90,14 +90,15 @@ internal sealed class StoreCache(IKeyValueStore store, string prefix, TimeProvid
     {
         if (entry.Sliding == TimeSpan.Zero)
         {
-            // Reads check the entry's own time, so its lease may be coarse, and serve many lifetimes.
+            // Reads check the entry's own expiration, so the lease can be coarse. Rounding up to a power of two lets entries with different lifetimes
+            // share it.
             TimeSpan life = DateTimeOffset.FromUnixTimeMilliseconds(entry.EndsAt) - time.GetUtcNow();
             TimeSpan coarse = TimeSpan.FromSeconds((long)BitOperations.RoundUpToPowerOf2((ulong)Math.Max(1, Math.Ceiling(life.TotalSeconds))));
             return entry.EndsAt == 0 || coarse > ILeases.TimeToLiveMax
                 ? 0
                 : await _leases.TakeAsync(ExpiringPut.Of(Encoding.UTF8.GetBytes(place), coarse), isNew, token).InPlace();
         }
-        // A session is stored again and again: its lease is used on.
+        // Reuse the entry's lease if possible, because session state is rewritten frequently.
         if (!isNew && await store.GetAsync(place, cancellationToken: token).InPlace() is { } before
             && CacheEntry.Read(before.Value) is { } old && old.SlidingSeconds == entry.SlidingSeconds
             && await KeepAsync(before.Lease, token).InPlace() >= entry.Sliding)
@@ -107,7 +108,7 @@ internal sealed class StoreCache(IKeyValueStore store, string prefix, TimeProvid
         return (await store.Leases.GrantAsync(entry.Sliding, cancellationToken: token).InPlace()).Id;
     }
 
-    // Returns the lease's time to live, or null if it has expired and taken the entry with it.
+    // Renews the lease and returns its time to live. Returns null if it has expired, which also deleted the entry.
     private async ValueTask<TimeSpan?> KeepAsync(long lease, CancellationToken token)
     {
         try

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 
 namespace RaftKv.Hosting.Health;
 
-/// <summary>Whether the cluster's backups are saved, and how old the last good one is.</summary>
+/// <summary>Checks that backups succeed and are not overdue, and reports the age of the last good backup.</summary>
 internal sealed class BackupCheck(KeyValueStore store) : IHealthCheck
 {
     public Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)

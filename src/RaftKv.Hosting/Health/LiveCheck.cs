@@ -2,7 +2,7 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 
 namespace RaftKv.Hosting.Health;
 
-/// <summary>Whether the member runs, or will.</summary>
+/// <summary>The liveness check. It fails only if a fault has stopped the member.</summary>
 internal sealed class LiveCheck(KeyValueStore store) : IHealthCheck
 {
     public Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default) =>

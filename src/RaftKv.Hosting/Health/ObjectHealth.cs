@@ -2,16 +2,16 @@ using RaftKv.Objects;
 
 namespace RaftKv.Hosting.Health;
 
-/// <summary>A replicated object as the check of readiness sees it.</summary>
-/// <param name="storeKey">The key of its store.</param>
+/// <summary>The readiness check's view of a replicated object.</summary>
+/// <param name="storeKey">The service key of the object's store.</param>
 internal abstract class ObjectHealth(string? storeKey)
 {
     public string? StoreKey => storeKey;
 
     public abstract string? Warning { get; }
 
-    /// <summary>Returns if the replica runs, and has once had all that the cluster had.</summary>
-    /// <exception cref="RaftKvException">It does not, or has not.</exception>
+    /// <summary>Completes if the replica is running and has caught up with the cluster at least once.</summary>
+    /// <exception cref="RaftKvException">The replica has a fault, or could not catch up.</exception>
     public abstract ValueTask RequireAsync(CancellationToken cancellationToken);
 }
 
@@ -25,7 +25,7 @@ internal sealed class ObjectHealth<TState>(string? storeKey, ReplicatedObject<TS
 
     public override async ValueTask RequireAsync(CancellationToken cancellationToken)
     {
-        // A replica that is busy applying is as ready as the others, so it is not asked again.
+        // After the first success, query again only if there is a fault. A replica that is merely busy applying commands is still ready.
         if (!_hasCaughtUp || replica.Fault is not null)
             _hasCaughtUp = await replica.QueryAsync(static _ => true, serializable: false, cancellationToken).ConfigureAwait(false);
     }

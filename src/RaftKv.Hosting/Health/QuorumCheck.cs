@@ -3,7 +3,7 @@ using RaftKv.Node;
 
 namespace RaftKv.Hosting.Health;
 
-/// <summary>Whether a majority of the members answers: what a linearizable read needs, and every write; and whether all others do.</summary>
+/// <summary>Checks that a quorum is reachable, which writes and linearizable reads need. Also reports unreachable members.</summary>
 internal sealed class QuorumCheck(KeyValueStore store) : IHealthCheck
 {
     private static readonly ReadOnlyMemory<byte> AnyKey = new byte[1];

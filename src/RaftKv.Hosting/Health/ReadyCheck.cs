@@ -3,7 +3,7 @@ using RaftKv.Hosting.Settings;
 
 namespace RaftKv.Hosting.Health;
 
-/// <summary>Whether the member takes requests, has caught up and is counted, and live settings and objects are there.</summary>
+/// <summary>The readiness check. It passes when the member is ready, and the live settings and replicated objects have caught up.</summary>
 internal sealed class ReadyCheck(KeyValueStore store, IEnumerable<SettingsProgress> settings, ObjectHealth[] objects) : IHealthCheck
 {
     public async Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)

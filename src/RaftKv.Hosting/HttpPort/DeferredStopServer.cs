@@ -7,7 +7,9 @@ using Microsoft.Extensions.Options;
 
 namespace RaftKv.Hosting.HttpPort;
 
-/// <summary>Kestrel, which drains the application's requests at the usual time but keeps listening until the stores have closed.</summary>
+/// <summary>
+/// Wraps Kestrel. At shutdown, it drains the application's requests at the usual time, but keeps listening until the stores have closed.
+/// </summary>
 /// <remarks>
 /// Kestrel is the first service to stop. The store is the last, and the requests and services that still use it need a leader. Any member may
 /// become the leader meanwhile, and must then be able to connect.
@@ -21,7 +23,7 @@ internal sealed class DeferredStopServer : IServer
     private readonly PeerEndpoint _endpoint;
     private readonly TimeSpan _shutdownTimeout;
 
-    // The host disposes of its own timer when its stop ends. Kestrel may still be sending the last responses then.
+    // A separate shutdown timer. The host disposes of its own when its stop ends, while Kestrel may still be sending the last responses.
     private CancellationTokenSource? _deadline;
 
     private DeferredStopServer(IServer kestrel, IServiceProvider services)
@@ -34,7 +36,7 @@ internal sealed class DeferredStopServer : IServer
 
     public IFeatureCollection Features => _kestrel.Features;
 
-    /// <summary>Puts this around the application's server, if that is Kestrel.</summary>
+    /// <summary>Wraps the application's server, if it is Kestrel.</summary>
     public static void Decorate(IServiceCollection services)
     {
         ServiceDescriptor? server = services.LastOrDefault(static service => service.ServiceType == typeof(IServer) && !service.IsKeyedService);
@@ -71,7 +73,7 @@ internal sealed class DeferredStopServer : IServer
         await drained.WaitAsync(AbortTime, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
-    // The services dispose of Kestrel, which waits for the end of its stop.
+    // The service container disposes of Kestrel, and Kestrel's Dispose waits until it has stopped.
     public void Dispose()
     {
     }

@@ -6,9 +6,11 @@ using RaftKv.Node.Transport;
 
 namespace RaftKv.Hosting.HttpPort;
 
-/// <summary>A member's connections over HTTP: it dials the ports of the others, and is handed what arrives at its application's port.</summary>
-/// <param name="options">The store's, which are complete only after this was made.</param>
-/// <param name="bound">Waits until the application listens, and says where.</param>
+/// <summary>
+/// Provides a member's connections over HTTP. It dials the other members' ports, and accepts the connections that arrive at the application's port.
+/// </summary>
+/// <param name="options">The store's options. They are still being configured when this object is created, so read them lazily.</param>
+/// <param name="bound">Waits until the application is listening, and returns its addresses.</param>
 [SuppressMessage("Usage", "CA2213", Justification = "The source has no timer, and requests that come late ask for its token.")]
 internal sealed class HttpConnections(RaftKvOptions options, Func<CancellationToken, Task<IPEndPoint[]>> bound) : IConnectionProvider, IDisposable
 {
@@ -16,7 +18,7 @@ internal sealed class HttpConnections(RaftKvOptions options, Func<CancellationTo
 
     private readonly CancellationTokenSource _closed = new();
 
-    // While the store is not open nobody accepts. When it is full the oldest is closed, whose member has given up long ago.
+    // Connections queue here while the store is not open. When the queue is full, the oldest is closed, because its sender has long timed out.
     private readonly Channel<MemberConnection> _backlog = Channel.CreateBounded<MemberConnection>(
         new BoundedChannelOptions(BacklogMax) { FullMode = BoundedChannelFullMode.DropOldest }, static dropped => dropped.Stream.Dispose());
 
@@ -33,7 +35,7 @@ internal sealed class HttpConnections(RaftKvOptions options, Func<CancellationTo
 
     public async ValueTask<MemberConnection> DialAsync(EndPoint address, Action accepted, CancellationToken cancellationToken)
     {
-        // Answers come on connections that the others dial, so there is no use in speaking earlier.
+        // Wait until this application listens. Responses arrive on connections that the other members dial, so sending earlier is useless.
         IPEndPoint[] places = await bound(cancellationToken).ConfigureAwait(false);
         _dialer ??= new HttpDialer(ClusterId);
         (Stream stream, IPAddress local) = await _dialer.DialAsync(address, accepted, cancellationToken).ConfigureAwait(false);
@@ -42,7 +44,7 @@ internal sealed class HttpConnections(RaftKvOptions options, Func<CancellationTo
 
     public ValueTask<MemberConnection> AcceptAsync(CancellationToken cancellationToken) => _backlog.Reader.ReadAsync(cancellationToken);
 
-    /// <summary>Lends a request's stream to the member; completes when that no longer uses it.</summary>
+    /// <summary>Hands a request's stream to the member. Completes when the member has released the stream.</summary>
     public async Task ServeAsync(Stream stream, EndPoint? remote, EndPoint? own)
     {
         TaskCompletionSource released = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -52,10 +54,10 @@ internal sealed class HttpConnections(RaftKvOptions options, Func<CancellationTo
         await released.Task.ConfigureAwait(false);
     }
 
-    /// <summary>The store has stopped: ends the requests that it has not ended itself.</summary>
+    /// <summary>Called when the store has stopped. Ends the requests whose streams are still open.</summary>
     public void Dispose() => _closed.Cancel();
 
-    // The system chooses the local address of a connection, and the server need not listen there.
+    // Chooses the address to advertise. The OS picks a connection's local address, and the server may not be listening on that one.
     private IPEndPoint OwnAddress(IPEndPoint[] places, EndPoint dialed, IPAddress local)
     {
         IPEndPoint own = At(local, ChoosePort([.. places.Select(static place => place.Port)], dialed));
@@ -66,7 +68,7 @@ internal sealed class HttpConnections(RaftKvOptions options, Func<CancellationTo
                 .ThenBy(place => place.AddressFamily != own.AddressFamily).First();
     }
 
-    // Of an application with several ports, the one at which the replicas look for each other.
+    // If the application has several ports, prefers the one that is listed in Peers, and then the one that was dialed.
     private int ChoosePort(int[] ports, EndPoint dialed) => (options.Peers ?? "").Split([',', ';'], StringSplitOptions.TrimEntries)
         .Select(static entry => MemberEndPoint.TryParse(entry, out EndPoint? listed) ? listed : null).Append(dialed)
         .Select(static address => (address as IPEndPoint)?.Port ?? (address as DnsEndPoint)?.Port ?? 0)

@@ -5,14 +5,14 @@ using Microsoft.Extensions.Options;
 
 namespace RaftKv.Hosting.HttpPort;
 
-/// <summary>Ties a store's connections over the HTTP port to the lives of the store and of the web server.</summary>
+/// <summary>Ties a store's HTTP connections to the lifetimes of the store and the web server.</summary>
 internal sealed class HttpPortService(KeyValueStore store, RaftKvOptions options, IServiceProvider services) : IHostedLifecycleService
 {
     private bool _closesFirst;
 
     public Task StartingAsync(CancellationToken cancellationToken)
     {
-        // A store in memory has none.
+        // An in-memory store has no connections.
         if (options.Connections is not HttpConnections connections)
             return Task.CompletedTask;
         IServer server = services.GetService<IServer>()
@@ -27,7 +27,10 @@ internal sealed class HttpPortService(KeyValueStore store, RaftKvOptions options
     }
 
     /// <inheritdoc/>
-    /// <remarks>A server that was set after <c>UseHttpPort</c> would wait for the members' connections, and leave none to hand over by.</remarks>
+    /// <remarks>
+    /// If the server is not a <see cref="DeferredStopServer"/>, for example because it was set after <c>UseHttpPort</c>, the store closes first.
+    /// Otherwise the server's stop would wait for the members' connections, and then leave none for the leadership handover.
+    /// </remarks>
     public async Task StoppingAsync(CancellationToken cancellationToken)
     {
         if (!_closesFirst)

@@ -10,10 +10,12 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace RaftKv.Hosting.HttpPort;
 
-/// <summary>Turns the requests of members into streams, before any middleware of the application sees them, and counts all others.</summary>
+/// <summary>
+/// Upgrades requests from members to streams, before the application's middleware sees them. Tracks all other requests for draining.
+/// </summary>
 internal sealed class PeerEndpoint(IServiceProvider services) : IStartupFilter
 {
-    // Less than a member waits for a connection, so that its reason is this one.
+    // Shorter than the member's connect timeout, so that the error reports the real cause: the application is not listening.
     private static readonly TimeSpan StartPatience = TimeSpan.FromSeconds(3);
 
     private readonly TaskCompletionSource _listening = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -33,7 +35,7 @@ internal sealed class PeerEndpoint(IServiceProvider services) : IStartupFilter
         _listening.TrySetResult();
     }
 
-    /// <summary>Waits a moment until the server listens, and says where. A host name counts as any address.</summary>
+    /// <summary>Waits briefly until the server is listening, and returns its addresses. A host name is treated as the wildcard address.</summary>
     public async Task<IPEndPoint[]> BoundAsync(CancellationToken token)
     {
         await _listening.Task.WaitAsync(StartPatience, token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -70,7 +72,7 @@ internal sealed class PeerEndpoint(IServiceProvider services) : IStartupFilter
 
     private async Task ServeAsync(HttpContext context)
     {
-        // Whoever names another cluster is told so by a member, as over TCP.
+        // A request for an unknown cluster goes to the first member, which rejects it with the same error as over TCP.
         HttpConnections[] members = _members;
         HttpConnections member = Array.Find(members, one => context.Request.Headers[HttpTunnel.ClusterHeader] == one.ClusterId) ?? members[0];
         if (member.IsClosed)
@@ -92,7 +94,8 @@ internal sealed class PeerEndpoint(IServiceProvider services) : IStartupFilter
         return context.Features.GetRequiredFeature<IHttpUpgradeFeature>().UpgradeAsync();
     }
 
-    // The member has deadlines and bounds of its own, also for strangers. And a request of days would spoil the application's latencies.
+    // The member enforces its own timeouts and limits, including for unauthenticated clients. Metrics are disabled, because a request that lasts for
+    // days would distort the application's latency figures.
     private static void LiftLimits(IFeatureCollection features)
     {
         if (features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } size)

@@ -20,7 +20,7 @@ internal sealed class RequestDrain
 
     private readonly CancellationTokenSource _abort = new();
 
-    // The requests in flight, and one more until the drain begins.
+    // The number of requests in flight, plus one until the drain begins.
     private int _requests = 1;
     private bool _isDraining;
 
@@ -58,7 +58,7 @@ internal sealed class RequestDrain
         }
     }
 
-    // No response, as from a closed port: proxies try another replica after a connection error, but usually pass a status code on.
+    // Aborts without a response, like a closed port. Proxies retry on another replica after a connection error, but usually forward a status code.
     private static void Refuse(HttpContext context, IConnectionLifetimeNotificationFeature? connection)
     {
         if (HttpProtocol.IsHttp2(context.Request.Protocol) && context.Features.Get<IHttpResetFeature>() is { } stream)

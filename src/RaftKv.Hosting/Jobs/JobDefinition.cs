@@ -9,7 +9,7 @@ internal sealed record JobDefinition(string Name, JobSchedule Schedule, MissedRu
 
     public string StateKey => StateKeyOf(Name);
 
-    /// <summary>The service under which the replicas that have the job register.</summary>
+    /// <summary>The service name under which the job's replicas register.</summary>
     public string Replicas => $"{KeyRoot}{Name}/replicas";
 
     public static string StateKeyOf(string name) => $"{KeyRoot}{name}/state";

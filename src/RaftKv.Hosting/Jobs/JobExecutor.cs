@@ -82,7 +82,7 @@ internal sealed class JobExecutor(
     private async Task<bool> IsCurrentAsync(long revision, Place registration) =>
         (await store.GetAsync(job.StateKey, cancellationToken: registration.Lease.Ended).ConfigureAwait(false))?.ModRevision == revision;
 
-    // The first attempt is made even during shutdown or without the registration, because it saves repeating finished work.
+    // Tries at least once even during shutdown or after the registration is lost, because a commit avoids repeating finished work.
     private async Task<bool> CommitAsync(JobState outcome, long revision, Transaction writes, Place registration)
     {
         Transaction commit = Transaction.When([Compare.ModRevision(job.StateKey).Equal(revision), .. writes.Compares])

@@ -1,31 +1,31 @@
 namespace RaftKv.Hosting.Jobs;
 
-/// <summary>Decides the next change of a job's state, on the replica that runs the job. An instance serves one registration.</summary>
+/// <summary>Decides the next change of a job's state, on the replica that runs the job. Each registration gets a new instance.</summary>
 /// <remarks>
-/// A time has passed when a majority of the replicas' clocks show it. The other replicas publish a reading whenever it would change the decision,
-/// so an old reading is as good as a new one.
+/// A time counts as passed when a majority of the replicas' clocks have reached it. The other replicas publish a new clock reading whenever it would
+/// change the decision, so an old reading is still valid.
 /// </remarks>
 /// <param name="job">The job.</param>
 /// <param name="timers">The store's clock, which runs even if the application's clock is a fake.</param>
 internal sealed class JobPlanner(JobDefinition job, TimeProvider timers)
 {
-    // After an outage the replicas register one by one, and the first one may have the wrong clock.
+    // How long a lone replica waits for its peers. After an outage, replicas register one by one, and the first may have a wrong clock.
     private static readonly TimeSpan PeerTimeout = TimeSpan.FromSeconds(5);
 
     private long? _aloneSince;
     private DateTimeOffset? _scheduleChangedAt;
 
-    /// <summary>Whether this replica waits for others, so that the next decision may differ although nothing has changed.</summary>
+    /// <summary>Whether this replica is waiting for its peers. The next decision may then differ even if nothing has changed.</summary>
     public bool WaitsForPeers => _aloneSince is not null;
 
     /// <param name="state">The stored state, or null for a new job.</param>
     /// <param name="now">This replica's clock.</param>
-    /// <param name="others">The readings of the other replicas.</param>
+    /// <param name="others">The clock readings of the other replicas.</param>
     /// <returns>The state to store, or null to wait. If it has a pending due time, storing it starts an attempt.</returns>
     public JobState? Decide(JobState? state, DateTimeOffset now, IEnumerable<DateTimeOffset> others)
     {
         DateTimeOffset[] clocks = [.. others.Append(now).Order()];
-        // The progress so far breaks a tie, so that one of two clocks cannot stop the job by being far behind.
+        // If exactly half of the clocks are far behind the job's progress, ignore them. Otherwise one bad clock out of two could stop the job.
         if (state is not null && 2 * clocks.Count(state.IsAheadOf) == clocks.Length)
             clocks = clocks[(clocks.Length / 2)..];
         DateTimeOffset passed = clocks[(clocks.Length - 1) / 2];
@@ -42,14 +42,14 @@ internal sealed class JobPlanner(JobDefinition job, TimeProvider timers)
             return state with { HasPeers = false };
         if (clocks.Length >= 3 && !state.HasPeers)
         {
-            // The first replica of a new job chose the cursor alone. If its clock is behind, the job has not missed the time in between.
+            // The first replica of a new job set the cursor by its own clock. If that clock was behind, the time in between does not count as missed.
             bool wasCreatedBehind = state.LastRun is null && passed - now > JobState.ClockTolerance;
             return state with { HasPeers = true, Cursor = wasCreatedBehind ? passed : state.Cursor };
         }
         return state.IsAheadOf(passed) ? state.Rewind(passed) : Advance(state, passed);
     }
 
-    // A changed schedule takes effect when this replica first sees it. What the old schedule had due until then still runs.
+    // A changed schedule takes effect when this replica first sees it. Runs that were due under the old schedule until then still happen.
     private JobState? Advance(JobState state, DateTimeOffset passed)
     {
         bool isChanged = state.Schedule != job.Schedule.Definition;

@@ -7,7 +7,9 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Hosting.Jobs;
 
-/// <summary>One replica's part in a job. Each replica registers with a reading of its clock, and the oldest registration runs the job.</summary>
+/// <summary>
+/// Schedules a job on one replica. Each replica registers with a reading of its clock, and the replica with the oldest registration runs the job.
+/// </summary>
 /// <param name="store">The store.</param>
 /// <param name="job">The job.</param>
 /// <param name="work">The application's code.</param>
@@ -29,13 +31,13 @@ internal sealed class JobScheduler(
 
     public TimeProvider Clock => clock;
 
-    /// <summary>The state that this replica saw last; null before the first.</summary>
+    /// <summary>The last state that this replica read, or null if it has read none.</summary>
     public JobState? State => _state;
 
     /// <summary>Why this replica cannot take part in the job; null if it can.</summary>
     public string? Problem => _problem;
 
-    /// <summary>Takes part in the job until it is stopped. No failure ends it.</summary>
+    /// <summary>Participates in the job until it is stopped. All failures are retried.</summary>
     public async Task RunAsync(CancellationToken stopping)
     {
         while (!stopping.IsCancellationRequested)
@@ -78,7 +80,7 @@ internal sealed class JobScheduler(
         try
         {
             registration.Monitor();
-            // The registration outlasts the cancellation until the job has returned, so no other replica starts meanwhile.
+            // Stopping cancels the job, but keeps the registration until the job has returned, so that no other replica starts meanwhile.
             using CancellationTokenRegistration stop = stopping.UnsafeRegister(static lease => ((HeldLease)lease!).Tell(), registration.Lease);
             JobPlanner planner = new(job, _timers);
             bool stays = true;
@@ -142,7 +144,7 @@ internal sealed class JobScheduler(
             await _executor.RunAsync(next, result.Revision, registration).ConfigureAwait(false);
     }
 
-    // Everything about a clock's reading that matters to the planner.
+    // Reduces a clock reading to what affects the planner's decision.
     private (DateTimeOffset? Due, bool IsBehind) Vote(JobState? state, DateTimeOffset reading) =>
         state is null ? default : (state.FindDue(job.ScheduleOf(state), reading, MissedRuns.RunOnce), state.IsAheadOf(reading));
 

@@ -20,10 +20,10 @@ internal sealed record JobState
     /// <summary>The next due time is after this time.</summary>
     public required DateTimeOffset Cursor { get; init; }
 
-    /// <summary>Ascending ranges that contain every completed due time. They prevent repeats after the cursor has moved back.</summary>
+    /// <summary>Ascending ranges that contain every completed due time. They prevent repeated runs after the cursor has moved back.</summary>
     public required IReadOnlyList<TimeRange> Completed { get; init; }
 
-    /// <summary>Whether three or more replicas have had the job since a replica last ran it alone.</summary>
+    /// <summary>Whether three or more replicas have been registered since a replica last ran the job alone.</summary>
     public bool HasPeers { get; init; }
 
     /// <summary>The due time that was started and is not completed.</summary>
@@ -59,10 +59,12 @@ internal sealed record JobState
 
     public byte[] Write() => JsonSerializer.SerializeToUtf8Bytes(this, JobJson.Default.JobState);
 
-    /// <summary>Whether a clock contradicts the job's progress. Either it is wrong, or the clocks that made the progress were.</summary>
+    /// <summary>
+    /// Whether the job's progress is far ahead of a clock reading. Either that clock is wrong, or the clocks that advanced the job were.
+    /// </summary>
     public bool IsAheadOf(DateTimeOffset time) => Cursor - time > ClockTolerance;
 
-    /// <summary>The due time to run at a time, or null if nothing is due.</summary>
+    /// <summary>Returns the due time that should run at <paramref name="time"/>, or null if nothing is due.</summary>
     public DateTimeOffset? FindDue(JobSchedule schedule, DateTimeOffset time, MissedRuns missed) => missed == MissedRuns.RunOnce
         ? schedule.Last(Position(time), time)
         : schedule.Next(Position(time)) is { } first && first <= time ? first : null;
@@ -83,14 +85,14 @@ internal sealed record JobState
     /// <summary>Moves the cursor back. The old position is kept, so that returning to it does not look like downtime.</summary>
     public JobState Rewind(DateTimeOffset time) => this with { Cursor = time, Completed = Including(new TimeRange(Cursor, Cursor)) };
 
-    // The cursor, or the end of a later range that the time has reached.
+    // Returns the cursor, or the end of a later completed range that the time has reached.
     private DateTimeOffset Position(DateTimeOffset time) =>
         Completed.Where(range => range.From <= time).Select(static range => range.To).Append(Cursor).Max();
 
     private List<TimeRange> Including(TimeRange added)
     {
         List<TimeRange> ranges = [.. Completed.Append(added).OrderBy(static range => range.From)];
-        // Merging across a gap can skip due times but never repeats one. The shortest gap loses the least.
+        // Merges ranges to bound their number. Merging across a gap can skip due times, but never repeats one. The shortest gap skips the fewest.
         while (ranges.Count > 1)
         {
             int at = Enumerable.Range(1, ranges.Count - 1).MinBy(index => ranges[index].From - ranges[index - 1].To);
@@ -108,7 +110,7 @@ internal sealed record JobState
     /// <summary>The end of an attempt, by the clock of the replica that ran it.</summary>
     internal sealed record RunResult(DateTimeOffset DueTime, DateTimeOffset EndedAt, string? Error = null);
 
-    /// <summary>The part that every version has.</summary>
+    /// <summary>The fields that all format versions share.</summary>
     internal sealed record Header(int Version);
 }
 

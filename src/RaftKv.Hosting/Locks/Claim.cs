@@ -3,9 +3,9 @@ using RaftKv.Coordination;
 
 namespace RaftKv.Hosting.Locks;
 
-/// <summary>Something in the cluster that can be held, in the terms of DistributedLock.</summary>
-/// <param name="name">Its name, as it was given.</param>
-/// <param name="acquire">Waits for it, for as long as is said; null only if others had it all the while.</param>
+/// <summary>Adapts a lock or a semaphore of the store to DistributedLock's acquire methods.</summary>
+/// <param name="name">The name that the application passed.</param>
+/// <param name="acquire">Acquires it within a timeout. Returns null only if other holders kept it for the whole timeout.</param>
 internal class Claim(string name, Func<TimeSpan, CancellationToken, ValueTask<Hold?>> acquire)
 {
     public string Name => name;

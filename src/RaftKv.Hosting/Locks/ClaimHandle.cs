@@ -3,7 +3,7 @@ using RaftKv.Coordination;
 
 namespace RaftKv.Hosting.Locks;
 
-/// <summary>What is held. Giving it back is no loss, so the token stays as it is then.</summary>
+/// <summary>The handle of an acquired lock or semaphore. Releasing it does not cancel <see cref="HandleLostToken"/>.</summary>
 internal sealed class ClaimHandle : IDistributedSynchronizationHandle
 {
     private readonly Hold _hold;
@@ -16,7 +16,7 @@ internal sealed class ClaimHandle : IDistributedSynchronizationHandle
         _told = hold.Lost.UnsafeRegister(static lost => ((CancellationTokenSource)lost!).Cancel(), _lost);
     }
 
-    // As with DistributedLock's own providers, a handle that is garbage collected releases its lock. Code that kept only the token sees it cancelled.
+    // As with DistributedLock's own providers, a handle that is garbage collected releases its lock. Code that kept only the token sees it canceled.
     ~ClaimHandle() => ThreadPool.UnsafeQueueUserWorkItem(static hold => _ = hold.DisposeAsync().AsTask(), _hold, preferLocal: false);
 
     public CancellationToken HandleLostToken => _lost.Token;

@@ -3,6 +3,6 @@ using RaftKv.Coordination;
 
 namespace RaftKv.Hosting.Locks;
 
-/// <summary>A lock of the cluster, as applications know it from DistributedLock.</summary>
+/// <summary>Implements DistributedLock's lock interface on the store.</summary>
 internal sealed class StoreLock(string name, Func<TimeSpan, CancellationToken, ValueTask<Hold?>> acquire)
     : Claim(name, acquire), IDistributedLock;

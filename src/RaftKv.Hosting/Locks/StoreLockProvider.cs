@@ -3,7 +3,7 @@ using RaftKv.Coordination;
 
 namespace RaftKv.Hosting.Locks;
 
-/// <summary>Makes locks and semaphores of a store. Names may be any text; those of one kind never meet those of another.</summary>
+/// <summary>Creates locks and semaphores on a store. A name may be any text. Each kind of primitive has its own namespace.</summary>
 internal sealed class StoreLockProvider(IKeyValueStore store)
     : IDistributedLockProvider, IDistributedReaderWriterLockProvider, IDistributedSemaphoreProvider
 {

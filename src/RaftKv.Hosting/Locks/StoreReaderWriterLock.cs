@@ -2,7 +2,7 @@ using Medallion.Threading;
 
 namespace RaftKv.Hosting.Locks;
 
-/// <summary>A lock of the cluster that readers share, as applications know it from DistributedLock.</summary>
+/// <summary>Implements DistributedLock's reader-writer lock interface on the store.</summary>
 internal sealed class StoreReaderWriterLock(Claim read, Claim write) : IDistributedReaderWriterLock
 {
     public string Name => write.Name;

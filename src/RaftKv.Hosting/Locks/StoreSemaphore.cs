@@ -3,7 +3,7 @@ using RaftKv.Coordination;
 
 namespace RaftKv.Hosting.Locks;
 
-/// <summary>A semaphore of the cluster, as applications know it from DistributedLock.</summary>
+/// <summary>Implements DistributedLock's semaphore interface on the store.</summary>
 internal sealed class StoreSemaphore(string name, int maxCount, Func<TimeSpan, CancellationToken, ValueTask<Hold?>> acquire)
     : Claim(name, acquire), IDistributedSemaphore
 {

@@ -6,14 +6,15 @@ using Microsoft.Extensions.Hosting;
 namespace RaftKv.Hosting.Protection;
 
 /// <summary>
-/// Keeps data protection from loading its keys while the application starts. That would wait for a majority, which may need this very application
-/// to have started, and log a failure. It loads them when they are first needed.
+/// Stops data protection from loading its keys during startup. The load would wait for a quorum, which may depend on this application having started,
+/// and would then log a failure. The keys are loaded on first use instead.
 /// </summary>
 internal sealed class KeyRingPreload : IKeyRingProvider
 {
     /// <summary>
-    /// Gives the hosted service that preloads nothing to load. Removing it would not do: authentication and sessions each add it again. Should it
-    /// ever be built otherwise, it stays, and the start waits for <see cref="RaftKvOptions.RequestTimeout"/> at most.
+    /// Gives the framework's preloading service a stub key ring provider. Removing the service would not work, because authentication and sessions
+    /// each add it again. If a future version has a different constructor, the service stays unchanged, and startup waits for at most
+    /// <see cref="RaftKvOptions.RequestTimeout"/>.
     /// </summary>
     public static void TurnOff(IServiceCollection services)
     {
@@ -28,6 +29,6 @@ internal sealed class KeyRingPreload : IKeyRingProvider
         }
     }
 
-    /// <summary>The service goes on after any failure.</summary>
+    /// <summary>Always throws. The preloading service tolerates any failure.</summary>
     public IKeyRing GetCurrentKeyRing() => throw new InvalidOperationException("The keys are loaded when they are first needed.");
 }

@@ -4,17 +4,17 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Hosting.Protection;
 
-/// <summary>Keeps the keys of data protection in the cluster, so that every replica can read what another one protects.</summary>
+/// <summary>Stores the data protection keys in the cluster, so that every replica can read what another replica protects.</summary>
 /// <remarks>
 /// A replica that finds no usable key creates one, reads the keys again, and caches them for a day. If two replicas did that at once, the first would
-/// not know the second one's key. So only one of them stores its key, and the other finds that key when it reads again.
+/// miss the second one's key. The write is therefore conditional: only one replica stores its key, and the other finds that key when it reads again.
 /// </remarks>
 internal sealed class StoreKeyRing(IKeyValueStore store, string prefix, TimeProvider time) : IXmlRepository
 {
     // Data protection uses a key this long before its activation date.
     private static readonly TimeSpan ClockSkew = TimeSpan.FromMinutes(5);
 
-    // A key that is stored later than this after the read is the application's own, and is always stored.
+    // A key that is stored later than this after the read is assumed to be created explicitly by the application, and is always stored.
     private static readonly TimeSpan CreationTimeMax = TimeSpan.FromMinutes(1);
 
     private Reading? _withoutKey;

@@ -4,8 +4,8 @@ using Microsoft.Extensions.Hosting;
 namespace RaftKv.Hosting.Running;
 
 /// <summary>
-/// Gives an embedded store the default history bound of replicated objects, for integrations that write continuously. A store that has a retention
-/// option, or is already large, keeps its history. A client leaves the retention to its servers.
+/// Applies the default history limit of replicated objects to an embedded store, for integrations that write continuously. A store that has a
+/// retention option, or is already large, keeps its history. A client leaves the retention to its servers.
 /// </summary>
 internal sealed class HistoryBound(KeyValueStore? store) : BackgroundService
 {
@@ -21,7 +21,7 @@ internal sealed class HistoryBound(KeyValueStore? store) : BackgroundService
         {
             try
             {
-                // The size of a member that has not caught up says nothing about the cluster.
+                // Catch up first, because a lagging member's store size does not reflect the cluster's.
                 await store.ReadBarrierAsync(stoppingToken).ConfigureAwait(false);
                 if (store.History.BoundForObjects(store.Status.StoreBytesUsed) is { } bound)
                     await store.Records.ChangeAsync([bound], stoppingToken).ConfigureAwait(false);
@@ -29,7 +29,7 @@ internal sealed class HistoryBound(KeyValueStore? store) : BackgroundService
             }
             catch (RaftKvException)
             {
-                // The store reports why it is unavailable, and warns if its history stays unbounded.
+                // Retry without logging. The store itself reports why it is unavailable, and warns if its history stays unbounded.
                 await Task.Delay(Pause, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }

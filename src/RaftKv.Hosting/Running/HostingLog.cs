@@ -3,7 +3,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Hosting.Running;
 
-/// <summary>What the hosted services write to the log. Event ids are shared with the node's and never reused.</summary>
+/// <summary>Log messages of the hosted services. Event IDs share one number space with the node's, and are never reused.</summary>
 internal static partial class HostingLog
 {
     [LoggerMessage(80, LogLevel.Information, "The store is open: member {Node}, revision {Revision}")]

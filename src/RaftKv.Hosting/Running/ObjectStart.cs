@@ -3,7 +3,7 @@ using RaftKv.Objects;
 
 namespace RaftKv.Hosting.Running;
 
-/// <summary>Opens a replicated object with the application, so that it follows the store and reports its mistakes before the first call.</summary>
+/// <summary>Opens a replicated object at application startup, so that it follows the store and reports errors before the first call.</summary>
 internal sealed class ObjectStart<TState>(Func<ReplicatedObject<TState>> open) : IHostedService
     where TState : class, new()
 {
@@ -15,6 +15,6 @@ internal sealed class ObjectStart<TState>(Func<ReplicatedObject<TState>> open) :
         return Task.CompletedTask;
     }
 
-    // The object ends with its store, after all services that may use it.
+    // The object is not closed here. It closes with its store, after all services that may use it have stopped.
     public Task StopAsync(CancellationToken cancellationToken) => _replica?.SnapshotIfLastAsync(cancellationToken) ?? Task.CompletedTask;
 }

@@ -4,13 +4,13 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace RaftKv.Hosting.Running;
 
-/// <summary>The logger of the application that a store was added to, for services that are handed nothing but the store.</summary>
+/// <summary>Maps a store to its application's logger, for services that receive only the store.</summary>
 internal static class StoreLoggers
 {
     private static readonly ConditionalWeakTable<IKeyValueStore, ILogger> All = [];
 
     public static void Add(IKeyValueStore store, ILogger logger) => All.AddOrUpdate(store, logger);
 
-    /// <summary>One that writes nowhere for a client, which logs for itself when its servers do not answer.</summary>
+    /// <summary>Returns the store's logger. A client gets a null logger, because it logs unreachable servers itself.</summary>
     public static ILogger Of(IKeyValueStore store) => All.TryGetValue(store, out ILogger? logger) ? logger : NullLogger.Instance;
 }

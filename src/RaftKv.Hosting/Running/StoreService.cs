@@ -4,7 +4,7 @@ using Microsoft.Extensions.Options;
 
 namespace RaftKv.Hosting.Running;
 
-/// <summary>Begins to open a store before any service of the application starts, and closes it when all have stopped.</summary>
+/// <summary>Starts opening a store before the application's other services start, and closes it after all of them have stopped.</summary>
 internal sealed class StoreService(
     KeyValueStore store, RaftKvOptions options, IHostApplicationLifetime? lifetime, IOptions<HostOptions> host, ILogger logger)
     : BackgroundService, IHostedLifecycleService
@@ -21,7 +21,7 @@ internal sealed class StoreService(
     }
 
     /// <inheritdoc/>
-    /// <remarks>Not every host knows the steps before and after.</remarks>
+    /// <remarks>Also starts opening the store, because not every host calls the methods of <see cref="IHostedLifecycleService"/>.</remarks>
     public override Task StartAsync(CancellationToken cancellationToken)
     {
         Begin();
@@ -30,7 +30,7 @@ internal sealed class StoreService(
 
     public Task StartedAsync(CancellationToken cancellationToken)
     {
-        // Callbacks run one after the other, the newest first. Registering late puts this one before those that block.
+        // Callbacks run sequentially, newest first. Registering late makes this one run before any that block.
         lifetime?.ApplicationStopping.Register(PrepareStop);
         return Task.CompletedTask;
     }
@@ -52,7 +52,7 @@ internal sealed class StoreService(
 
     public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-    // What it throws ends the application, or not: the host's BackgroundServiceExceptionBehavior says so.
+    // The host's BackgroundServiceExceptionBehavior decides whether an exception from this method stops the application.
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
         try
@@ -62,26 +62,27 @@ internal sealed class StoreService(
         }
         catch (OperationCanceledException) when (stoppingToken.IsCancellationRequested)
         {
-            // The application stops.
+            // The application is stopping.
         }
         catch (Exception failure) when (host.Value.BackgroundServiceExceptionBehavior == BackgroundServiceExceptionBehavior.StopHost)
         {
-            // The host ends as if all had gone well, and whoever watches the process would not start it again.
+            // The host would exit with code 0, and a process supervisor would then not restart it.
             if (Environment.ExitCode == 0)
                 Environment.ExitCode = 1;
             if (lifetime is null)
                 throw;
-            // A start that is cancelled throws out of Main. But the start may also wait for the store, and never end.
+            // Let startup finish first, because a canceled startup throws from Main. The wait is bounded, because startup may itself be waiting for
+            // the store.
             using (CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(lifetime.ApplicationStarted, stoppingToken))
                 await Task.Delay(StartTimeMax, either.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (failure is not RaftKvException || !_opening!.IsFaulted)
                 throw;
-            // The log has the reason, which the host would repeat twice with a stack trace.
+            // Stop without throwing. The reason is already logged, and the host would log it twice more with a stack trace.
             lifetime.StopApplication();
         }
     }
 
-    // The web server drains its requests first, which may take until the process is killed. The handover runs meanwhile.
+    // Starts the leadership handover early, because the web server drains its requests first, which may last until the process is killed.
     private void PrepareStop() => _ = store.PrepareStopAsync(host.Value.ShutdownTimeout);
 
     private void Begin()
@@ -91,7 +92,8 @@ internal sealed class StoreService(
         if (options.InMemory)
             HostingLog.InMemory(logger, options.Section);
         _opening = OpenAsync();
-        // Services may stop at the same time, in their last step too; only this comes after all of them. The store bounds the wait.
+        // Only ApplicationStopped comes after all services have stopped, because they may stop concurrently, even in StoppedAsync. The store's stop
+        // timeout bounds the wait.
         lifetime?.ApplicationStopped.Register(() => store.DisposeAsync().AsTask().GetAwaiter().GetResult());
     }
 

@@ -5,10 +5,12 @@ using RaftKv.Watch;
 
 namespace RaftKv.Hosting.Running;
 
-/// <summary>An election whose name may contain assembly versions, as the full name of a generic type does. One instance leads across them.</summary>
+/// <summary>
+/// An election whose name may contain assembly versions, as the full name of a generic type does. There is one leader across all versions.
+/// </summary>
 /// <remarks>
-/// Instances compete under the name without versions. Release 4ad1ca47 competes under the name with its own versions, so the winner also wins
-/// every such election that exists before it leads, and steps down when another one appears.
+/// Instances campaign under the name without versions. Release 4ad1ca47 campaigns under the name with its own versions. The winner therefore also
+/// wins every existing versioned election before it leads, and steps down when a new one appears.
 /// </remarks>
 internal sealed class VersionedElection(IKeyValueStore store, string name, ReadOnlyMemory<byte> value, HoldOptions options)
 {
@@ -45,7 +47,8 @@ internal sealed class VersionedElection(IKeyValueStore store, string name, ReadO
         }
     }
 
-    // One term at most. Each election is cancelled with the one before it, so the last ends with any of them. It has the highest fencing token.
+    // Wins the elections in order, and yields at most one leadership. Losing an election cancels the later ones, so the last leadership ends if any
+    // is lost. The last one also has the highest fencing token.
     private async IAsyncEnumerable<Leadership> WinAllAsync(string[] names, [EnumeratorCancellation] CancellationToken end)
     {
         await foreach (Leadership term in store.Elections.LeadAsync(names[0], value, options, end).ConfigureAwait(false))
@@ -75,7 +78,7 @@ internal sealed class VersionedElection(IKeyValueStore store, string name, ReadO
         }
         catch (Exception e) when (e is CompactedException || (e is OperationCanceledException && end.IsCancellationRequested))
         {
-            // The term ends, and the next one lists the elections again.
+            // The leadership ends, and the next one lists the elections again.
         }
         finally
         {

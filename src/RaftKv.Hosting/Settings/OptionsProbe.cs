@@ -4,7 +4,9 @@ using Microsoft.Extensions.Options;
 
 namespace RaftKv.Hosting.Settings;
 
-/// <summary>Makes all options that an application binds to its configuration, also those that nobody has asked for yet, and drops them.</summary>
+/// <summary>
+/// Tests the configuration by creating and discarding all options that the application binds to it, including those not yet requested.
+/// </summary>
 internal sealed class OptionsProbe(IServiceCollection registered, IServiceProvider services)
 {
     private readonly Type[] _sources =
@@ -13,17 +15,17 @@ internal sealed class OptionsProbe(IServiceCollection registered, IServiceProvid
             .Where(static type => type.IsConstructedGenericType && type.GetGenericTypeDefinition() == typeof(IOptionsChangeTokenSource<>)).Distinct(),
     ];
 
-    /// <summary>Those that cannot be made from the configuration as this thread sees it, each with the reason.</summary>
+    /// <summary>Returns the options that cannot be created from the configuration that this thread sees, each with its exception.</summary>
     [UnconditionalSuppressMessage("AOT", "IL3050", Justification = "Options are classes, which share their generic code.")]
     [UnconditionalSuppressMessage("Trimming", "IL2055", Justification = "Whoever binds options keeps their constructor.")]
     public Dictionary<(Type Type, string? Name), Exception> FindFailures()
     {
         Dictionary<(Type, string?), Exception> failures = [];
-        // Snapshots are made anew in each scope, and leave the options that the application uses alone.
+        // A new scope creates fresh snapshots, and does not affect the options that the application uses.
         using IServiceScope scope = services.CreateScope();
         foreach (Type source in _sources)
         {
-            // What native code cannot make fails whatever the settings are, and so counts against none.
+            // A type that Native AOT cannot instantiate fails with any settings, so the failure is never blamed on a setting.
             Try(source, null, () =>
             {
                 Type type = typeof(IOptionsSnapshot<>).MakeGenericType(source.GenericTypeArguments);

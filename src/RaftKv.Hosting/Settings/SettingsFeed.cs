@@ -5,12 +5,12 @@ using RaftKv.Watch;
 
 namespace RaftKv.Hosting.Settings;
 
-/// <summary>Brings the keys below a prefix into the configuration, and each change of them.</summary>
+/// <summary>Loads the keys under a prefix into the configuration, and keeps them up to date.</summary>
 internal sealed class SettingsFeed(
     IKeyValueStore store, string prefix, SettingsFilter filter, SettingsProgress progress, ILogger logger, CancellationToken started)
     : BackgroundService
 {
-    // How far back a good value is looked for.
+    // How many earlier versions of a key are searched for a valid value.
     private const int VersionsMax = 100;
 
     private static readonly TimeSpan Pause = TimeSpan.FromSeconds(1);
@@ -18,7 +18,7 @@ internal sealed class SettingsFeed(
 
     private readonly KeyRange _keys = KeyRange.Prefix(prefix);
 
-    // The bad values that were dealt with, so that each is logged and its history is searched once, and not with each change of another.
+    // The invalid values that were already handled. Each is logged and its history is searched only once, not on every change of another key.
     private HashSet<(string Name, long Revision)> _told = [];
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
@@ -35,8 +35,8 @@ internal sealed class SettingsFeed(
 
     private async Task RunAsync(CancellationToken stoppingToken)
     {
-        // A service that read a bad value at its start, as the web server does its addresses, would fail each start, and nobody could correct the
-        // key. But one may also wait for a setting before it lets the start go on.
+        // Wait until startup has finished. Otherwise a bad value that is read at startup, such as the web server's addresses, would fail every start,
+        // and nobody could correct the key. The wait is bounded, because a service may block startup until a setting arrives.
         using (CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(started, stoppingToken))
             await Task.Delay(StartTimeMax, either.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         while (true)
@@ -47,11 +47,11 @@ internal sealed class SettingsFeed(
             }
             catch (CompactedException)
             {
-                // More has changed than is kept: all is read anew.
+                // The watch fell behind a compaction. Reload all settings.
             }
             catch (Exception ended) when (stoppingToken.IsCancellationRequested || HasEnded(ended))
             {
-                // The store says for itself why it stopped.
+                // The store logs why it stopped.
                 return;
             }
             catch (RaftKvException failure)
@@ -65,7 +65,7 @@ internal sealed class SettingsFeed(
     private bool HasEnded(Exception failed) => !Outages.IsPassing(store, failed)
         && failed is ObjectDisposedException or RaftKvException { Error: RaftKvError.Stopped or RaftKvError.Faulted or RaftKvError.Removed };
 
-    // What this member has is good enough to begin with, and is there without a majority of the others.
+    // Starts with a serializable read. Stale settings are acceptable at first, and are available without a quorum.
     private async Task FollowAsync(CancellationToken stoppingToken)
     {
         RangeResult found = await store.RangeAsync(_keys, new RangeOptions { Serializable = true }, stoppingToken).ConfigureAwait(false);
@@ -95,13 +95,13 @@ internal sealed class SettingsFeed(
         if (Untold(settings, refused) is { Count: > 0 } bad)
         {
             await FallBackAsync(new Dictionary<string, KeyValue>(pairs), bad, stoppingToken).ConfigureAwait(false);
-            // A value may have been refused only for want of another one, which is there now.
+            // Try again, because a value may have been rejected only for lack of another value that the fallback has now supplied.
             refused = filter.Show(ValuesOf(settings));
         }
         HashSet<(string, long)> told = [];
         foreach ((string name, Exception reason) in refused)
         {
-            // A deletion can be bad too.
+            // The pair is null if the rejected change is a deletion.
             KeyValue? pair = settings.GetValueOrDefault(name);
             told.Add((name, pair?.ModRevision ?? 0));
             if (!_told.Contains((name, pair?.ModRevision ?? 0)))
@@ -117,7 +117,8 @@ internal sealed class SettingsFeed(
             .Select(name => settings[name]),
     ];
 
-    // The last good value need not have been shown here: it may be from before the start, or have come in one batch with the bad one.
+    // Searches the history for the last valid value. This process may never have seen it: it may predate the start, or have arrived in the same batch
+    // as the invalid one.
     private async Task FallBackAsync(Dictionary<string, KeyValue> pairs, List<KeyValue> bad, CancellationToken stoppingToken)
     {
         for (int back = 0; back < VersionsMax; back++)
@@ -129,7 +130,7 @@ internal sealed class SettingsFeed(
                 if (older is not null && !_told.Contains((NameOf(older), older.ModRevision)))
                     (pairs[IdOf(pair.Key)], isAnyOlder) = (older, true);
             }
-            // Before its first version a key was not there. That is tried last, as the older value of another key may make it good.
+            // As a last resort, remove keys that have no earlier version. This comes last, because another key's older value may make them valid.
             if (!isAnyOlder)
             {
                 foreach (KeyValue first in bad.Where(static pair => pair.Version == 1))
@@ -151,12 +152,12 @@ internal sealed class SettingsFeed(
         }
         catch (Exception unknown) when (unknown is CompactedException or FutureRevisionException)
         {
-            // The member that was asked does not have that revision.
+            // The queried member does not have that revision.
             return null;
         }
     }
 
-    // A configuration knows no case, and takes a slash for a colon. Of keys that are one name there, the one written last counts.
+    // Configuration names are case-insensitive, and a slash in a key becomes a colon. If several keys map to one name, the last written wins.
     private Dictionary<string, KeyValue> ByName(Dictionary<string, KeyValue> pairs)
     {
         Dictionary<string, KeyValue> settings = new(StringComparer.OrdinalIgnoreCase);

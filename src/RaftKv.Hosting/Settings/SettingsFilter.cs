@@ -4,20 +4,22 @@ using Values = System.Collections.Immutable.ImmutableDictionary<string, string?>
 
 namespace RaftKv.Hosting.Settings;
 
-/// <summary>Lets those changes of settings into the configuration that the application can use. For one caller at a time.</summary>
+/// <summary>Applies only those setting changes to the configuration that the application can use. Not thread-safe.</summary>
 internal sealed class SettingsFilter(StoreSettings configuration, OptionsProbe options, ILogger logger)
 {
-    // Among more bad values than these, good ones that need each other are not looked for.
+    // With more rejected values than this, the search for values that are valid only in combination is skipped.
     private const int SuspectsMax = 16;
 
-    // Trying these again would show them again, with each change of another.
+    // Values that made a listener throw. They are remembered, because retrying them would publish them again on every change of another key.
     private readonly Dictionary<string, (string? Value, Exception Reason)> _failedListeners = new(StringComparer.OrdinalIgnoreCase);
     private Values _shown = Values.Empty.WithComparers(StringComparer.OrdinalIgnoreCase);
 
-    /// <summary>Shows as much as is good of the settings that are wanted. The others keep what they had.</summary>
+    /// <summary>Publishes the valid subset of the wanted settings. Rejected settings keep their previous values.</summary>
     /// <param name="wanted">All settings.</param>
-    /// <param name="isFallback">Whether older values stand in for refused ones, which are still in the store and so are not forgotten.</param>
-    /// <returns>The names of the others, each with the reason.</returns>
+    /// <param name="isFallback">
+    /// Whether older values replace rejected ones. The rejected values are still in the store, so they stay remembered.
+    /// </param>
+    /// <returns>The names of the rejected settings, each with the reason.</returns>
     public Dictionary<string, Exception> Show(IReadOnlyDictionary<string, string> wanted, bool isFallback = false)
     {
         Dictionary<string, Exception> refused = new(StringComparer.OrdinalIgnoreCase);
@@ -37,13 +39,13 @@ internal sealed class SettingsFilter(StoreSettings configuration, OptionsProbe o
         if (changed.Length == 0)
             return refused;
 
-        // First where nobody sees it. Options that cannot be made as it is are no reason against a change.
+        // First test the changes without publishing them. Options that already fail with the current settings do not count against a change.
         Values before = _shown;
         Lazy<Dictionary<(Type, string?), Exception>> failing = new(() => configuration.Try(before, options.FindFailures));
         Values good = Sift(before, changed, wanted, refused, values =>
             configuration.Try(values, options.FindFailures).FirstOrDefault(failure => !failing.Value.ContainsKey(failure.Key)).Value);
 
-        // What listeners make of it shows only when they are told.
+        // Listener failures can be detected only by publishing the values.
         if (good == before || Publish(good) is null)
             return refused;
         changed = [.. changed.Where(name => !refused.ContainsKey(name))];
@@ -58,14 +60,14 @@ internal sealed class SettingsFilter(StoreSettings configuration, OptionsProbe o
         return refused;
     }
 
-    // Takes changes in ever smaller groups, so that one bad value among n costs about 2 log n trials.
+    // Bisects the changes, so that finding one bad value among n takes about 2 log n trials.
     private static Values Sift(
         Values good, string[] changed, IReadOnlyDictionary<string, string> wanted, Dictionary<string, Exception> refused,
         Func<Values, Exception?> judge)
     {
         List<string> suspects = [];
         Take(changed);
-        // A minimum and a maximum, for example, may be good only together.
+        // Retry the rejected values together, leaving out one at a time. A minimum and a maximum, for example, may be valid only in combination.
         if (changed.Length > 2 && suspects.Count is > 1 and <= SuspectsMax)
             _ = suspects.Exists(left => TryTake([.. suspects.Where(name => name != left)]) is null);
         return good;

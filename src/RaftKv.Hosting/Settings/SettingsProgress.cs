@@ -1,6 +1,8 @@
 namespace RaftKv.Hosting.Settings;
 
-/// <summary>Whether the live settings below a prefix have caught up with their store since the start. A refused value counts as dealt with.</summary>
+/// <summary>
+/// Tracks whether the live settings under a prefix have caught up with the store since startup. A rejected value counts as processed.
+/// </summary>
 internal sealed class SettingsProgress(string? storeKey, string prefix)
 {
     private volatile Position? _shown;
@@ -9,13 +11,15 @@ internal sealed class SettingsProgress(string? storeKey, string prefix)
 
     public string? StoreKey => storeKey;
 
-    /// <summary>All up to a revision is dealt with, at which there were so many keys.</summary>
+    /// <summary>Records that all changes up to a revision are processed, and the number of keys at that revision.</summary>
     public void Advance(long revision, int keys) => _shown = new Position(revision, keys);
 
-    /// <summary>No more will come, so nobody is to wait.</summary>
+    /// <summary>Marks the feed as stopped, so that readiness no longer waits for it.</summary>
     public void End() => _isDone = true;
 
-    /// <summary>Compares with what the store had at the first call, so that settings that change all the time keep nobody waiting.</summary>
+    /// <summary>
+    /// Compares the progress with the store's state at the first call, so that constantly changing settings cannot delay readiness forever.
+    /// </summary>
     public async ValueTask<bool> HasCaughtUpAsync(IKeyValueStore store, CancellationToken cancellationToken)
     {
         if (_isDone)
@@ -27,7 +31,8 @@ internal sealed class SettingsProgress(string? storeKey, string prefix)
             long lastPut = found.Items.Select(static pair => pair.ModRevision).DefaultIfEmpty().Max();
             _target = target = new Target(found.Revision, lastPut, found.Items.Count);
         }
-        // A watch does not tell of writes elsewhere. After the last put only deletions can be missing, which the number of keys shows.
+        // The watch may never reach the target revision, because it does not report writes to other keys. After the last put, only deletions can be
+        // missing, and the key count reveals those.
         if (_shown is { } shown && (shown.Revision >= target.Revision || (shown.Revision >= target.LastPut && shown.Keys == target.Keys)))
             _isDone = true;
         return _isDone;

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Configuration;
 
 namespace RaftKv.Hosting.Settings;
 
-/// <summary>The part of an application's configuration that lies in the store. Empty until that is open.</summary>
+/// <summary>The configuration provider for settings in the store. It is empty until the store is open.</summary>
 internal sealed class StoreSettings : ConfigurationProvider, IConfigurationSource
 {
     private volatile Trial? _trial;
@@ -15,14 +15,14 @@ internal sealed class StoreSettings : ConfigurationProvider, IConfigurationSourc
     public override IEnumerable<string> GetChildKeys(IEnumerable<string> earlierKeys, string? parentPath) =>
         OwnTrial is { } trial ? trial.GetChildKeys(earlierKeys, parentPath) : base.GetChildKeys(earlierKeys, parentPath);
 
-    /// <summary>Puts other settings in place of those that are there, and tells everybody. Throws what those who listen throw.</summary>
+    /// <summary>Replaces the settings and notifies the change listeners. Exceptions from listeners propagate.</summary>
     public void Show(IReadOnlyDictionary<string, string?> settings)
     {
         Data = Copy(settings);
         OnReload();
     }
 
-    /// <summary>Runs something that sees other settings. No other thread does, and nobody is told.</summary>
+    /// <summary>Runs a function with trial settings. Only the calling thread sees them, and listeners are not notified.</summary>
     public T Try<T>(IReadOnlyDictionary<string, string?> settings, Func<T> read)
     {
         _trial = new Trial(settings);

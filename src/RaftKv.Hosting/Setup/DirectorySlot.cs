@@ -5,25 +5,28 @@ using RaftKv.Storage.Disk;
 
 namespace RaftKv.Hosting.Setup;
 
-/// <summary>One of the default data directories of instances that share a machine and a working directory, reserved for one store.</summary>
+/// <summary>Reserves one of the default data directories for a store, when several instances share a machine and a working directory.</summary>
 /// <remarks>
-/// The store locks its directory only when it opens, and two instances that start together would choose the same one. So the choice takes a lock
-/// of its own, in the folder <c>.slots</c> beside the directories.
+/// The store locks its directory only when it opens, so two instances that start together could choose the same one. The reservation therefore takes
+/// its own lock, in the folder <c>.slots</c> next to the directories.
 /// </remarks>
 internal sealed class DirectorySlot(string path, IStorageDirectory? folder, IDisposable? held) : IDisposable
 {
     public string Path => path;
 
-    /// <summary>How many instances may share the default directories: one for each entry of a list of loopback addresses, else 0.</summary>
+    /// <summary>
+    /// Returns the number of default directories to choose from. It is the number of peers if all are loopback addresses and no directory is
+    /// configured, and otherwise 0.
+    /// </summary>
     public static int Count(RaftKvOptions options)
     {
         string[] peers = (options.Peers ?? "").Split([',', ';'], StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
         return options is { DataDirectory: null, Storage: null } && peers.All(IsLoopback) ? peers.Length : 0;
     }
 
-    /// <summary>Reserves the first free one of <c>name-1</c>, <c>name-2</c> and so on; null when there is none.</summary>
+    /// <summary>Reserves the first free directory of <c>name-1</c>, <c>name-2</c> and so on. Returns null if all are in use.</summary>
     /// <param name="first">The default directory, whose name ends with <c>-1</c>.</param>
-    /// <param name="count">How many there are.</param>
+    /// <param name="count">The number of directories to try.</param>
     public static DirectorySlot? Take(string first, int count) => Enumerable.Range(1, count)
         .Select(number => TryTake($"{first[..first.LastIndexOf('-')]}-{number}")).FirstOrDefault(static slot => slot is not null);
 
@@ -41,7 +44,7 @@ internal sealed class DirectorySlot(string path, IStorageDirectory? folder, IDis
             folder = OsDirectory.Open(System.IO.Path.Combine(System.IO.Path.GetDirectoryName(path)!, ".slots", System.IO.Path.GetFileName(path)));
             held = folder.Lock();
 
-            // An instance of an earlier release, or a tool, uses a directory without its slot.
+            // Check the directory's own lock too, because an earlier release or a tool uses a directory without reserving its slot.
             using IStorageDirectory data = OsDirectory.Open(path);
             data.Lock().Dispose();
             return new DirectorySlot(path, folder, held);

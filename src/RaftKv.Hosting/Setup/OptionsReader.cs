@@ -5,12 +5,12 @@ using Microsoft.Extensions.Configuration;
 
 namespace RaftKv.Hosting.Setup;
 
-/// <summary>Reads <see cref="RaftKvOptions"/> from a section of the configuration, and keeps a sentence for each value that it cannot read.</summary>
+/// <summary>Reads <see cref="RaftKvOptions"/> from a configuration section, and records an error message for each invalid value.</summary>
 internal static class OptionsReader
 {
     private const string Number = "a whole number";
 
-    // For each supported type: what to write, and a parser that returns null for invalid text.
+    // For each supported type: a description of the expected format, and a parser that returns null for invalid text.
     private static readonly Dictionary<Type, (string Wanted, Func<string, object?> Parse)> Types = new()
     {
         [typeof(string)] = ("a string", static text => text),
@@ -28,13 +28,13 @@ internal static class OptionsReader
     /// <summary>The options that a configuration can set.</summary>
     public static IEnumerable<string> Names => All.Keys;
 
-    /// <summary>Those, and the options that are sections.</summary>
+    /// <summary>All valid keys: <see cref="Names"/> and the options that are subsections.</summary>
     public static IEnumerable<string> Keys => Names.Concat([nameof(RaftKvOptions.Backup), nameof(RaftKvOptions.Restore)]);
 
-    /// <summary>Sets what the section says. An empty value is none, as environment variables have it.</summary>
+    /// <summary>Sets the options from the section. An empty value counts as unset, as is usual for environment variables.</summary>
     /// <param name="section">The section.</param>
     /// <param name="options">The options.</param>
-    /// <param name="isOther">Whether a key of the section is for somebody else.</param>
+    /// <param name="isOther">Whether a key belongs to another component, and so is not reported as unknown.</param>
     public static void Read(IConfigurationSection section, RaftKvOptions options, Func<string, bool> isOther)
     {
         options.Section = section.Path;
@@ -95,7 +95,7 @@ internal static class OptionsReader
 
     private static Type TypeOf(PropertyInfo option) => Nullable.GetUnderlyingType(option.PropertyType) ?? option.PropertyType;
 
-    // By the pairs of letters that two names share.
+    // Finds the most similar name, by the number of shared letter pairs.
     private static string Nearest(string name, IEnumerable<string> names)
     {
         HashSet<string> pairs = Pairs(name);

@@ -8,26 +8,26 @@ using RaftKv.Raft;
 
 namespace RaftKv.Hosting.Setup;
 
-/// <summary>Makes the options of a store out of those of an application, or finds what is wrong with them.</summary>
-/// <param name="options">The application's.</param>
-/// <param name="contentRoot">Where paths begin.</param>
-/// <param name="hostName">How this machine is called.</param>
+/// <summary>Converts <see cref="RaftKvOptions"/> to <see cref="KeyValueStoreOptions"/>, and reports invalid settings.</summary>
+/// <param name="options">The application's options.</param>
+/// <param name="contentRoot">The base directory for relative paths.</param>
+/// <param name="hostName">This machine's host name.</param>
 internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, string hostName)
 {
     private readonly List<string> _mistakes = [.. options.Unreadable];
 
-    /// <summary>One sentence for each mistake, which names the key.</summary>
+    /// <summary>Returns one message for each invalid setting. Each message includes the configuration key.</summary>
     public IReadOnlyList<string> FindMistakes()
     {
         _mistakes.AddRange(PathMistakes());
         if (_mistakes.Count > 0)
             return _mistakes;
         KeyValueStoreOptions store = Make(null);
-        // What follows from a mistake here would be told as another one.
+        // Skip the store's validation after a conversion error, because it would report the same problem again in other words.
         return _mistakes.Count > 0 ? _mistakes : [.. store.FindMistakes().Select(Keyed)];
     }
 
-    /// <summary>The store's options.</summary>
+    /// <summary>Creates the store's options.</summary>
     public KeyValueStoreOptions Make(ILoggerFactory? logs)
     {
         IReadOnlyDictionary<NodeId, EndPoint> members = ReadMembers();
@@ -96,13 +96,13 @@ internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, stri
 
     private bool IsJoining => options.JoinsExisting || options.JoinThrough is not null;
 
-    // The store's sentences name its options; who configured them looks for keys.
+    // The store's messages use property names. Replace them with configuration keys, which is what the user wrote.
     private string Keyed(string sentence) => Regex.Replace(
         sentence, @"(?<![\w:])[A-Z]\w+", word => OptionsReader.Keys.Contains(word.Value, StringComparer.Ordinal) ? Key(word.Value) : word.Value);
 
     private string Key(string name) => $"{options.Section}:{name}";
 
-    // Checked as written: once the content root is prepended, every text looks like a local path.
+    // Paths are checked as written. With the content root prepended, any text would look like a local path.
     private IEnumerable<string> PathMistakes() => new[]
     {
         PathText.MistakeUnlessPresent(Key(nameof(options.DataDirectory)), options.Storage is null ? options.DataDirectory : null, contentRoot),
@@ -119,7 +119,7 @@ internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, stri
 
     private string? PlaceOrUrl(string? folder) => BucketUrl.Is(folder) ? folder : PlaceOrNone(folder);
 
-    // The name may have characters that no file's name has, or that lead elsewhere.
+    // The cluster name may contain path separators or other characters that are invalid in a file name.
     private static string DefaultDirectory(string cluster, NodeId self) =>
         Path.Combine("data", $"{string.Concat(cluster.Select(c => char.IsAsciiLetterOrDigit(c) ? c : '-'))}-{self}");
 

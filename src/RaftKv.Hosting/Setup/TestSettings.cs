@@ -1,6 +1,6 @@
 namespace RaftKv.Hosting.Setup;
 
-/// <summary>What a test of an application changes, after all else has set the options.</summary>
+/// <summary>Applies the overrides for application tests (in-memory mode and a fake clock), after all other configuration.</summary>
 internal static class TestSettings
 {
     public static void Apply(RaftKvOptions options, IServiceProvider services)
@@ -17,7 +17,7 @@ internal static class TestSettings
         (options.PeerSource, options.Certificates, options.OpenTransport, options.OpenLog, options.Connections) = (null, null, null, null, null);
     }
 
-    /// <summary>The clock by which leases and entries of the cache end.</summary>
+    /// <summary>Returns the clock that expires leases and cache entries.</summary>
     public static TimeProvider LeaseTimeOf(RaftKvOptions options, IServiceProvider services) => options.LeaseTimeProvider
         ?? (options.TimeProvider == TimeProvider.System ? services.GetService(typeof(TimeProvider)) as TimeProvider : null)
         ?? options.TimeProvider;
