@@ -56,7 +56,7 @@ public static class RaftKvOrleansExtensions
         return builder;
     }
 
-    /// <summary>Keeps the state of grains that name no storage provider in the store.</summary>
+    /// <summary>Makes the store the default grain storage, for grains that do not name a storage provider.</summary>
     /// <param name="builder">The silo.</param>
     /// <param name="configure">Sets the options.</param>
     public static ISiloBuilder AddRaftKvGrainStorageAsDefault(this ISiloBuilder builder, Action<RaftKvGrainStorageOptions>? configure = null) =>

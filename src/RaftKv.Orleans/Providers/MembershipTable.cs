@@ -51,7 +51,7 @@ internal sealed class MembershipTable(ProviderStore store, string clusterId) : I
     public Task<bool> UpdateRow(MembershipEntry entry, string etag, TableVersion tableVersion) =>
         WriteRowAsync(entry, tableVersion, Exists(entry), ProviderStore.Matches(RowKey(entry), etag));
 
-    // The condition keeps a late heartbeat of a removed silo from leaving a key behind.
+    // The condition prevents a removed silo's late heartbeat from leaving an orphaned key.
     public Task UpdateIAmAlive(MembershipEntry entry) => store.WriteAsync(
         Transaction.When(Exists(entry)).Then(Operation.Put(HeartbeatKey(entry), entry.IAmAliveTime, RowJson.Default.DateTime)), HeartbeatKey(entry));
 

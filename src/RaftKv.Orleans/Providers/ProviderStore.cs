@@ -11,7 +11,9 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Orleans.Providers;
 
-/// <summary>The store as a provider uses it: with the service's key prefix, revisions as ETags, and errors that Orleans can serialize.</summary>
+/// <summary>
+/// Wraps the store for Orleans providers. Adds the service's key prefix, maps revisions to ETags, and throws errors that Orleans can serialize.
+/// </summary>
 internal sealed partial class ProviderStore(IServiceProvider services, RaftKvProviderOptions options)
 {
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(250);
@@ -23,7 +25,9 @@ internal sealed partial class ProviderStore(IServiceProvider services, RaftKvPro
 
     public static string ETagOf(long revision) => revision.ToString(CultureInfo.InvariantCulture);
 
-    /// <summary>The condition that a key has an ETag. No ETag matches only a missing key, and a malformed one matches nothing.</summary>
+    /// <summary>
+    /// Creates the condition that a key has the given ETag. An empty ETag matches only a missing key. A malformed ETag matches nothing.
+    /// </summary>
     public static Compare Matches(string key, string? etag) => Compare.ModRevision(key).Equal(
         string.IsNullOrEmpty(etag) ? 0 : long.TryParse(etag, NumberStyles.None, CultureInfo.InvariantCulture, out long revision) ? revision : -1);
 

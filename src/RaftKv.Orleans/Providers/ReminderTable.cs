@@ -41,7 +41,7 @@ internal sealed class ReminderTable(ProviderStore store) : IReminderTable
 
     private string KeyOf(GrainId grain, string name) => PrefixOf(grain) + KeyParts.Escape(name);
 
-    // The character 0 follows the slash, so this sorts after all keys of the hash and before those of the next one.
+    // '0' follows '/' in ASCII, so the result sorts after all keys with this hash and before those with the next hash.
     private string After(uint hash) => $"{_root}{hash:X8}0";
 
     private async Task<ReminderTableData> ReadAsync(params KeyRange[] ranges)
