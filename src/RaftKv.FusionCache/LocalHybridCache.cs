@@ -5,8 +5,8 @@ using ZiggyCreatures.Caching.Fusion.MicrosoftHybridCache;
 namespace RaftKv.Caching;
 
 /// <summary>
-/// FusionCache's adapter, changed to notify the other replicas only of sets and removals. FusionCache also notifies them when a factory has run.
-/// Without a second level, the replicas would then evict each other's copies on every read.
+/// Wraps FusionCache's adapter to notify other replicas only of sets and removals. By default, FusionCache also notifies them when a factory has run.
+/// Without a second-level cache, the replicas would then evict each other's copies on every read.
 /// </summary>
 internal sealed class LocalHybridCache(IFusionCache cache) : HybridCache, IDisposable
 {
@@ -21,7 +21,7 @@ internal sealed class LocalHybridCache(IFusionCache cache) : HybridCache, IDispo
     {
         CacheName = nameof(HybridCache),
         DefaultEntryOptions = { Duration = TimeSpan.FromMinutes(5), SkipBackplaneNotifications = true },
-        // The backplane recovers from failed notifications without a queue.
+        // StoreBackplane recovers from failed notifications by clearing the caches, so FusionCache's retry queue is not needed.
         EnableAutoRecovery = false,
         EnableBestPracticesAdvisor = false,
     };
@@ -31,7 +31,7 @@ internal sealed class LocalHybridCache(IFusionCache cache) : HybridCache, IDispo
         IEnumerable<string>? tags = null, CancellationToken cancellationToken = default) =>
         _adapter.GetOrCreateAsync(key, state, factory, options, tags, cancellationToken);
 
-    // In this order, two replicas that set a key at the same time cannot both keep their value.
+    // Sets locally first, and then invalidates the other replicas. Two replicas that set a key concurrently then cannot both keep their value.
     public override async ValueTask SetAsync<T>(
         string key, T value, HybridCacheEntryOptions? options = null, IEnumerable<string>? tags = null, CancellationToken cancellationToken = default)
     {

@@ -27,7 +27,7 @@ internal sealed partial class StoreBackplane(IKeyValueStore store, string prefix
     private volatile KeyValue? _received;
     private bool _hasLostNotification;
 
-    /// <summary>Becomes the cache's backplane, and waits briefly for the store, so that a normal start need not clear the cache.</summary>
+    /// <summary>Installs this backplane in the cache. Waits briefly for the store, so that a normal start does not have to clear the cache.</summary>
     public void Attach()
     {
         try
@@ -152,7 +152,8 @@ internal sealed partial class StoreBackplane(IKeyValueStore store, string prefix
                 // The previous value differs if a client has resumed its watch on a cluster with another history.
                 if (AreSame(change.Previous, _received) && Read(change.Current) is { } message)
                 {
-                    // FusionCache compares this time with that of its entries, which without a second level all come from the local clock.
+                    // Use the local time. FusionCache compares it with its entries' timestamps, which all come from the local clock if there is no
+                    // second level.
                     if (!cache.HasDistributedCache)
                         message.Timestamp = TimeProvider.System.GetUtcNow().UtcTicks;
                     await subscription.IncomingMessageHandlerAsync!(message).ConfigureAwait(false);
@@ -166,7 +167,8 @@ internal sealed partial class StoreBackplane(IKeyValueStore store, string prefix
         }
     }
 
-    // A watch waits in silence if its member is cut off, or if the cluster has lost its data and started over at a lower revision.
+    // Polls the key to detect a stuck watch. A watch reports no error if its member is partitioned, or if the cluster lost its data and restarted at
+    // a lower revision.
     private async Task CheckAsync(byte[] key, CancellationToken token)
     {
         using PeriodicTimer timer = new(CheckInterval, time);
