@@ -6,7 +6,7 @@ using RaftKv.Backups.Buckets;
 
 namespace RaftKv.Backups.S3;
 
-/// <summary>The requests of a backup target to S3.</summary>
+/// <summary>Implements a backup target's requests for S3.</summary>
 internal sealed class S3Bucket(Lazy<IAmazonS3> client, string bucket, string prefix) : BucketTarget($"s3://{bucket}", prefix)
 {
     private static readonly TimeSpan AbortTimeMax = TimeSpan.FromSeconds(5);
