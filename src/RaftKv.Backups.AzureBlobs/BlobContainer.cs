@@ -7,7 +7,7 @@ using RaftKv.Backups.Buckets;
 
 namespace RaftKv.Backups.AzureBlobs;
 
-/// <summary>The requests of a backup target to Azure Blob Storage.</summary>
+/// <summary>Implements a backup target's requests for Azure Blob Storage.</summary>
 internal sealed class BlobContainer(BlobContainerClient container, string prefix) : BucketTarget(container.Uri.GetLeftPart(UriPartial.Path), prefix)
 {
     private static UploadTransferValidationOptions Checksum => new() { ChecksumAlgorithm = StorageChecksumAlgorithm.MD5 };
@@ -17,7 +17,7 @@ internal sealed class BlobContainer(BlobContainerClient container, string prefix
         token => container.GetBlockBlobClient(key).UploadAsync(AsStream(content), new BlobUploadOptions { TransferValidation = Checksum }, token),
         cancellationToken);
 
-    // Blocks that are never committed are not listed, and the service discards them after a week.
+    // No cleanup is needed after a failure: uncommitted blocks are not listed, and the service discards them after a week.
     protected override async Task UploadAsync(string key, IEnumerable<ArraySegment<byte>> parts, CancellationToken cancellationToken)
     {
         BlockBlobClient blob = container.GetBlockBlobClient(key);
@@ -25,7 +25,7 @@ internal sealed class BlobContainer(BlobContainerClient container, string prefix
         List<string> blocks = [];
         foreach (ArraySegment<byte> part in parts)
         {
-            // Two uploads of one name must not commit each other's blocks.
+            // Block IDs are random, so that two uploads of the same name cannot commit each other's blocks.
             blocks.Add(Convert.ToBase64String(Guid.NewGuid().ToByteArray()));
             await RequestAsync("write to", token => blob.StageBlockAsync(blocks[^1], AsStream(part), options, token), cancellationToken)
                 .ConfigureAwait(false);
