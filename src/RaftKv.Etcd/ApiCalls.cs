@@ -8,7 +8,7 @@ using RaftKv.Etcd.Wire.Concurrency;
 
 namespace RaftKv.Etcd;
 
-/// <summary>Which paths lead to which call.</summary>
+/// <summary>Maps gRPC and JSON paths to the service methods.</summary>
 internal static class ApiCalls
 {
     public static void AddKeys(CallTable calls, KvService keys, WatchService watches)
@@ -16,7 +16,7 @@ internal static class ApiCalls
         calls.AddLarge<RangeRequest, RangeResponse>("/etcdserverpb.KV/Range", keys.Range, "kv/range");
         calls.AddStream<RangeRequest, RangeStreamResponse>("/etcdserverpb.KV/RangeStream", keys.RangeStream);
         calls.Add<PutRequest, PutResponse>("/etcdserverpb.KV/Put", keys.Put, "kv/put");
-        // Not etcd's, but written so in many places.
+        // etcd has no kv/delete path, but many examples use it.
         calls.Add<DeleteRangeRequest, DeleteRangeResponse>(
             "/etcdserverpb.KV/DeleteRange", keys.DeleteRange, "kv/deleterange", "kv/delete");
         calls.Add<TxnRequest, TxnResponse>("/etcdserverpb.KV/Txn", keys.Txn, "kv/txn");
@@ -107,7 +107,7 @@ internal static class ApiCalls
             "/etcdserverpb.Auth/RoleRevokePermission", auth.RoleRevokePermission, "auth/role/revoke");
     }
 
-    /// <summary>What gRPC itself defines for servers: how they are, and which calls they have.</summary>
+    /// <summary>Adds gRPC's standard services: health checks and server reflection.</summary>
     public static void AddOwn(CallTable calls, HealthService health, Lazy<ReflectionServiceImpl> reflection)
     {
         calls.Add<HealthCheckRequest, HealthCheckResponse>("/grpc.health.v1.Health/Check", health.Check);

@@ -26,7 +26,7 @@ internal static partial class ApiLog
         + "separate ones. Raise Limits.Http2.MaxStreamsPerConnection if clients open many streams")]
     public static partial void LimitsKept(ILogger logger);
 
-    // The very text that tools look for in etcd's log: what else is to tell goes beside it.
+    // These texts match etcd's log exactly, because tools search for them. The details are therefore only in the structured fields.
 #pragma warning disable SYSLIB1015
     [LoggerMessage(104, LogLevel.Warning, "apply request took too long")]
     public static partial void SlowRequest(ILogger logger, string took, string expectedDuration, string prefix, string request, long suppressed);

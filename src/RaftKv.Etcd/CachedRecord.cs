@@ -3,18 +3,18 @@ using RaftKv.Records;
 namespace RaftKv.Etcd;
 
 /// <summary>
-/// A record in the form in which it is used, read from this member's own state. Every request asks for some, so it is read again only
-/// when records have changed.
+/// Caches the parsed value of a record from this member's local state. Every request needs some records, so one is read again only after the store's
+/// records have changed.
 /// </summary>
 /// <param name="records">The store's records.</param>
 /// <param name="name">The record's name.</param>
-/// <param name="read">Makes a value of its bytes; of none when there is no such record.</param>
+/// <param name="read">Parses the record's bytes. It receives empty bytes if the record does not exist.</param>
 internal sealed class CachedRecord<T>(StoreRecords records, string name, Func<ReadOnlyMemory<byte>, T> read)
     where T : class
 {
     private Entry? _current;
 
-    /// <summary>Whether a store that is yet to be opened fails the reading, where "no such record" would let everybody in.</summary>
+    /// <summary>Whether a read fails while the store is not open yet. Set it if reporting a missing record would admit every client.</summary>
     public bool NeedsOpenStore { get; init; }
 
     /// <summary>The value.</summary>
@@ -23,9 +23,9 @@ internal sealed class CachedRecord<T>(StoreRecords records, string name, Func<Re
     /// <summary>The value; null when there is no such record.</summary>
     public T? Current => Get() is { Version: > 0 } entry ? entry.Value : null;
 
-    /// <summary>Changes the record, until nobody else has changed it in between.</summary>
+    /// <summary>Updates the record with compare-and-swap, and retries on a conflict.</summary>
     /// <param name="change">
-    /// Makes the new bytes of the present ones, null to leave them; or throws what speaks against it. It may run more than once.
+    /// Returns the new bytes for the current ones, or null to leave the record unchanged. It throws to reject the change, and may run more than once.
     /// </param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     public async Task ChangeAsync(Func<ReadOnlyMemory<byte>, byte[]?> change, CancellationToken cancellationToken)
@@ -50,14 +50,14 @@ internal sealed class CachedRecord<T>(StoreRecords records, string name, Func<Re
         StoreRecord? record;
         try
         {
-            // Answered from what is here, so without waiting.
+            // A serializable read uses local state, so this does not block.
             record = records.GetAsync(name, serializable: true).AsTask().GetAwaiter().GetResult();
         }
         catch (Exception e) when (e is ObjectDisposedException
             or RaftKvException { Error: RaftKvError.Stopped or RaftKvError.Faulted or RaftKvError.Removed }
             || (e is RaftKvException { Error: RaftKvError.NotOpen } && !NeedsOpenStore))
         {
-            // The store has ended or is yet to be opened, and whoever wants something of it is told so; until then what was known counts.
+            // The store has stopped or is not open yet. Return the last known value; the call fails later if it uses the store.
             return current ?? new Entry(read(default), 0, generation);
         }
         long version = record?.Version ?? 0;

@@ -34,7 +34,7 @@ namespace RaftKv.Etcd;
 /// <summary>Serves the etcd v3 API for a <see cref="KeyValueStore"/> from an ASP.NET Core application.</summary>
 public static class EtcdApiExtensions
 {
-    // What gRPC clients may send beyond the largest request, as with etcd.
+    // A gRPC message may exceed the maximum request size by this much, as in etcd.
     private const int MessageSlack = 512 * 1024;
 
     /// <summary>Registers the API's services. You must also register the <see cref="KeyValueStore"/> as a singleton.</summary>
@@ -124,7 +124,7 @@ public static class EtcdApiExtensions
                 return next(context);
             if (!publication.HoldsCalls)
                 return gate.PassAsync(context, next);
-            // It may not have heard yet that there are users.
+            // A member that has not caught up may not know that authentication is enabled.
             context.Response.StatusCode = StatusCodes.Status503ServiceUnavailable;
             return context.Response.WriteAsync("This member has not caught up with a leader yet.\n");
         });
@@ -185,7 +185,7 @@ public static class EtcdApiExtensions
         });
     }
 
-    // Clients of gRPC send their calls to the members that have answered their greeting, so a member that cannot serve yet does not answer.
+    // gRPC clients send calls to any member that completes the HTTP/2 handshake. So a member delays the handshake until it can serve.
     private static async Task HoldAsync(MemberPublication publication, ConnectionContext connection, ConnectionDelegate next)
     {
         if (publication.HoldsCalls)
@@ -194,7 +194,7 @@ public static class EtcdApiExtensions
             await next(connection).ConfigureAwait(false);
     }
 
-    // The same over TLS, where probes would take HTTP/2 if they were offered it.
+    // The TLS counterpart of HoldAsync: offer only HTTP/1.1 until the member can serve. Probes would choose HTTP/2 and be held too.
     private static SslServerAuthenticationOptions Offer(SslServerAuthenticationOptions options, IServiceProvider services)
     {
         if (services.GetService<MemberPublication>() is { HoldsCalls: true })
@@ -210,7 +210,7 @@ public static class EtcdApiExtensions
         ApiCalls.AddLeases(calls, services.GetRequiredService<LeaseService>());
         ApiCalls.AddConcurrency(calls, services.GetRequiredService<LockService>(), services.GetRequiredService<ElectionService>());
         ApiCalls.AddAuth(calls, services.GetRequiredService<AuthService>());
-        // Few ask which calls there are, and telling them takes time to prepare.
+        // Reflection is rarely used and slow to set up, so it is created on demand.
         Lazy<ReflectionServiceImpl> reflection = new(static () => new ReflectionServiceImpl(
             new[] { RpcReflection.Descriptor, LockReflection.Descriptor, ElectionReflection.Descriptor, HealthReflection.Descriptor }
                 .SelectMany(file => file.Services)));
@@ -220,7 +220,7 @@ public static class EtcdApiExtensions
     private static Func<ConnectionDelegate, ConnectionDelegate> LiftLimits(KestrelServerOptions kestrel)
     {
         IServiceProvider services = kestrel.ApplicationServices;
-        // With TLS the port can be used without the API's services.
+        // A TLS port can be used without AddEtcdApi, so the service may be missing.
         ApiLimits limits = services.GetService<ApiLimits>() ?? new ApiLimits(null, services.GetRequiredService<ILogger<ApiLimits>>());
         limits.Remember(kestrel.Limits);
         services.GetService<ApplicationUrls>()?.Remember(kestrel, limits);

@@ -129,6 +129,6 @@ public sealed class EtcdApiOptions
 
     internal Version Stated { get; private set; } = new(EtcdVersion);
 
-    /// <summary>What etcd tells from 3.6 on as the version of its files; empty before.</summary>
+    /// <summary>The storage version, which etcd reports since 3.6. It is empty for earlier versions.</summary>
     internal string StorageVersion => Stated.Minor >= 6 ? $"{Stated.ToString(2)}.0" : "";
 }

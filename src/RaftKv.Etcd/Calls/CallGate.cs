@@ -12,30 +12,32 @@ using RaftKv.Housekeeping;
 
 namespace RaftKv.Etcd.Calls;
 
-/// <summary>Every call passes here, over gRPC or as JSON: it is counted, and refused or failed in etcd's words.</summary>
+/// <summary>
+/// The pipeline for every gRPC and JSON call. It records metrics, checks admission and permissions, and translates failures to etcd's errors.
+/// </summary>
 internal sealed class CallGate(
     KeyValueStore store, MemberAlarms alarms, AccessRules rules, EtcdMetrics metrics, IOptions<EtcdApiOptions> options, TimeProvider time,
     MemberPublication publication, ILogger<CallGate> logger)
 {
-    /// <summary>The path prefix of the calls for keys.</summary>
+    /// <summary>The path prefix of the KV service.</summary>
     public const string Keys = "/etcdserverpb.KV/";
 
-    // Timers go by a coarser clock, and may end a call just before its deadline.
+    // Timers use a coarser clock, so they can cancel a call just before its deadline.
     private static readonly TimeSpan TimerSlack = TimeSpan.FromMilliseconds(20);
 
-    // Methods that etcd serves as reads: without a leader they time out, where a write never begins.
+    // The methods that etcd serves as reads. Without a leader they report a timeout, whereas a write reports that it never started.
     private static readonly string[] Reads = ["/etcdserverpb.KV/Range", "/etcdserverpb.KV/RangeStream", "/etcdserverpb.Cluster/MemberList"];
 
     private readonly LogThrottle _slowCalls = new(time);
     private readonly LogThrottle _slowRequests = new(time);
 
-    /// <summary>Runs a call with one request and one answer.</summary>
-    /// <exception cref="RpcException">It failed.</exception>
+    /// <summary>Runs a unary call.</summary>
+    /// <exception cref="RpcException">The call failed.</exception>
     public async Task<TResponse> RunAsync<TRequest, TResponse>(
         ServerCallContext context, TRequest request, Func<TRequest, ServerCallContext, Task<TResponse>> call)
         where TRequest : class
     {
-        // Most calls come here, so that it is written out and not made of what serves streams.
+        // This is the hot path, so it duplicates StreamAsync instead of calling it.
         RequestAdmission.Received(context);
         using CallMeasure measure = metrics.Calls.Begin(context);
         try
@@ -62,8 +64,8 @@ internal sealed class CallGate(
         }
     }
 
-    /// <summary>Runs a call that answers with a stream.</summary>
-    /// <exception cref="RpcException">It failed.</exception>
+    /// <summary>Runs a server-streaming call.</summary>
+    /// <exception cref="RpcException">The call failed.</exception>
     public Task RunAsync<TRequest, TResponse>(
         ServerCallContext context, TRequest request, IServerStreamWriter<TResponse> responses,
         Func<TRequest, IServerStreamWriter<TResponse>, ServerCallContext, Task> call)
@@ -80,8 +82,8 @@ internal sealed class CallGate(
             await call(request, new CountedWriter<TResponse>(responses, measure), context).ConfigureAwait(false);
         });
 
-    /// <summary>Runs a call with streams both ways.</summary>
-    /// <exception cref="RpcException">It failed.</exception>
+    /// <summary>Runs a bidirectional streaming call.</summary>
+    /// <exception cref="RpcException">The call failed.</exception>
     public Task RunAsync<TRequest, TResponse>(
         ServerCallContext context, IAsyncStreamReader<TRequest> requests, IServerStreamWriter<TResponse> responses,
         Func<IAsyncStreamReader<TRequest>, IServerStreamWriter<TResponse>, ServerCallContext, Task> call) =>
@@ -89,7 +91,7 @@ internal sealed class CallGate(
             context,
             measure => call(new CountedReader<TRequest>(requests, measure), new CountedWriter<TResponse>(responses, measure), context));
 
-    /// <summary>Whether the client wants no answer from a member that knows no leader.</summary>
+    /// <summary>Whether the client requires the member to have a leader (etcd's <c>hasleader</c> header).</summary>
     public static bool NeedsLeader(ServerCallContext context) => context.Header("hasleader") == "true";
 
     private async Task StreamAsync(ServerCallContext context, Func<CallMeasure, Task> call)
@@ -118,7 +120,7 @@ internal sealed class CallGate(
         return publication.HoldsCalls ? publication.Serving.WaitAsync(context.CancellationToken) : Task.CompletedTask;
     }
 
-    // A request that is too large is told that, and raises no alarm.
+    // An oversized request skips the quota check, so that it fails as too large and raises no alarm.
     private void RequireRoom(object request)
     {
         EtcdApiOptions api = options.Value;
@@ -137,7 +139,7 @@ internal sealed class CallGate(
         return told;
     }
 
-    // Keys and values stay out of the log. Calls other than those for keys may wait for somebody on purpose.
+    // Keys and values are never logged. Only KV calls count as slow requests, because others, such as Lock, block by design.
     private void TellSlow(ServerCallContext context, TimeSpan took)
     {
         string method = context.Method;

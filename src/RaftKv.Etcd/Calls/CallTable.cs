@@ -6,8 +6,8 @@ using RaftKv.Etcd.Telemetry;
 namespace RaftKv.Etcd.Calls;
 
 /// <summary>
-/// The calls of the API, each entered once for gRPC, JSON and metrics. gRPC could find them by itself, but that takes a compiled program half of
-/// the time of its start.
+/// Registers each API call once for gRPC, JSON and metrics. gRPC's own service discovery is not used, because it takes half of the native program's
+/// startup time.
 /// </summary>
 internal sealed class CallTable(CallGate gate, JsonGateway gateway, DirectCalls direct, CountedMarshallers marshallers, EtcdMetrics metrics)
     : IServiceMethodProvider<CallTable>
@@ -16,7 +16,7 @@ internal sealed class CallTable(CallGate gate, JsonGateway gateway, DirectCalls 
 
     private readonly List<Action<ServiceMethodProviderContext<CallTable>>> _entries = [];
 
-    /// <summary>Adds a call with one request and one answer.</summary>
+    /// <summary>Adds a unary call.</summary>
     /// <param name="path">The method's path in gRPC.</param>
     /// <param name="call">The service's method.</param>
     /// <param name="paths">The paths for JSON, below <c>/v3/</c>.</param>
@@ -31,7 +31,10 @@ internal sealed class CallTable(CallGate gate, JsonGateway gateway, DirectCalls 
             Method<TRequest, TResponse>(MethodType.Unary, path), [], (_, request, caller) => gate.RunAsync(caller, request, call)));
     }
 
-    /// <summary>Adds a call with one request and one answer, which may write that itself. To clients a stream of one message is the same.</summary>
+    /// <summary>
+    /// Adds a unary call that may write its response itself. It is registered as a server stream, because a stream of one message looks the same to
+    /// clients.
+    /// </summary>
     /// <inheritdoc cref="Add"/>
     public void AddLarge<TRequest, TResponse>(string path, Func<TRequest, ServerCallContext, Task<TResponse>> call, params string[] paths)
         where TRequest : class, IMessage<TRequest>, new()
@@ -50,14 +53,14 @@ internal sealed class CallTable(CallGate gate, JsonGateway gateway, DirectCalls 
             }));
     }
 
-    /// <summary>Adds a call of gRPC that only carries another one, and takes that through the gate itself.</summary>
+    /// <summary>Adds a gRPC call that wraps another call. It bypasses the gate, so its handler must pass the inner call through the gate.</summary>
     public void AddCarrier<TRequest, TResponse>(string path, Func<TRequest, ServerCallContext, Task<TResponse>> call)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>, new() =>
         _entries.Add(context => context.AddUnaryMethod(
             Method<TRequest, TResponse>(MethodType.Unary, path), [], (_, request, caller) => call(request, caller)));
 
-    /// <summary>Adds a call that answers with a stream.</summary>
+    /// <summary>Adds a server-streaming call.</summary>
     /// <inheritdoc cref="Add"/>
     public void AddStream<TRequest, TResponse>(
         string path, Func<TRequest, IServerStreamWriter<TResponse>, ServerCallContext, Task> call, params string[] paths)
@@ -71,7 +74,7 @@ internal sealed class CallTable(CallGate gate, JsonGateway gateway, DirectCalls 
             (_, request, responses, caller) => gate.RunAsync(caller, request, responses, call)));
     }
 
-    /// <summary>Adds a call with streams both ways.</summary>
+    /// <summary>Adds a bidirectional streaming call.</summary>
     /// <inheritdoc cref="Add"/>
     public void AddDuplex<TRequest, TResponse>(
         string path, Func<IAsyncStreamReader<TRequest>, IServerStreamWriter<TResponse>, ServerCallContext, Task> call, params string[] paths)

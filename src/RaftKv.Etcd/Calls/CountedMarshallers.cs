@@ -5,10 +5,12 @@ using RaftKv.Etcd.Telemetry;
 
 namespace RaftKv.Etcd.Calls;
 
-/// <summary>Reads and writes messages for gRPC, and counts their bytes here, where the size is known without another pass over them.</summary>
+/// <summary>
+/// Serializes and parses gRPC messages. It also counts their bytes, because the size is known here without another pass over the message.
+/// </summary>
 internal sealed class CountedMarshallers(EtcdMetrics metrics)
 {
-    // A quarter of one of Kestrel's blocks: no more is left unused when a message does not fit.
+    // A quarter of a Kestrel buffer block. This bounds the space wasted when a message does not fit in the current block.
     private const int ShortBytesMax = 1024;
 
     public Marshaller<T> For<T>() where T : class, IMessage<T>, new() =>
@@ -25,7 +27,7 @@ internal sealed class CountedMarshallers(EtcdMetrics metrics)
     public void Write(IMessage message, int size, IBufferWriter<byte> output)
     {
         metrics.Calls.SentBytes.Add(size);
-        // In one piece where that is cheap: each call of the connection's writer takes two locks.
+        // Write a short message into one span, because each call to the connection's writer takes two locks.
         if (size <= ShortBytesMax)
         {
             message.WriteTo(output.GetSpan(size)[..size]);

@@ -23,10 +23,10 @@ internal sealed class DirectCalls(CallGate gate, RequestAdmission admission, Cou
 
     private readonly Dictionary<string, TryStart> _calls = [];
 
-    // Consumes the body and starts the call, which then owns the deadline, or returns null and leaves both alone.
+    // Consumes the body and starts the call, which then owns the deadline. Returns null, without touching either, if it cannot serve the call.
     private delegate Task? TryStart(HttpContext http, ReadOnlySequence<byte> body, CallDeadline deadline);
 
-    /// <summary>Adds a unary call. Only those for keys are frequent enough to matter.</summary>
+    /// <summary>Adds a unary call if it belongs to the KV service. Other calls are too rare to benefit.</summary>
     public void Add<TRequest, TResponse>(string path, Func<TRequest, ServerCallContext, Task<TResponse>> call)
         where TRequest : class, IMessage<TRequest>, new()
         where TResponse : class, IMessage<TResponse>
@@ -99,7 +99,7 @@ internal sealed class DirectCalls(CallGate gate, RequestAdmission admission, Cou
         ReadOnlySequence<byte> body = read.Buffer;
         if (read.IsCompleted && body.Length == SmallLength(body) && !deadline.HasPassed && start(http, body, deadline) is { } call)
             return call;
-        // Since .NET 10 this also takes back what was examined, so the next read does not wait for more.
+        // Since .NET 10, this also resets the examined position, so the next read does not wait for more data.
         http.Request.BodyReader.AdvanceTo(body.Start);
         using (deadline)
             return deadline.TryHandOver() ? next(http) : Task.CompletedTask;

@@ -6,14 +6,14 @@ using RaftKv.Etcd.Errors;
 namespace RaftKv.Etcd.Calls;
 
 /// <summary>
-/// Runs the streams that have no end of their own. They end when the server stops, which need not wait for clients that can go on with another
-/// member, and when the member is without a leader and the client wants none such.
+/// Runs open-ended streams, such as watches. They end when the server stops, so that shutdown does not wait for clients that can switch to another
+/// member. They also end if the client requires a leader and the member has none.
 /// </summary>
 internal sealed class EndlessStreams(KeyValueStore store, IOptions<EtcdApiOptions> options, TimeProvider time, IHostApplicationLifetime host)
 {
     private const int Looks = 3;
 
-    /// <summary>Runs the parts of a stream until the first ends, and ends the others.</summary>
+    /// <summary>Runs the parts of a stream concurrently. When the first part ends, the others are canceled.</summary>
     public async Task RunAsync(ServerCallContext context, params Func<CancellationToken, Task>[] parts)
     {
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(context.CancellationToken, host.ApplicationStopping);
@@ -31,7 +31,7 @@ internal sealed class EndlessStreams(KeyValueStore store, IOptions<EtcdApiOption
         finally
         {
             await ended.CancelAsync().ConfigureAwait(false);
-            // The first has told why the stream ended.
+            // Ignore the other parts' exceptions: the first part has reported why the stream ended.
             await Task.WhenAll(running).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }

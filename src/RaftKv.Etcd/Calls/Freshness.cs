@@ -4,19 +4,19 @@ using RaftKv.Etcd.Wire;
 namespace RaftKv.Etcd.Calls;
 
 /// <summary>
-/// Users and members are looked up in this member's own state. A client may have changed them through another member a moment ago, so most
-/// requests that depend on them first wait until this one has every acknowledged write.
+/// Decides which requests need a read barrier first. Users and members are looked up in local state, but a client may just have changed them through
+/// another member. The barrier waits until this member has applied every acknowledged write.
 /// </summary>
 internal static class Freshness
 {
     private static readonly object IsReached = new();
 
-    /// <summary>Whether a request has to wait for that.</summary>
+    /// <summary>Whether a request needs a read barrier.</summary>
     /// <param name="request">The request.</param>
     /// <param name="checksUsers">Whether authentication is on.</param>
     public static bool IsNeeded(object request, bool checksUsers) => request switch
     {
-        // One key is then read on the thread that answers, which spares the way over a read thread of the store.
+        // After the barrier, a single key is read on the calling thread, which saves a hop to one of the store's read threads.
         RangeRequest range => !range.Serializable && (checksUsers || range.RangeEnd.IsEmpty),
         PutRequest => checksUsers,
         TxnRequest transaction => checksUsers && !IsSerializable(transaction),
@@ -28,7 +28,7 @@ internal static class Freshness
         _ => checksUsers,
     };
 
-    /// <summary>The member's own state is new enough for a request now, so what it reads need not ask the leader a second time.</summary>
+    /// <summary>Records that the request has passed a read barrier, so that its reads do not contact the leader again.</summary>
     public static void Reached(ServerCallContext context, object request)
     {
         if (request is RangeRequest range)
@@ -37,11 +37,11 @@ internal static class Freshness
             context.UserState[IsReached] = IsReached;
     }
 
-    /// <summary>Whether a transaction that only reads may take the member's own state as it is.</summary>
+    /// <summary>Whether a read-only transaction may use local state without a read barrier.</summary>
     public static bool NeedsNoLeader(ServerCallContext context, TxnRequest request) =>
         IsSerializable(request) || context.UserState.ContainsKey(IsReached);
 
-    // Whether it has nothing but reads that may be stale. Conditions alone are judged on the newest state, unlike in etcd.
+    // True if all operations are serializable ranges. Unlike in etcd, a transaction with only comparisons is linearizable.
     private static bool IsSerializable(TxnRequest request) => request.Success.Count + request.Failure.Count > 0
         && request.Success.Concat(request.Failure).All(static operation => operation.RequestRange is { Serializable: true });
 }

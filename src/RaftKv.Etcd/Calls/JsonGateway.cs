@@ -17,13 +17,13 @@ internal sealed class JsonGateway(CallGate gate, RequestAdmission admission, IOp
 {
     private const int MessageSlack = 512 * 1024;
 
-    // etcd takes POST alone. These are written so in many places; any other GET could be sent by a link or an image in a page.
+    // etcd accepts only POST, but many examples use these methods. No other GET is allowed, because a link or an image in a web page could send it.
     private static readonly (string Method, string Path)[] Tolerated =
         [("PUT", "kv/put"), ("GET", "kv/range"), ("DELETE", "kv/delete"), ("DELETE", "kv/deleterange")];
 
     private readonly Dictionary<string, Func<HttpContext, Task>> _calls = [];
 
-    /// <summary>Adds a call with one request and one answer.</summary>
+    /// <summary>Adds a unary call.</summary>
     /// <param name="method">The method's path in gRPC.</param>
     /// <param name="call">The service's method.</param>
     /// <param name="paths">The paths below <c>/v3/</c>.</param>
@@ -34,11 +34,11 @@ internal sealed class JsonGateway(CallGate gate, RequestAdmission admission, IOp
         {
             using Reservation? held = await admission.AdmitJsonAsync(http, context.CancellationToken).ConfigureAwait(false);
             JsonRequestReader<TRequest> reader = new(http.Request.BodyReader, options.Value.RequestBytesMax * 2);
-            // No body asks the same as an empty object.
+            // An empty body is equivalent to an empty object.
             TRequest request = await reader.MoveNext(context.CancellationToken).ConfigureAwait(false) ? reader.Current : new TRequest();
             TResponse response = await gate.RunAsync(context, request, call).ConfigureAwait(false);
             held?.Dispose();
-            // A large answer was written by the call itself.
+            // A large range has written its response itself.
             if (http.Response.HasStarted)
                 return;
             byte[] answer = Encoding.UTF8.GetBytes(JsonMessages.Write(response));
@@ -46,7 +46,7 @@ internal sealed class JsonGateway(CallGate gate, RequestAdmission admission, IOp
             await http.Response.Body.WriteAsync(answer, context.CancellationToken).ConfigureAwait(false);
         });
 
-    /// <summary>Adds a call that answers with a stream.</summary>
+    /// <summary>Adds a server-streaming call.</summary>
     public void AddStream<TRequest, TResponse>(
         string method, Func<TRequest, IServerStreamWriter<TResponse>, ServerCallContext, Task> call, params string[] paths)
         where TRequest : class, IMessage<TRequest>, new()
@@ -58,7 +58,7 @@ internal sealed class JsonGateway(CallGate gate, RequestAdmission admission, IOp
             await gate.RunAsync(context, request, new JsonResponseWriter<TResponse>(http.Response), call).ConfigureAwait(false);
         });
 
-    /// <summary>Adds a call with streams both ways.</summary>
+    /// <summary>Adds a bidirectional streaming call.</summary>
     public void AddDuplex<TRequest, TResponse>(
         string method, Func<IAsyncStreamReader<TRequest>, IServerStreamWriter<TResponse>, ServerCallContext, Task> call, params string[] paths)
         where TRequest : class, IMessage<TRequest>, new()
@@ -101,7 +101,7 @@ internal sealed class JsonGateway(CallGate gate, RequestAdmission admission, IOp
             return GatewayErrors.WriteAsync(http.Response, new Status(StatusCode.NotFound, "Not Found"));
         if (http.WebSockets.IsWebSocketRequest)
         {
-            // Browsers let any page open a socket and read from it, whatever the headers say.
+            // Browsers do not apply CORS to WebSockets, so the server must check the origin.
             return http.Request.Headers.Origin.Count == 0 || headers.AccessControlAllowOrigin.Count > 0
                 ? GatewaySocket.ServeAsync(http, serve)
                 : GatewayErrors.WriteAsync(http.Response, new Status(StatusCode.PermissionDenied, "This origin is not allowed"));
@@ -137,7 +137,7 @@ internal sealed class JsonGateway(CallGate gate, RequestAdmission admission, IOp
         }
         catch (Exception e) when (http.RequestAborted.IsCancellationRequested && e is RpcException or OperationCanceledException or IOException)
         {
-            // The client has gone.
+            // The client has disconnected.
         }
     }
 }

@@ -13,7 +13,7 @@ internal sealed class LogThrottle(TimeProvider time)
     private long _suppressed;
 
     /// <summary>Whether the message may be logged now.</summary>
-    /// <param name="suppressed">How many were left out since the last line.</param>
+    /// <param name="suppressed">The number of messages suppressed since the last logged one.</param>
     public bool Allows(out long suppressed)
     {
         lock (_lock)

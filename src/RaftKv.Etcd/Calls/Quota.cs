@@ -2,7 +2,7 @@ using RaftKv.Etcd.Wire;
 
 namespace RaftKv.Etcd.Calls;
 
-/// <summary>What a request may add to the store, as etcd reckons it before it compares with its quota.</summary>
+/// <summary>Estimates how much a request adds to the store, as etcd does for its quota check.</summary>
 internal static class Quota
 {
     private const int PairBytes = 256;

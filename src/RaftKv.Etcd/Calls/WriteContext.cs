@@ -2,12 +2,12 @@ using Grpc.Core;
 
 namespace RaftKv.Etcd.Calls;
 
-/// <summary>Shows a write in a session as the call of etcd's API that it stands for, so that it is judged, counted and refused as that is.</summary>
-/// <param name="carrier">The call that brought it.</param>
-/// <param name="method">The path of the call that it stands for.</param>
-/// <param name="id">Its place in its session.</param>
-/// <param name="deadline">Until when the client waits.</param>
-/// <param name="cancellationToken">Cancelled then, or when the client has gone.</param>
+/// <summary>Presents a session write as the equivalent etcd call, so that it gets the same permission checks, metrics and errors.</summary>
+/// <param name="carrier">The call that carried the write.</param>
+/// <param name="method">The path of the equivalent etcd method.</param>
+/// <param name="id">The write's session, slot and sequence number.</param>
+/// <param name="deadline">The client's deadline.</param>
+/// <param name="cancellationToken">Canceled at the deadline, or when the client disconnects.</param>
 internal sealed class WriteContext(ServerCallContext carrier, string method, WriteId id, DateTime deadline, CancellationToken cancellationToken)
     : ServerCallContext
 {
@@ -33,7 +33,7 @@ internal sealed class WriteContext(ServerCallContext carrier, string method, Wri
 
     protected override AuthContext AuthContextCore => carrier.AuthContext;
 
-    // That is where gRPC looks for the HTTP request of a context that is not its own.
+    // gRPC's GetHttpContext looks under this key for a context that gRPC did not create.
     protected override IDictionary<object, object> UserStateCore { get; } =
         new Dictionary<object, object> { ["__HttpContext"] = carrier.GetHttpContext() };
 

@@ -23,7 +23,7 @@ public sealed class EtcdConnection : IDisposable
         {
             _client = new RaftKvClient(new RaftKvClientOptions
             {
-                // Without a port it is that of the scheme here, and etcd's there.
+                // Always pass the port. The default here is the scheme's port, but RaftKvClient would use etcd's.
                 EndPoints = FormattableString.Invariant($"{place.Scheme}://{place.Host}:{place.Port}"),
                 TrustedCaFile = credentials?.TrustedRootsFile,
                 CertificateFile = credentials?.CertificateFile,

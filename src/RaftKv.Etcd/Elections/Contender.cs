@@ -1,11 +1,11 @@
 namespace RaftKv.Etcd.Elections;
 
-/// <summary>One that contends for a lock or for leadership.</summary>
-/// <param name="Name">What it contends for.</param>
-/// <param name="Key">Its key.</param>
-/// <param name="Lease">With what the key ends.</param>
-/// <param name="CreateRevision">When it entered: the order in which they have it.</param>
-/// <param name="Revision">The store's revision as it entered now.</param>
-/// <param name="Before">Its key as it was, if it had entered before.</param>
+/// <summary>A contender for a lock or an election.</summary>
+/// <param name="Name">The name of the lock or election.</param>
+/// <param name="Key">The contender's key.</param>
+/// <param name="Lease">The lease that the key is attached to.</param>
+/// <param name="CreateRevision">The key's create revision, which determines the order of the contenders.</param>
+/// <param name="Revision">The store's revision after this call entered the contender.</param>
+/// <param name="Before">The existing key, if the contender had already entered.</param>
 internal sealed record Contender(
     ReadOnlyMemory<byte> Name, ReadOnlyMemory<byte> Key, long Lease, long CreateRevision, long Revision, KeyValue? Before);

@@ -3,8 +3,8 @@ using Grpc.Core;
 namespace RaftKv.Etcd.Errors;
 
 /// <summary>
-/// Runs the calls of etcd's lock and election services. There whatever fails does so within a client of the server's own, and comes out with
-/// its text and no particular code.
+/// Runs lock and election calls, and reports their errors with the status code Unknown. etcd does the same: it runs these calls through an internal
+/// client, which keeps an error's text but loses its code.
 /// </summary>
 internal static class Codeless
 {

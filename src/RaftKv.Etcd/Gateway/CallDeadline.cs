@@ -24,7 +24,7 @@ internal readonly struct CallDeadline : IDisposable
     public CallDeadline(HttpContext http, TimeProvider time)
     {
         (_http, _time) = (http, time);
-        // The gRPC library takes a timeout of zero for none.
+        // The gRPC library treats a timeout of zero as no timeout.
         if (GatewayContext.Timeout(http.Request.Headers) is not { Ticks: > 0 } timeout)
             return;
         (_timeout, _start) = (timeout, time.GetTimestamp());
@@ -35,16 +35,18 @@ internal readonly struct CallDeadline : IDisposable
     /// <summary>The remaining time; null if the call has no deadline.</summary>
     public TimeSpan? Remaining => _source is null ? null : TimeSpan.FromTicks(Math.Max(0, (_timeout - _time.GetElapsedTime(_start)).Ticks));
 
-    /// <summary>Whether the time is over. The timer alone cannot tell, because it fires late on a busy server.</summary>
+    /// <summary>Whether the deadline has passed. This reads the clock, because the timer fires late on a busy server.</summary>
     public bool HasPassed => Remaining == TimeSpan.Zero;
 
-    /// <summary>Cancelled at the deadline, or when the client has gone.</summary>
+    /// <summary>Canceled at the deadline, or when the client disconnects.</summary>
     public CancellationToken CallToken => _source?.Token ?? _http.RequestAborted;
 
-    /// <summary>The token for reading the request. A read fails anyway when the client has gone, so only a deadline needs one.</summary>
+    /// <summary>The token for reading the request. It covers only the deadline, because a read fails anyway when the client disconnects.</summary>
     public CancellationToken ReadToken => _source?.Token ?? CancellationToken.None;
 
-    /// <summary>Hands the call to the next handler, which starts its own timer: leaves the remaining time in the header, as a proxy does.</summary>
+    /// <summary>
+    /// Prepares the call for the next handler, which starts its own timer. It writes the remaining time to the header, as a proxy does.
+    /// </summary>
     /// <returns>False if the deadline has passed. The call has then been ended.</returns>
     public bool TryHandOver()
     {

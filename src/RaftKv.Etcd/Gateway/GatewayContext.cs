@@ -4,18 +4,18 @@ using Microsoft.AspNetCore.Http;
 
 namespace RaftKv.Etcd.Gateway;
 
-/// <summary>What a service is told of a call that came as JSON.</summary>
+/// <summary>The context of a call that arrived through the JSON gateway.</summary>
 internal sealed class GatewayContext(HttpContext http, string method, DateTime deadline, CancellationToken cancellationToken) : ServerCallContext
 {
-    /// <summary>Marks calls that came as JSON.</summary>
+    /// <summary>The metadata key that marks calls from the JSON gateway.</summary>
     public const string Mark = "grpcgateway-accept";
 
     private const string MetadataPrefix = "Grpc-Metadata-";
 
-    // Timers take no more; a longer one is as good as none.
+    // Timers support no longer delay. A longer timeout is treated as no timeout.
     private static readonly TimeSpan TimeoutMax = TimeSpan.FromDays(49);
 
-    /// <summary>The request that the call came with.</summary>
+    /// <summary>The call's HTTP request.</summary>
     public HttpContext Http => http;
 
     protected override string MethodCore => method;
@@ -38,7 +38,7 @@ internal sealed class GatewayContext(HttpContext http, string method, DateTime d
 
     protected override AuthContext AuthContextCore { get; } = new(null, []);
 
-    /// <summary>The time that a client allows with the header <c>Grpc-Timeout</c>; null when it does not.</summary>
+    /// <summary>Parses the <c>Grpc-Timeout</c> header. Returns null if it is missing, invalid or longer than 49 days.</summary>
     public static TimeSpan? Timeout(IHeaderDictionary headers)
     {
         string text = headers["Grpc-Timeout"].ToString();

@@ -6,7 +6,7 @@ using Microsoft.AspNetCore.Http;
 
 namespace RaftKv.Etcd.Gateway;
 
-/// <summary>Tells a failure as JSON, with the members that scripts for any version of etcd look for.</summary>
+/// <summary>Writes an error as JSON. It includes the fields of all etcd versions, so that scripts for any of them work.</summary>
 internal static class GatewayErrors
 {
     public static async Task WriteAsync(HttpResponse response, Status status)

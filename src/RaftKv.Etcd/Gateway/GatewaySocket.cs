@@ -6,12 +6,12 @@ using Microsoft.AspNetCore.Http.Features;
 namespace RaftKv.Etcd.Gateway;
 
 /// <summary>
-/// Runs a call of the JSON gateway over a WebSocket, by which a browser can send and receive on one stream. The client's messages are the
-/// request's body, and each line of the answer is a message.
+/// Runs a JSON gateway call over a WebSocket, which lets a browser stream in both directions. The client's messages form the request body. Each line
+/// of the response is sent as one message.
 /// </summary>
 internal static class GatewaySocket
 {
-    // Browsers can set no header but this one: new WebSocket(url, ["Bearer", token]).
+    // The subprotocol is the only header that a browser can set, so it carries the token: new WebSocket(url, ["Bearer", token]).
     private const string TokenProtocol = "Bearer";
 
     private static readonly TimeSpan ClosingPatience = TimeSpan.FromSeconds(2);
@@ -39,7 +39,7 @@ internal static class GatewaySocket
         }
         catch (Exception e) when (IsGone(e))
         {
-            // There is nobody to tell.
+            // The client has disconnected, so the error cannot be reported.
         }
         finally
         {
@@ -63,7 +63,7 @@ internal static class GatewaySocket
         }
         catch (Exception e) when (IsGone(e))
         {
-            // The same without a word.
+            // The client disconnected without a close message. End the call all the same.
         }
         await ended.CancelAsync().ConfigureAwait(false);
     }

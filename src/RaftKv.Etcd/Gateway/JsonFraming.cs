@@ -3,11 +3,11 @@ using System.Text.Json;
 
 namespace RaftKv.Etcd.Gateway;
 
-/// <summary>Finds where a value ends in a body that is still arriving.</summary>
+/// <summary>Finds the end of a JSON value in a partly received body.</summary>
 internal static class JsonFraming
 {
-    /// <summary>The first whole value; null when there is none yet, or no more.</summary>
-    /// <exception cref="Grpc.Core.RpcException">It is no JSON.</exception>
+    /// <summary>Returns the first complete value, or null if the buffer has none.</summary>
+    /// <exception cref="Grpc.Core.RpcException">The buffer is not valid JSON.</exception>
     public static ReadOnlySequence<byte>? First(ReadOnlySequence<byte> buffer, bool isLast)
     {
         try

@@ -8,14 +8,16 @@ using RaftKv.Etcd.Errors;
 
 namespace RaftKv.Etcd.Gateway;
 
-/// <summary>Reads and writes messages as etcd's gateways do: names as in the .proto files, 64-bit numbers as text, defaults left out.</summary>
+/// <summary>
+/// Reads and writes messages as etcd's gateway does: field names from the .proto files, 64-bit numbers as strings, and default values omitted.
+/// </summary>
 internal static class JsonMessages
 {
     private static readonly JsonParser Parser = new(JsonParser.Settings.Default.WithIgnoreUnknownFields(true));
     private static readonly JsonFormatter Formatter = new(JsonFormatter.Settings.Default.WithPreserveProtoFieldNames(true));
 
     /// <summary>Reads one message.</summary>
-    /// <exception cref="RpcException">It is malformed; the status says how.</exception>
+    /// <exception cref="RpcException">The message is malformed. The status has the details.</exception>
     public static T Read<T>(ReadOnlySpan<byte> json) where T : IMessage<T>, new()
     {
         T message = new();
@@ -35,7 +37,7 @@ internal static class JsonMessages
         }
     }
 
-    /// <summary>Writes a message without blanks, so that scripts may search in it.</summary>
+    /// <summary>Writes a message without spaces, because scripts search the output for exact text.</summary>
     public static string Write(IMessage message)
     {
         string spaced = Formatter.Format(message);
@@ -59,8 +61,8 @@ internal static class JsonMessages
 
     public static RpcException Malformed(string why) => new(new Status(StatusCode.InvalidArgument, $"malformed JSON: {why}"));
 
-    // Each object takes a hundred times the bytes of its braces once it is parsed, so a transaction that is too large is refused before that.
-    // An operation has two objects, and a transaction has three lists.
+    // A parsed object takes a hundred times the memory of its text, so an oversized transaction is rejected before parsing. The limit allows two
+    // objects per operation in each of a transaction's three lists.
     private static void RequireFewObjects(ReadOnlySpan<byte> json)
     {
         int most = 6 * StoreLimits.TransactionOperationsMax;
@@ -74,7 +76,7 @@ internal static class JsonMessages
         }
     }
 
-    // What etcd's gateways take and the parser does not: base64 for URLs or without padding. And a name that no enum has is an error.
+    // Converts URL-safe and unpadded base64, which etcd's gateway accepts but the parser does not. Also rejects unknown enum names.
     private static void Normalize(JsonObject fields, MessageDescriptor type)
     {
         foreach ((string name, JsonNode? value) in fields.ToArray())
@@ -101,7 +103,7 @@ internal static class JsonMessages
             Normalize(inner, field.MessageType);
             return;
         }
-        // The parser takes a number through a double, which rounds the ids of leases and members. From text it reads all digits.
+        // The parser reads numbers as doubles, which would round lease and member IDs. It reads strings exactly.
         if (field.FieldType is FieldType.Int64 or FieldType.UInt64 && value?.GetValueKind() == JsonValueKind.Number)
             replace(JsonValue.Create(value.ToJsonString()));
         if (value is not JsonValue single || single.GetValueKind() != JsonValueKind.String)

@@ -6,9 +6,9 @@ using RaftKv.Etcd.Errors;
 
 namespace RaftKv.Etcd.Gateway;
 
-/// <summary>Reads the messages of a body, one JSON object after the other, as they arrive.</summary>
+/// <summary>Reads consecutive JSON messages from a request body as they arrive.</summary>
 /// <param name="body">The body.</param>
-/// <param name="bytesMax">The largest message.</param>
+/// <param name="bytesMax">The maximum size of a message.</param>
 internal sealed class JsonRequestReader<T>(PipeReader body, int bytesMax) : IAsyncStreamReader<T>
     where T : IMessage<T>, new()
 {

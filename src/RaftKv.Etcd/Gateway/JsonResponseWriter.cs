@@ -5,7 +5,7 @@ using Microsoft.AspNetCore.Http;
 
 namespace RaftKv.Etcd.Gateway;
 
-/// <summary>Writes the messages of a stream, each on a line of its own and sent at once.</summary>
+/// <summary>Writes each message of a stream as one line, and sends it immediately.</summary>
 internal sealed class JsonResponseWriter<T>(HttpResponse response) : IServerStreamWriter<T>
     where T : IMessage<T>
 {
@@ -13,7 +13,7 @@ internal sealed class JsonResponseWriter<T>(HttpResponse response) : IServerStre
 
     public Task WriteAsync(T message) => WriteAsync(message, default);
 
-    // One write of bytes is one chunk of HTTP, and clients such as etcd3gw take each chunk for a message.
+    // Use a single write. Each write becomes an HTTP chunk, and clients such as etcd3gw treat each chunk as a message.
     public async Task WriteAsync(T message, CancellationToken cancellationToken) =>
         await response.Body.WriteAsync(Encoding.UTF8.GetBytes($$"""{"result":{{JsonMessages.Write(message)}}}""" + "\n"), cancellationToken)
             .ConfigureAwait(false);

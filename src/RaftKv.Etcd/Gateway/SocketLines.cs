@@ -2,7 +2,7 @@ using System.Net.WebSockets;
 
 namespace RaftKv.Etcd.Gateway;
 
-/// <summary>Sends each line that is written to it as a message of a WebSocket.</summary>
+/// <summary>A stream that sends each line as one WebSocket message.</summary>
 internal sealed class SocketLines(WebSocket socket) : Stream
 {
     private bool _isInLine;
@@ -19,7 +19,7 @@ internal sealed class SocketLines(WebSocket socket) : Stream
 
     public override long Position { get => throw new NotSupportedException(); set => throw new NotSupportedException(); }
 
-    /// <summary>Ends the last line and says that no more come.</summary>
+    /// <summary>Finishes the last line and sends the close message.</summary>
     public async Task EndAsync(CancellationToken cancellationToken)
     {
         if (_isInLine)
@@ -42,7 +42,7 @@ internal sealed class SocketLines(WebSocket socket) : Stream
         }
         catch (WebSocketException e)
         {
-            // As any other connection tells that its client has gone.
+            // Report a disconnected client as other transports do.
             throw new IOException(e.Message, e);
         }
     }
@@ -52,7 +52,7 @@ internal sealed class SocketLines(WebSocket socket) : Stream
 
     public override void Flush()
     {
-        // Nothing is kept back.
+        // Nothing is buffered.
     }
 
     public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();

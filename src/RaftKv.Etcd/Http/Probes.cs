@@ -12,7 +12,7 @@ using RaftKv.Etcd.Wire;
 
 namespace RaftKv.Etcd.Http;
 
-/// <summary>The paths by which machines ask how a member is.</summary>
+/// <summary>Serves <c>/version</c>, <c>/health</c>, <c>/livez</c> and <c>/readyz</c>.</summary>
 internal sealed class Probes(KeyValueStore store, MemberRegistry members, MemberAlarms alarms, EtcdMetrics metrics, IOptions<EtcdApiOptions> options)
 {
     private const string Serializable = "serializable_read";
@@ -100,7 +100,7 @@ internal sealed class Probes(KeyValueStore store, MemberRegistry members, Member
         _ => members.IsLearner ? "the member is a learner" : store.Leader is null ? null : store.Status.NotReadyReason,
     };
 
-    // Why a read does not work; null when it does.
+    // Returns the error text, or null if the read succeeds.
     private async ValueTask<string?> TryReadAsync(bool isSerializable, CancellationToken cancellationToken)
     {
         try

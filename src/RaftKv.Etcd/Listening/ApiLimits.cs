@@ -22,10 +22,12 @@ internal sealed class ApiLimits(RequestAdmission? admission, ILogger<ApiLimits> 
     private Lifted? _before;
     private bool _isAlone;
 
-    /// <summary>Notes the limits when the first API port is added.</summary>
+    /// <summary>Records the limits that apply when the first API port is added.</summary>
     public void Remember(KestrelServerLimits limits) => _before ??= Lifted.Of(limits);
 
-    /// <summary>Lifts the server's own limits, because it has only API ports. A limit that was set after the first port was added stays.</summary>
+    /// <summary>
+    /// Lifts the server-wide limits, for a server that has only API ports. A limit that was changed after the first port was added is kept.
+    /// </summary>
     public void LiftForServer(KestrelServerLimits limits)
     {
         (Lifted before, Lifted now) = (_before!, Lifted.Of(limits));
@@ -67,7 +69,7 @@ internal sealed class ApiLimits(RequestAdmission? admission, ILogger<ApiLimits> 
         admission?.Limit(limits.Http2);
     }
 
-    // Replaces the owner's field of a type with a shallow copy, and returns the copy; null if there is no such field.
+    // Replaces the owner's field of the given type with a shallow copy. Returns the copy, or null if there is no such field.
     [UnconditionalSuppressMessage("Trimming", "IL2075", Justification = "A field that was trimmed is reported in the log.")]
     private static object? Detach(object? owner, string type)
     {

@@ -12,8 +12,8 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 namespace RaftKv.Etcd.Listening;
 
 /// <summary>
-/// Keeps the application's own addresses (<c>--urls</c>), which Kestrel drops as soon as anybody listens by code. The API is not served there.
-/// As metadata it marks the API's endpoints, and as a feature the connections to those addresses.
+/// Preserves the application's own addresses (<c>--urls</c>), which Kestrel ignores once an endpoint is configured in code. The API is not served at
+/// those addresses. This object marks the API's endpoints (as metadata) and the connections to those addresses (as a feature).
 /// </summary>
 internal sealed class ApplicationUrls : MatcherPolicy, IStartupFilter, IEndpointSelectorPolicy
 {
@@ -22,10 +22,10 @@ internal sealed class ApplicationUrls : MatcherPolicy, IStartupFilter, IEndpoint
 
     public override int Order => 0;
 
-    /// <summary>Notes that the API has a port.</summary>
+    /// <summary>Records that the API has a port.</summary>
     public void Remember(KestrelServerOptions kestrel, ApiLimits limits) => _server = (kestrel, limits);
 
-    // It runs when the host has collected the addresses, and before Kestrel binds.
+    // Runs after the host has collected the addresses, and before Kestrel binds.
     public Action<IApplicationBuilder> Configure(Action<IApplicationBuilder> next) => app =>
     {
         IServerAddressesFeature? urls = app.ServerFeatures.Get<IServerAddressesFeature>();
@@ -55,7 +55,7 @@ internal sealed class ApplicationUrls : MatcherPolicy, IStartupFilter, IEndpoint
 
     private static bool IsTheApis(Endpoint endpoint) => endpoint.Metadata.GetMetadata<ApplicationUrls>() is not null;
 
-    // Null for an application that names endpoints itself: for that one the addresses would not have counted anyway.
+    // Returns null if the application configures endpoints of its own, because Kestrel would then ignore --urls anyway.
     private static EndPoint[]? PortsIfOnlyTheApis(KestrelServerOptions kestrel)
     {
         if (kestrel.ConfigurationLoader?.Configuration.GetSection("Endpoints").GetChildren().Any() == true)
@@ -67,11 +67,11 @@ internal sealed class ApplicationUrls : MatcherPolicy, IStartupFilter, IEndpoint
         }
         catch (MissingMemberException)
         {
-            return null;        // a later Kestrel, which then says itself that it drops the addresses
+            return null;        // A later Kestrel may lack the member. It then warns that it ignores the addresses.
         }
     }
 
-    // Kestrel has no public list of them.
+    // Kestrel has no public API that lists the endpoints configured in code.
     [UnsafeAccessor(UnsafeAccessorKind.Method, Name = "get_CodeBackedListenOptions")]
     private static extern List<ListenOptions> EndpointsInCode(KestrelServerOptions kestrel);
 
@@ -79,7 +79,7 @@ internal sealed class ApplicationUrls : MatcherPolicy, IStartupFilter, IEndpoint
         ? port is UnixDomainSocketEndPoint socket && socket.ToString() == url.UnixPipePath
         : url.Port != 0 && port is IPEndPoint address && address.Port == url.Port;
 
-    // As Kestrel reads an address.
+    // Interprets the URL as Kestrel does.
     private void Listen(KestrelServerOptions kestrel, BindingAddress url)
     {
         bool isSecure = url.Scheme.Equals(Uri.UriSchemeHttps, StringComparison.OrdinalIgnoreCase);

@@ -6,10 +6,11 @@ using Microsoft.AspNetCore.Connections;
 
 namespace RaftKv.Etcd.Listening;
 
-/// <summary>Tells a client why its certificate is refused. Such a connection never reaches the server's HTTP.</summary>
+/// <summary>Tells a client why its certificate was rejected. The connection never reaches Kestrel's HTTP handler.</summary>
 /// <remarks>
-/// .NET judges a certificate after the handshake, and on Linux sends no alert. So the reason is the answer to the client's first request. A client
-/// of gRPC that waits for the server's greeting first gets none: it would take this member for a good one, and lose calls that others could serve.
+/// .NET validates a certificate after the handshake, and sends no TLS alert on Linux. So the reason is sent as the response to the client's first
+/// request. A gRPC client that first waits for the server's SETTINGS frame gets nothing. Otherwise it would consider this member healthy, and send it
+/// calls that other members could serve.
 /// </remarks>
 internal sealed class CertificateRefusal
 {
@@ -24,12 +25,12 @@ internal sealed class CertificateRefusal
 
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(2);
 
-    /// <summary>Why the connection that has this feature is refused; null when it is not.</summary>
+    /// <summary>Why the connection is rejected, or null if it is accepted.</summary>
     public string? Reason { get; set; }
 
     private static ReadOnlySpan<byte> Preface => "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8;
 
-    /// <summary>Puts it between TLS and the server.</summary>
+    /// <summary>The connection middleware. Install it directly after TLS.</summary>
     public static ConnectionDelegate Use(ConnectionDelegate next) => connection =>
         connection.Features.Get<CertificateRefusal>()?.Reason is { } reason ? RefuseAsync(connection.Transport, reason) : next(connection);
 
@@ -39,7 +40,7 @@ internal sealed class CertificateRefusal
         try
         {
             bool isTold = false;
-            // Reads on to the end: a socket that is closed with unread bytes takes the answer with it.
+            // Drain the input. Closing a socket with unread bytes resets the connection, which discards the response.
             while (true)
             {
                 ReadResult read = await client.Input.ReadAsync(patience.Token).ConfigureAwait(false);
@@ -56,11 +57,11 @@ internal sealed class CertificateRefusal
         }
         catch (Exception e) when (e is OperationCanceledException or IOException)
         {
-            // It asks nothing, or has left. The log has the reason.
+            // The client sent no request, or has disconnected. The reason is already in the log.
         }
     }
 
-    // Null while no request has begun.
+    // Returns null until a request has started.
     private static byte[]? AnswerTo(ReadOnlySpan<byte> request, string text)
     {
         byte[] body = Encoding.UTF8.GetBytes($"{text}\n");
@@ -81,7 +82,7 @@ internal sealed class CertificateRefusal
         return null;
     }
 
-    // RFC 9113. Later requests are told that they were not processed.
+    // See RFC 9113. The GOAWAY frame tells the client that its later requests were not processed.
     private static byte[] AnswerStream(ReadOnlySpan<byte> stream, string text, byte[] body)
     {
         ReadOnlySpan<byte> connection = [0, 0, 0, 0];
@@ -101,7 +102,7 @@ internal sealed class CertificateRefusal
     private static byte[] Frame(byte kind, byte flags, ReadOnlySpan<byte> stream, ReadOnlySpan<byte> payload) =>
         [(byte)(payload.Length >> 16), (byte)(payload.Length >> 8), (byte)payload.Length, kind, flags, .. stream, .. payload];
 
-    // RFC 7541, 6.2.2: a literal that no table keeps.
+    // A literal header field without indexing (RFC 7541, 6.2.2).
     private static byte[] Field(string name, string value) => [0, .. Literal(name), .. Literal(value)];
 
     private static byte[] Literal(string text)

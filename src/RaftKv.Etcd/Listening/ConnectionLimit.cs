@@ -5,12 +5,12 @@ using Microsoft.Extensions.Options;
 namespace RaftKv.Etcd.Listening;
 
 /// <summary>
-/// Keeps the connections of all ports within <see cref="EtcdApiOptions.ConnectionsMax"/>. At the limit the oldest one that has not said anything
-/// makes room; if there is none, the new one is closed.
+/// Enforces <see cref="EtcdApiOptions.ConnectionsMax"/> across all ports. At the limit, the oldest connection that has sent nothing is closed. If
+/// there is no such connection, the new one is closed.
 /// </summary>
 internal sealed class ConnectionLimit(IOptions<EtcdApiOptions> options, ILogger<ConnectionLimit> logger, TimeProvider time)
 {
-    // Each port may have so many whatever the others have, so that probes get through at theirs.
+    // Each port accepts this many connections regardless of the limit, so that probes on a separate port still get through.
     private const int OwnMax = 16;
 
     private static readonly TimeSpan WarningInterval = TimeSpan.FromMinutes(1);
@@ -22,7 +22,7 @@ internal sealed class ConnectionLimit(IOptions<EtcdApiOptions> options, ILogger<
     private long? _warnedAt;
 
     /// <summary>Counts a connection until it is closed.</summary>
-    /// <returns>The one to close for it, which may be itself; null when there is room.</returns>
+    /// <returns>The connection to close, which may be the new one, or null if the limit is not exceeded.</returns>
     public ConnectionContext? Admit(ConnectionContext connection, object port)
     {
         ConnectionContext? surplus = null;
@@ -46,7 +46,7 @@ internal sealed class ConnectionLimit(IOptions<EtcdApiOptions> options, ILogger<
         return surplus;
     }
 
-    /// <summary>Notes that a client has begun to speak.</summary>
+    /// <summary>Records that a client has sent its first bytes.</summary>
     public void Heard(ConnectionContext connection)
     {
         lock (_lock)

@@ -3,14 +3,14 @@ using System.Buffers.Binary;
 namespace RaftKv.Etcd.Listening;
 
 /// <summary>
-/// Makes a host name of the URL that clients of etcd 3.4 send in the place of one (<c>http://10.0.0.1:2379</c>), for which HTTP/2 servers end the
-/// request. The header stays as long as it was, compressed or not, so that both sides keep the same table of headers.
+/// Repairs the <c>:authority</c> header of etcd 3.4 clients. They send a URL (<c>http://10.0.0.1:2379</c>) instead of a host name, which HTTP/2
+/// servers reject. The repair preserves the header's length, both compressed and uncompressed, so that the HPACK tables of both sides stay in sync.
 /// </summary>
 internal static class HostRepair
 {
     private const int AuthorityIndex = 1;
 
-    // "http://" and "https://" in HPACK's code (RFC 7541, appendix B), and "httpx--" and "httpsx--", which take as many bits.
+    // The Huffman codes (RFC 7541, appendix B) of "http://" and "https://", and of their equally long replacements "httpx--" and "httpsx--".
     private const int HttpBits = 41;
     private const int HttpsBits = 46;
     private const ulong Http = 0b100111_01001_01001_101011_1011100_011000_011000;
@@ -18,7 +18,7 @@ internal static class HostRepair
     private const ulong Https = 0b100111_01001_01001_101011_01000_1011100_011000_011000;
     private const ulong HttpsMended = 0b100111_01001_01001_101011_01000_1111001_010110_010110;
 
-    /// <summary>Mends the host in a block of headers; false when there was nothing to mend, or the block is damaged.</summary>
+    /// <summary>Repairs the host in a header block. Returns false if it needs no repair, or if the block is malformed.</summary>
     public static bool Mend(Span<byte> block)
     {
         int at = 0;
@@ -80,7 +80,7 @@ internal static class HostRepair
         return block.Slice(at - length, length);
     }
 
-    // RFC 7541, section 5.1; -1 when it does not end or is larger than any header.
+    // Reads an HPACK integer (RFC 7541, section 5.1). Returns -1 if it is truncated or too large for a header.
     private static int ReadNumber(ReadOnlySpan<byte> block, ref int at, int prefixBits)
     {
         if (at >= block.Length)

@@ -3,14 +3,14 @@ using Microsoft.AspNetCore.Connections;
 
 namespace RaftKv.Etcd.Listening;
 
-/// <summary>A connection whose client's host is mended.</summary>
+/// <summary>Wraps a connection so that <see cref="HostRepair"/> is applied to its input.</summary>
 internal sealed class HostRepairPipe(IDuplexPipe inner) : IDuplexPipe
 {
     public PipeReader Input { get; } = new HostRepairReader(inner.Input);
 
     public PipeWriter Output => inner.Output;
 
-    /// <summary>Puts it between a connection and the server.</summary>
+    /// <summary>The connection middleware. Install it before Kestrel's HTTP handler.</summary>
     public static ConnectionDelegate Use(ConnectionDelegate next) => connection =>
     {
         connection.Transport = new HostRepairPipe(connection.Transport);

@@ -5,8 +5,7 @@ using System.Runtime.InteropServices;
 namespace RaftKv.Etcd.Listening;
 
 /// <summary>
-/// Reads a client's HTTP/2 connection and mends its host on the way. After the first request of a client that names a proper one, it only passes
-/// on.
+/// Applies <see cref="HostRepair"/> to an HTTP/2 connection's input. If the first request has a valid host, all later input passes through unchanged.
 /// </summary>
 internal sealed class HostRepairReader(PipeReader inner) : PipeReader
 {
@@ -20,8 +19,8 @@ internal sealed class HostRepairReader(PipeReader inner) : PipeReader
     private bool _isMending;
     private ReadOnlySequence<byte> _given;
 
-    // From the beginning of what is buffered: how far it has been looked at, and so may be passed on. Beyond what is buffered while the rest of a
-    // frame that does not matter is still to come.
+    // The number of bytes, from the start of the buffer, that were inspected and may be passed on. It exceeds the buffer's length while the rest of a
+    // frame other than HEADERS is still arriving.
     private long _seen;
 
     private static ReadOnlySpan<byte> Preface => "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8;
@@ -62,7 +61,7 @@ internal sealed class HostRepairReader(PipeReader inner) : PipeReader
 
     public override ValueTask CompleteAsync(Exception? exception = null) => inner.CompleteAsync(exception);
 
-    // False when there is nothing yet that may be passed on; then it has been given back.
+    // Returns false if nothing can be passed on yet. The buffer has then been returned to the inner reader.
     private bool Pass(ReadResult read, out ReadResult passed)
     {
         passed = read;
@@ -99,10 +98,10 @@ internal sealed class HostRepairReader(PipeReader inner) : PipeReader
             int length = (header[0] << 16) | (header[1] << 8) | header[2];
             if (header[3] == HeadersFrame)
             {
-                // Headers are passed on whole, once they are there.
+                // Hold back a HEADERS frame until it is complete.
                 if (buffer.Length - _seen - FrameHeaderBytes < length)
                     return;
-                // Later requests refer to the host of the first, until that has fallen out of the table.
+                // Later requests refer to the first one's host by index, but repeat it once HPACK has evicted it. So keep repairing.
                 _isMending |= Mend(buffer.Slice(_seen + FrameHeaderBytes, length), header[4]);
                 _isOver = !_isMending;
             }
@@ -118,7 +117,7 @@ internal sealed class HostRepairReader(PipeReader inner) : PipeReader
         byte[] block = frame.Slice(start).ToArray();
         if (!HostRepair.Mend(block))
             return false;
-        // The buffers belong to this connection alone, and nobody else has read them.
+        // Writing in place is safe: only this connection uses the buffers, and nothing else has read them yet.
         int at = 0;
         foreach (ReadOnlyMemory<byte> part in frame.Slice(start))
         {

@@ -1,6 +1,6 @@
 namespace RaftKv.Etcd.Listening;
 
-/// <summary>What a client speaks, as its first bytes tell.</summary>
+/// <summary>A client's protocol, detected from its first bytes.</summary>
 internal enum PortProtocol
 {
     Http1,

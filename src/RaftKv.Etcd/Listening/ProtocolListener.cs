@@ -4,12 +4,12 @@ using Microsoft.AspNetCore.Connections;
 
 namespace RaftKv.Etcd.Listening;
 
-/// <summary>The connections of one port that speak one protocol.</summary>
+/// <summary>Gives Kestrel the connections of one protocol on a shared port.</summary>
 internal sealed class ProtocolListener(SharedPort port) : IConnectionListener
 {
     private const int WaitingMax = 512;
 
-    // Full: connections wait unsorted; Kestrel takes them as fast as it can.
+    // When the queue is full, SharedPort waits to hand over more. Kestrel drains it as fast as it can.
     private readonly Channel<ConnectionContext> _sorted = Channel.CreateBounded<ConnectionContext>(WaitingMax);
 
     public EndPoint EndPoint => port.Address;

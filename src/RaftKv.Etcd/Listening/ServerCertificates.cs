@@ -9,8 +9,8 @@ using RaftKv.Node.Transport;
 namespace RaftKv.Etcd.Listening;
 
 /// <summary>
-/// What a server shows and whom it lets in. The files are looked at for each connection; ones that cannot be read, as in the middle of their
-/// replacement, leave what was read before in use.
+/// The server's certificate and the CAs that it trusts for clients. The files are checked for changes on each connection. If they cannot be read, for
+/// example while they are being replaced, the previous certificates stay in use.
 /// </summary>
 internal sealed class ServerCertificates
 {
@@ -23,7 +23,7 @@ internal sealed class ServerCertificates
     private string? _failure;
 
     /// <exception cref="IOException">A file cannot be read.</exception>
-    /// <exception cref="CryptographicException">A file holds something else, or the files do not fit together.</exception>
+    /// <exception cref="CryptographicException">A file has the wrong content, or the certificate and the key do not match.</exception>
     public ServerCertificates(EtcdTls files, TimeProvider time, ILogger logger)
     {
         (_files, _time, _logger) = (files, time, logger);
@@ -31,7 +31,10 @@ internal sealed class ServerCertificates
         _current = Read();
     }
 
-    /// <summary>How a connection is secured. It must pass <see cref="CertificateRefusal.Use"/> next, which keeps out whoever is refused.</summary>
+    /// <summary>
+    /// Returns the TLS options for a connection. <see cref="CertificateRefusal.Use"/> must run next, because the validation callback only records a
+    /// rejection.
+    /// </summary>
     [SuppressMessage("Security", "CA5359", Justification = "The callback keeps its verdict, and CertificateRefusal goes by it.")]
     public SslServerAuthenticationOptions For(ConnectionContext connection)
     {
@@ -45,7 +48,7 @@ internal sealed class ServerCertificates
         };
         if (trust is null)
             return options;
-        // A certificate may have been revoked since the client's last session.
+        // Disable session resumption, because the certificate may have been revoked since the client's last session.
         (options.ClientCertificateRequired, options.CertificateChainPolicy, options.AllowTlsResume) = (true, trust, false);
         CertificateRefusal verdict = new() { Reason = "its certificate was not examined" };
         connection.Features.Set(verdict);

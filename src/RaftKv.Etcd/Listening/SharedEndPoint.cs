@@ -2,7 +2,7 @@ using System.Net;
 
 namespace RaftKv.Etcd.Listening;
 
-/// <summary>One protocol of a <see cref="SharedPort"/>. Kestrel listens at one of these for each.</summary>
+/// <summary>One protocol of a <see cref="SharedPort"/>. Kestrel treats each as a separate endpoint.</summary>
 internal sealed class SharedEndPoint(SharedPort port, PortProtocol protocol) : EndPoint
 {
     public SharedPort Port => port;

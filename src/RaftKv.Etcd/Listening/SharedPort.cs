@@ -6,13 +6,13 @@ using Microsoft.AspNetCore.Connections;
 
 namespace RaftKv.Etcd.Listening;
 
-/// <summary>Accepts the connections of one port and sorts them by what they begin with.</summary>
+/// <summary>Accepts the connections of one port, and routes each to a protocol based on its first bytes.</summary>
 internal sealed class SharedPort(EndPoint address, ConnectionLimit limit)
 {
     // The first byte of a TLS handshake.
     private const byte Handshake = 0x16;
 
-    // As long as Kestrel keeps a connection on which nothing happens.
+    // Kestrel's default keep-alive timeout.
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(130);
 
     private readonly Dictionary<PortProtocol, ProtocolListener> _protocols = [];
@@ -25,7 +25,7 @@ internal sealed class SharedPort(EndPoint address, ConnectionLimit limit)
 
     public bool Serves(PortProtocol protocol) => _protocols.ContainsKey(protocol);
 
-    /// <summary>Adds a protocol, before the port is bound.</summary>
+    /// <summary>Adds a protocol. Call it before the port is bound.</summary>
     public void Add(PortProtocol protocol) => _protocols.Add(protocol, new ProtocolListener(this));
 
     /// <summary>Binds the port, unless that was done for another of its protocols.</summary>
@@ -54,14 +54,14 @@ internal sealed class SharedPort(EndPoint address, ConnectionLimit limit)
         {
             ConnectionContext? surplus = limit.Admit(connection, this);
             _ = SortAsync(connection);
-            // Closes the socket at once. Whoever sorts it then disposes of it.
+            // This closes the socket immediately. The connection's SortAsync then disposes of it.
             surplus?.Abort();
         }
         foreach (ProtocolListener protocol in _protocols.Values)
             protocol.Complete();
     }
 
-    // Beside the accepting: a client that says nothing holds up nobody.
+    // Runs concurrently with the accept loop, so a client that sends nothing blocks no other client.
     private async Task SortAsync(ConnectionContext connection)
     {
         try
@@ -69,7 +69,7 @@ internal sealed class SharedPort(EndPoint address, ConnectionLimit limit)
             using CancellationTokenSource patience = new(Patience);
             PortProtocol spoken = await ReadProtocolAsync(connection.Transport.Input, patience.Token).ConfigureAwait(false);
             limit.Heard(connection);
-            // A client that speaks something else is refused by what is served.
+            // If the port does not serve the client's protocol, another protocol's handler rejects the client.
             ProtocolListener served = _protocols.GetValueOrDefault(spoken)
                 ?? _protocols[spoken == PortProtocol.Tls ? PortProtocol.Http1 : PortProtocol.Tls];
             await served.HandOverAsync(connection, patience.Token).ConfigureAwait(false);
@@ -81,7 +81,7 @@ internal sealed class SharedPort(EndPoint address, ConnectionLimit limit)
         }
     }
 
-    // Looks at the first bytes and leaves them there.
+    // Peeks at the first bytes without consuming them.
     private static async ValueTask<PortProtocol> ReadProtocolAsync(PipeReader input, CancellationToken cancellationToken)
     {
         while (true)

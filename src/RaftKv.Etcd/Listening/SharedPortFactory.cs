@@ -13,7 +13,9 @@ internal sealed class SharedPortFactory(IOptions<SocketTransportOptions> options
     private readonly SocketTransportFactory _sockets = new(options, loggers);
     private readonly List<SharedPort> _ports = [];
 
-    /// <summary>What Kestrel is to listen at for a protocol. One that is asked for twice at an address finds the address in use.</summary>
+    /// <summary>
+    /// Returns the endpoint on which Kestrel listens for a protocol. Adding a protocol twice at one address makes binding fail with "address in use".
+    /// </summary>
     public SharedEndPoint Add(EndPoint address, PortProtocol protocol)
     {
         bool isAnyPort = address is IPEndPoint { Port: 0 };

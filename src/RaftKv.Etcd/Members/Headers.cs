@@ -2,10 +2,10 @@ using RaftKv.Etcd.Wire;
 
 namespace RaftKv.Etcd.Members;
 
-/// <summary>Makes the header that almost every answer carries.</summary>
+/// <summary>Creates response headers.</summary>
 internal sealed class Headers(KeyValueStore store, MemberRegistry members)
 {
-    /// <summary>A header with the store's revision as the call left or found it; 0 leaves it out, as etcd does for its cluster service.</summary>
+    /// <summary>Creates a header with the given revision. Pass 0 to omit the revision, as etcd's cluster service does.</summary>
     public ResponseHeader At(long revision) => new()
     {
         ClusterId = members.ClusterId,
@@ -14,7 +14,7 @@ internal sealed class Headers(KeyValueStore store, MemberRegistry members)
         RaftTerm = (ulong)store.Status.Term.Value,
     };
 
-    /// <summary>A header with the newest revision here.</summary>
+    /// <summary>Creates a header with this member's latest revision.</summary>
     public ResponseHeader Now()
     {
         KeyValueStoreStatus status = store.Status;

@@ -3,17 +3,17 @@ using RaftKv.Housekeeping;
 
 namespace RaftKv.Etcd.Members;
 
-/// <summary>The store's alarms as clients of etcd know them: each is a member's, by its number for clients.</summary>
+/// <summary>Presents the store's alarms in etcd's form, where each alarm has an etcd member ID.</summary>
 internal sealed class MemberAlarms(KeyValueStore store, MemberRegistry members)
 {
-    /// <summary>The alarms that are on, as this member knows it.</summary>
+    /// <summary>The active alarms, from local state.</summary>
     public IEnumerable<AlarmMember> Current => store.Alarms.Current.Select(Describe);
 
-    /// <summary>The alarms that are on, as the leader knows it.</summary>
+    /// <summary>Lists the active alarms with a linearizable read.</summary>
     public async Task<IEnumerable<AlarmMember>> ListAsync(CancellationToken cancellationToken) =>
         (await store.Alarms.ListAsync(cancellationToken).ConfigureAwait(false)).Select(Describe);
 
-    /// <summary>Turns an alarm on.</summary>
+    /// <summary>Raises an alarm.</summary>
     /// <returns>The alarm.</returns>
     public async Task<AlarmMember> RaiseAsync(ulong member, AlarmType type, CancellationToken cancellationToken)
     {
@@ -21,8 +21,8 @@ internal sealed class MemberAlarms(KeyValueStore store, MemberRegistry members)
         return new AlarmMember { MemberID = member, Alarm = type };
     }
 
-    /// <summary>Turns an alarm off.</summary>
-    /// <returns>The alarm; null when it was not on.</returns>
+    /// <summary>Disarms an alarm.</summary>
+    /// <returns>The alarm, or null if it was not active.</returns>
     public async Task<AlarmMember?> DisarmAsync(ulong member, AlarmType type, CancellationToken cancellationToken)
     {
         AlarmMember alarm = new() { MemberID = member, Alarm = type };
@@ -32,7 +32,7 @@ internal sealed class MemberAlarms(KeyValueStore store, MemberRegistry members)
         return alarm;
     }
 
-    /// <summary>Sees to it that a client that was refused a write because the store is full finds the alarm when it looks.</summary>
+    /// <summary>Raises the NoSpace alarm, so that a client whose write was rejected finds it in the alarm list.</summary>
     public async Task NoteFullAsync(CancellationToken cancellationToken)
     {
         if (store.Alarms.Current.Any(alarm => alarm.Kind == AlarmKind.NoSpace))
@@ -43,7 +43,7 @@ internal sealed class MemberAlarms(KeyValueStore store, MemberRegistry members)
         }
         catch (Exception e) when (e is RaftKvException or OperationCanceledException)
         {
-            // The refusal is what the client has to hear of. The leader looks every second, and raises it then.
+            // The client needs the original error, not this one. The leader checks every second and raises the alarm then.
         }
     }
 

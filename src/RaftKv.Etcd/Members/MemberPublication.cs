@@ -4,7 +4,7 @@ using RaftKv.Etcd.Users;
 
 namespace RaftKv.Etcd.Members;
 
-/// <summary>Tells the cluster who this member is, before clients are served if that takes no longer than a moment.</summary>
+/// <summary>Publishes this member's name and client URLs to the cluster at startup. Serving waits up to 2 s for the publication.</summary>
 internal sealed class MemberPublication(
     KeyValueStore store, MemberRegistry members, AuthStore users, IOptions<EtcdApiOptions> options, TimeProvider time) : BackgroundService
 {
@@ -17,7 +17,9 @@ internal sealed class MemberPublication(
     /// <summary>Completes when calls are served; is canceled when the member stops before that.</summary>
     public Task Serving => _serving.Task;
 
-    /// <summary>Whether calls have to wait for <see cref="Serving"/>. Without that option no port is open before.</summary>
+    /// <summary>
+    /// Whether calls must wait for <see cref="Serving"/>. Without <c>WaitsForCluster</c> they need not, because the ports open only afterwards.
+    /// </summary>
     public bool HoldsCalls => options.Value.WaitsForCluster && !Serving.IsCompletedSuccessfully;
 
     public override async Task StartAsync(CancellationToken cancellationToken)
@@ -27,18 +29,18 @@ internal sealed class MemberPublication(
             await Task.WhenAny(Serving).WaitAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Ends the wait of calls, for the server stops.</summary>
+    /// <summary>Cancels <see cref="Serving"/> when the server stops, which releases the waiting calls.</summary>
     public void GiveUp() => _serving.TrySetCanceled();
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
         try
         {
-            // Until it has caught up, a new member does not even know whether there are users.
+            // Until it has caught up, a new member does not know whether authentication is enabled.
             if (options.Value.WaitsForCluster && !await RepeatAsync(CatchUpAsync, stoppingToken).ConfigureAwait(false))
                 return;
             Task publishing = RepeatAsync(PublishAsync, stoppingToken);
-            // It goes on beside: other members may still have to be started.
+            // After the timeout, publishing continues in the background. It may need members that have not started yet.
             await publishing.WaitAsync(Moment, time, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             _serving.TrySetResult();
             await publishing.ConfigureAwait(false);
@@ -61,7 +63,7 @@ internal sealed class MemberPublication(
         await users.SealAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    // False when the member has ended. A new cluster takes records a moment after its first election.
+    // Retries a step, because a new cluster accepts records only shortly after its first election. Returns false if the member has stopped.
     private async Task<bool> RepeatAsync(Func<CancellationToken, Task> step, CancellationToken stoppingToken)
     {
         for (TimeSpan pause = PauseMin; !stoppingToken.IsCancellationRequested; pause = pause < PauseMax ? 2 * pause : PauseMax)

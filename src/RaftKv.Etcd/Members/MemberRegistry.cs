@@ -8,8 +8,8 @@ using RaftKv.Raft;
 namespace RaftKv.Etcd.Members;
 
 /// <summary>
-/// Who the members are for clients: numbers, names and addresses, beside the store's own numbers. They stand in one record, so that every
-/// member tells the same; as long as there is none, in the options.
+/// The members as etcd clients see them: etcd IDs, names and URLs. They are stored in one record, so that all members report the same list. Until
+/// that record exists, they come from the options.
 /// </summary>
 internal sealed class MemberRegistry
 {
@@ -35,10 +35,10 @@ internal sealed class MemberRegistry
 
     public ulong ClusterId => Own.Cluster;
 
-    /// <summary>This member's number for clients.</summary>
+    /// <summary>This member's etcd ID.</summary>
     public ulong Self => Own.Member;
 
-    // Every answer has them, so they are looked up once for each state of the record.
+    // Every response needs the cluster and member IDs, so they are cached until the record changes.
     private Identity Own
     {
         get
@@ -51,11 +51,11 @@ internal sealed class MemberRegistry
         }
     }
 
-    /// <summary>Whether this member has no vote and is to get none by itself.</summary>
+    /// <summary>Whether this member is a learner that is not promoted automatically.</summary>
     public bool IsLearner =>
         _store.Members.List().FirstOrDefault(member => member.NodeId == _self)?.Kind == MemberKind.Learner;
 
-    /// <summary>The members that a store has on record, as this member knows it.</summary>
+    /// <summary>Reads the recorded members from a store's local state.</summary>
     public static async Task<IReadOnlyList<EtcdMember>> ReadAsync(KeyValueStore store, CancellationToken cancellationToken)
     {
         Records.StoreRecord? record = await store.Records.GetAsync(RecordName, serializable: true, cancellationToken).ConfigureAwait(false);
@@ -65,20 +65,20 @@ internal sealed class MemberRegistry
 
     private MemberList Known => _record.Current ?? _founding;
 
-    /// <summary>A member's number for clients.</summary>
+    /// <summary>Returns a member's etcd ID.</summary>
     public ulong IdOf(NodeId node) => Known.Members.FirstOrDefault(member => EtcdIds.Node(member.ID) == node)?.ID ?? (ulong)node.Value;
 
-    /// <summary>The member with a number that clients know; null when there is none.</summary>
+    /// <summary>Finds a member by its etcd ID. Returns null if there is none.</summary>
     public ClusterMember? Find(ulong id) => _store.Members.List().FirstOrDefault(member => IdOf(member.NodeId) == id);
 
-    /// <summary>All members, ascending by number.</summary>
+    /// <summary>Lists all members in ascending order of etcd ID.</summary>
     public IReadOnlyList<Member> List()
     {
         MemberList known = Known;
         return [.. _store.Members.List().Select(member => Describe(member, known)).OrderBy(member => member.ID)];
     }
 
-    /// <summary>Tells the cluster this member's name and where clients reach it, if that is not on record.</summary>
+    /// <summary>Records this member's name and client URLs, unless the record is already up to date.</summary>
     public Task PublishAsync(CancellationToken cancellationToken) => ChangeAsync(
         known =>
         {
@@ -90,11 +90,11 @@ internal sealed class MemberRegistry
         },
         cancellationToken);
 
-    /// <summary>Notes a member that has been added, or is about to be.</summary>
+    /// <summary>Records a member that has been added, or is about to be.</summary>
     public Task AddAsync(Member member, CancellationToken cancellationToken) =>
         ChangeAsync(known => known.Members.Add(member.Clone()), cancellationToken);
 
-    /// <summary>Forgets a member.</summary>
+    /// <summary>Removes a member from the record.</summary>
     public Task RemoveAsync(ulong id, CancellationToken cancellationToken) => ChangeAsync(
         known =>
         {
@@ -103,7 +103,7 @@ internal sealed class MemberRegistry
         },
         cancellationToken);
 
-    /// <summary>Notes where the others reach a member now.</summary>
+    /// <summary>Records a member's new peer URLs.</summary>
     public Task MoveAsync(ulong id, IEnumerable<string> peerUrls, CancellationToken cancellationToken) => ChangeAsync(
         known =>
         {
@@ -124,7 +124,7 @@ internal sealed class MemberRegistry
         },
         cancellationToken);
 
-    // Others are on record as never started until they tell their names.
+    // The other members get no name, so they appear as unstarted until they publish one.
     private Member Founding(EtcdMember member)
     {
         Member founding = new() { ID = member.Id, PeerURLs = { member.PeerUrls } };

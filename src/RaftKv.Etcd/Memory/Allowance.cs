@@ -1,6 +1,6 @@
 namespace RaftKv.Etcd.Memory;
 
-/// <summary>Memory that is taken at once or not at all, which needs no lock and no object for each taker. Thread-safe.</summary>
+/// <summary>A memory budget that never waits, so it needs no lock and no allocation per caller. Thread-safe.</summary>
 internal sealed class Allowance(long bytesMax)
 {
     private long _used;

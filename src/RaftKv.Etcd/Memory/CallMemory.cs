@@ -3,15 +3,17 @@ using RaftKv.Etcd.Gateway;
 
 namespace RaftKv.Etcd.Memory;
 
-/// <summary>What requests and answers have in common where memory is concerned.</summary>
+/// <summary>The memory rules that requests and responses share.</summary>
 internal static class CallMemory
 {
-    /// <summary>A message up to this size fits the buffers that its connection has anyway, and is not counted.</summary>
+    /// <summary>A message up to this size fits in the connection's existing buffers, so it needs no reservation.</summary>
     public const int SmallBytes = 16 * 1024;
 
     private static readonly TimeSpan PatienceMax = TimeSpan.FromSeconds(10);
 
-    /// <summary>How long a call waits for memory. Less than its client does, who is so told that nothing has happened.</summary>
+    /// <summary>
+    /// How long a call waits for memory. This is shorter than the client's timeout, so that the client learns that the request did not run.
+    /// </summary>
     public static TimeSpan Patience(HttpContext http) => Patience(GatewayContext.Timeout(http.Request.Headers));
 
     /// <inheritdoc cref="Patience(HttpContext)"/>

@@ -2,17 +2,18 @@ using RaftKv.Etcd.Errors;
 
 namespace RaftKv.Etcd.Memory;
 
-/// <summary>Memory that calls take turns in, first come, first served. Thread-safe.</summary>
+/// <summary>A memory budget that calls wait for in FIFO order. Thread-safe.</summary>
 /// <remarks>
-/// Whoever wants more than there is gets all of it. While somebody waits, calls whose clients have stopped sending or reading are aborted, or a few
-/// of them would stop all others for good. Nobody waits for a pool while holding some of it.
+/// A reservation larger than the pool is granted when the pool is unused. While a call waits, the pool aborts calls whose clients have stopped
+/// sending or reading. Otherwise a few such clients could block all others forever. To avoid deadlock, never wait for a pool while holding a
+/// reservation from it.
 /// </remarks>
-/// <param name="bytesMax">How much there is.</param>
-/// <param name="waitingMax">How many may wait.</param>
+/// <param name="bytesMax">The size of the pool.</param>
+/// <param name="waitingMax">The maximum number of waiting calls.</param>
 /// <param name="time">The clock.</param>
 internal sealed class MemoryPool(long bytesMax, int waitingMax, TimeProvider time)
 {
-    // A client has this long, and a second more for each so many bytes.
+    // A client counts as stalled after StallMin, plus one second for each BytesPerSecond that it has reserved.
     private const int BytesPerSecond = 4 * 1024 * 1024;
     private static readonly TimeSpan StallMin = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan LookPause = TimeSpan.FromMilliseconds(200);
@@ -26,26 +27,26 @@ internal sealed class MemoryPool(long bytesMax, int waitingMax, TimeProvider tim
 
     public long BytesUsed => Volatile.Read(ref _used);
 
-    /// <summary>Null when there is no room, or others wait for it.</summary>
+    /// <summary>Reserves memory without waiting. Returns null if there is not enough, or if other calls are waiting.</summary>
     public Reservation? TryReserve(long bytes)
     {
         lock (_lock)
             return _waiting.Count == 0 && Fits(bytes) ? Add(bytes) : null;
     }
 
-    /// <summary>Counts what is in memory already, with or without room.</summary>
+    /// <summary>Accounts for memory that is already allocated, even if that exceeds the pool's size.</summary>
     public Reservation Take(long bytes)
     {
         lock (_lock)
             return Add(bytes);
     }
 
-    /// <summary>Waits for room.</summary>
-    /// <exception cref="Grpc.Core.RpcException">Too many wait, or there was none in time.</exception>
+    /// <summary>Waits for memory and reserves it.</summary>
+    /// <exception cref="Grpc.Core.RpcException">Too many calls are waiting, or the wait timed out.</exception>
     public async ValueTask<Reservation> ReserveAsync(long bytes, TimeSpan patience, CancellationToken cancellationToken) =>
         await TryReserveAsync(bytes, patience, cancellationToken).ConfigureAwait(false) ?? throw EtcdStatus.NoMemory.Error();
 
-    /// <summary>Waits for room; null if too many wait, or there was none in time.</summary>
+    /// <summary>Waits for memory and reserves it. Returns null if too many calls are waiting, or if the wait times out.</summary>
     public async ValueTask<Reservation?> TryReserveAsync(long bytes, TimeSpan patience, CancellationToken cancellationToken)
     {
         LinkedListNode<Waiter> waiter;
@@ -121,7 +122,7 @@ internal sealed class MemoryPool(long bytesMax, int waitingMax, TimeProvider tim
         }
     }
 
-    // Within the lock: once a call has ended, what would abort it may belong to another one.
+    // Must run under the lock. After a call ends, Kestrel reuses its context, so a late abort could hit another call.
     private void AbortStalled()
     {
         foreach (Reservation held in _held.Where(HasStalled).ToArray())

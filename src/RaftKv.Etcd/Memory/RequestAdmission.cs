@@ -14,23 +14,27 @@ using RaftKv.Etcd.Gateway;
 namespace RaftKv.Etcd.Memory;
 
 /// <summary>
-/// Has a request for keys wait for memory before it is read; flow control holds its client back meanwhile. Renewals of leases and probes never
+/// Makes a KV request wait for memory before its body is read. Flow control holds the client back in the meantime. Lease renewals and probes never
 /// wait here.
 /// </summary>
-/// <remarks>Small requests pass the large ones until they are very many. Reads and writes are counted apart, for writes wait for disks.</remarks>
+/// <remarks>
+/// Small requests bypass the queue until their own budget is used up. Small reads and small writes have separate budgets, because writes wait for the
+/// disk.
+/// </remarks>
 internal sealed class RequestAdmission
 {
     private const int GrpcHeaderBytes = 5;
 
-    // A request is there in the connection's buffers, as a message, as a command, and as garbage. JSON is text of two bytes a letter, several times.
+    // A request exists four times: in the connection's buffers, as a message, as a command, and as garbage. JSON adds several UTF-16 copies.
     private const int GrpcCopies = 4;
     private const int JsonCopies = 12;
 
-    // What Kestrel, gRPC and the store keep for a call, whatever it asks.
+    // The fixed overhead of a call in Kestrel, gRPC and the store.
     private const int CallBytes = 8 * 1024;
 
-    // What three members admit together must fit the leader's memory for unwritten entries. Beyond it writes are sent again and again and the log
-    // is read back, so that less gets done. It counts for the start of a request only: of large ones few are under way, and more than one should be.
+    // The requests that three members admit must together fit in the leader's memory for unwritten entries. Otherwise writes are resent and the log
+    // is read back from disk, which lowers throughput. This factor applies only to the first 64 KiB of a request, so that several large requests can
+    // still be in flight.
     private const int LeaderCopies = 8;
 
     private const int WindowBytesMin = 64 * 1024;
@@ -57,28 +61,29 @@ internal sealed class RequestAdmission
 
     public MemoryPool Pool { get; }
 
-    /// <summary>How much a client may send of a request that is not being read.</summary>
+    /// <summary>The flow control window: how much of a request a client may send before the server reads it.</summary>
     public int WindowBytes { get; }
 
-    /// <summary>The request of a call has arrived whole.</summary>
+    /// <summary>Records that a call's request has arrived completely, so its client no longer counts as stalled.</summary>
     public static void Received(ServerCallContext context) => context.Http().Features.Get<Reservation>()?.Work();
 
     /// <summary>Sets the flow control of HTTP/2.</summary>
     public void Limit(Http2Limits limits)
     {
         limits.InitialStreamWindowSize = Math.Min(limits.InitialStreamWindowSize, WindowBytes);
-        // Those that wait must leave some of their connection's window to those that are read. Kestrel renews it when half is used.
+        // Waiting streams must not use up the connection's window, or they would block the admitted ones. The factor 2 is needed because Kestrel
+        // refills the window only when half of it is used.
         limits.InitialConnectionWindowSize = Math.Max(limits.InitialConnectionWindowSize, 2 * (_waitingMax + 16) * WindowBytes);
     }
 
-    /// <summary>Sets how much is read ahead from a connection, which is what holds a client of HTTP/1.1 back.</summary>
+    /// <summary>Limits the read-ahead of a connection, which provides the backpressure for HTTP/1.1 clients.</summary>
     public void Limit(SocketTransportOptions sockets)
     {
         if (WindowBytes < WindowBytesUsual && sockets.MaxReadBufferSize > WindowBytes)
             sockets.MaxReadBufferSize = WindowBytes;
     }
 
-    /// <summary>Puts itself before an endpoint of gRPC, if that is one for keys.</summary>
+    /// <summary>Adds admission control to a gRPC endpoint, if it is a KV method or a session write.</summary>
     public void Guard(EndpointBuilder endpoint)
     {
         if (endpoint is RouteEndpointBuilder { RoutePattern.RawText: { } path, RequestDelegate: { } call }
@@ -89,15 +94,15 @@ internal sealed class RequestAdmission
         }
     }
 
-    /// <summary>The memory for a method's small requests.</summary>
+    /// <summary>Returns the budget for a method's small requests.</summary>
     public Allowance AllowanceOf(string path) => path.Contains("/Range", StringComparison.Ordinal) ? _smallReads : _smallWrites;
 
-    /// <summary>The memory that a gRPC request of a size needs.</summary>
+    /// <summary>Estimates the memory that a gRPC request of the given size needs.</summary>
     public long CostOf(long bytes) => CallBytes + (GrpcCopies * Math.Min(bytes, _requestBytesMax)) + (LeaderCopies * Math.Min(bytes, WindowBytesMin));
 
-    /// <summary>Waits until a request in JSON may be read.</summary>
-    /// <returns>What it holds; null for a small one.</returns>
-    /// <exception cref="RpcException">There is no room.</exception>
+    /// <summary>Waits for the memory to read a JSON request.</summary>
+    /// <returns>The reservation, or null for a small request.</returns>
+    /// <exception cref="RpcException">No memory became available in time.</exception>
     public async ValueTask<Reservation?> AdmitJsonAsync(HttpContext http, CancellationToken cancellationToken)
     {
         long bytes = http.Request.ContentLength ?? await PeekAsync(http, JsonLength, cancellationToken).ConfigureAwait(false) ?? 0;
@@ -145,11 +150,11 @@ internal sealed class RequestAdmission
         }
     }
 
-    // Without an exception: in an overload most calls end here, and what they cost is taken from those that are served.
+    // Avoids exceptions. Under overload most calls end here, and their CPU time is lost to the calls that are served.
     private async ValueTask RefuseAsync(HttpContext http, long bytes, CancellationToken cancellationToken)
     {
-        // Kestrel keeps a stream that was answered before its request's end for five seconds, and looks at all those after each read. What fits
-        // the window is on its way anyway.
+        // Drain a body that fits in the window, since the client is sending it anyway. If the response precedes the end of the request, Kestrel keeps
+        // the stream for five seconds, and scans all such streams after each read.
         PipeReader body = http.Request.BodyReader;
         for (long left = bytes <= WindowBytes ? GrpcHeaderBytes + bytes : -1; left >= 0;)
         {
@@ -170,7 +175,7 @@ internal sealed class RequestAdmission
         return held;
     }
 
-    // Looks at a body until it tells its length, and leaves it there; null when the body ends first. A client that goes ends the wait.
+    // Peeks at the body until its length is known. Returns null if the body ends first. A disconnect also ends the wait.
     private static async ValueTask<long?> PeekAsync(HttpContext http, Func<ReadOnlySequence<byte>, long?> lengthOf, CancellationToken token)
     {
         PipeReader body = http.Request.BodyReader;
@@ -184,7 +189,7 @@ internal sealed class RequestAdmission
             }
             finally
             {
-                // With something left unexamined the next read returns at once.
+                // Leave some bytes unexamined, so that the next read returns immediately.
                 long examined = seen is null ? read.Buffer.Length : Math.Min(GrpcHeaderBytes, read.Buffer.Length) - 1;
                 body.AdvanceTo(read.Buffer.Start, read.Buffer.GetPosition(examined));
             }
@@ -193,7 +198,7 @@ internal sealed class RequestAdmission
         }
     }
 
-    // The body of a WebSocket does not end with its request.
+    // Over a WebSocket the body stays open after the request, so the length comes from the first JSON value.
     private static long? JsonLength(ReadOnlySequence<byte> body) =>
         body.Length > CallMemory.SmallBytes ? long.MaxValue : JsonFraming.First(body, isLast: false)?.Length;
 
@@ -203,7 +208,7 @@ internal sealed class RequestAdmission
             return null;
         Span<byte> header = stackalloc byte[GrpcHeaderBytes];
         body.Slice(0, GrpcHeaderBytes).CopyTo(header);
-        // What a compressed one becomes is not known.
+        // The size of a compressed message is unknown, so assume the maximum.
         return header[0] == 0 ? BinaryPrimitives.ReadUInt32BigEndian(header[1..]) : long.MaxValue;
     }
 }

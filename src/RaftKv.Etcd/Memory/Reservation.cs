@@ -1,21 +1,21 @@
 namespace RaftKv.Etcd.Memory;
 
-/// <summary>Bytes of a <see cref="MemoryPool"/> that one call holds until it disposes of this.</summary>
+/// <summary>Memory that one call holds in a <see cref="MemoryPool"/>. Disposing of the reservation releases it.</summary>
 internal sealed class Reservation(MemoryPool pool, long bytes) : IDisposable
 {
-    /// <summary>How many. The pool's lock guards this and what follows.</summary>
+    /// <summary>The reserved size. The pool's lock guards this property and <see cref="Stall"/>.</summary>
     public long Bytes { get; set; } = bytes;
 
-    /// <summary>Since when it is up to the client that the call goes on, and what ends the call; null while the server works.</summary>
+    /// <summary>When the call began to wait for its client, and how to abort the call. Null while the server is working.</summary>
     public (long Since, Action Abort)? Stall { get; set; }
 
-    /// <summary>From now on it is up to the client, which loses its call if it keeps others waiting for long.</summary>
+    /// <summary>Marks the call as waiting for its client. The pool aborts it if it blocks other calls for too long.</summary>
     public void AwaitClient(Action abort) => pool.Mark(this, abort);
 
-    /// <summary>The client has done its part.</summary>
+    /// <summary>Marks the call as no longer waiting for its client.</summary>
     public void Work() => pool.Mark(this, abort: null);
 
-    /// <summary>Holds another amount, at once: more only for what is in memory already.</summary>
+    /// <summary>Changes the reserved size without waiting. Increase it only for memory that is already allocated.</summary>
     public void Resize(long bytes) => pool.Resize(this, bytes);
 
     public void Dispose() => pool.Release(this);

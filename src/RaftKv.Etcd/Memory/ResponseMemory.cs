@@ -7,14 +7,14 @@ using RaftKv.Watch;
 
 namespace RaftKv.Etcd.Memory;
 
-/// <summary>The memory for large answers and changes, from when they are read until their clients have taken them.</summary>
+/// <summary>Limits the memory of large responses and watch events, from when they are read until the client has received them.</summary>
 /// <remarks>
-/// Sizes are known only after reading. So a little is read without asking, and if there is no room for it, it is dropped and read again once there
-/// is: whoever waits holds nothing.
+/// A response's size is known only after reading it, so a small amount is read without a reservation. If the pool has no room, the result is dropped
+/// and read again later. A waiting call therefore holds no memory.
 /// </remarks>
 internal sealed class ResponseMemory(KeyValueStore store, TimeProvider time)
 {
-    // An answer is there as pairs, and in the connection's buffers. JSON is text of two bytes a letter, several times.
+    // A response exists twice: as key-value pairs and in the connection's buffers. JSON adds several UTF-16 copies.
     private const int GrpcCopies = 2;
     private const int JsonCopies = 10;
 
@@ -25,10 +25,10 @@ internal sealed class ResponseMemory(KeyValueStore store, TimeProvider time)
 
     public MemoryPool Pool { get; } = new(store.Memory.AnswerBytes, waitingMax: int.MaxValue, time);
 
-    /// <summary>How much is read without asking.</summary>
+    /// <summary>How much may be read without a reservation.</summary>
     public int UnaskedBytes => (int)Math.Clamp(Pool.BytesMax / 64, 64 * 1024, 4 * 1024 * 1024);
 
-    /// <summary>What it takes to send so many bytes of pairs.</summary>
+    /// <summary>Estimates the memory needed to send key-value pairs of the given size.</summary>
     public static long Cost(ServerCallContext context, long bytes) => bytes * (context is GatewayContext ? JsonCopies : GrpcCopies);
 
     public static long Bytes(KeyValue? pair) => pair is null ? 0 : PairBytes + pair.Key.Length + pair.Value.Length;
@@ -38,8 +38,8 @@ internal sealed class ResponseMemory(KeyValueStore store, TimeProvider time)
     public static long Bytes(WatchBatch batch) =>
         batch.Events.Sum(change => (change.Current is null ? PairBytes + change.Key.Length : Bytes(change.Current)) + Bytes(change.Previous));
 
-    /// <summary>Has a call hold memory for its answer to its end.</summary>
-    /// <returns>Whether there is room.</returns>
+    /// <summary>Reserves memory for a response until its call ends, without waiting.</summary>
+    /// <returns>False if the pool has no room.</returns>
     public bool TryHold(ServerCallContext context, long bytes)
     {
         if (bytes <= CallMemory.SmallBytes)
@@ -50,26 +50,31 @@ internal sealed class ResponseMemory(KeyValueStore store, TimeProvider time)
         return true;
     }
 
-    /// <summary>Counts the answer to a write, which cannot be had again, to the end of its call.</summary>
+    /// <summary>
+    /// Accounts for a write's response until its call ends. This may exceed the pool's size, because the response cannot be read again.
+    /// </summary>
     public void Hold(ServerCallContext context, OperationResult result)
     {
         if (Bytes(result) is > CallMemory.SmallBytes and long bytes)
             Keep(context, Pool.Take(Cost(context, bytes)));
     }
 
-    /// <summary>Waits for room for so many bytes of pairs.</summary>
-    /// <exception cref="RpcException">There was none in time.</exception>
+    /// <summary>Waits for the memory to send key-value pairs of the given size.</summary>
+    /// <exception cref="RpcException">The wait timed out.</exception>
     public ValueTask<Reservation> ReserveAsync(ServerCallContext context, long bytes) =>
         Pool.ReserveAsync(Cost(context, bytes), CallMemory.Patience(context.Http()), context.CancellationToken);
 
-    /// <summary>Where memory is tight, snapshots and hashes take turns in as much again as there is for answers; else null at once.</summary>
-    /// <exception cref="RpcException">Its turn did not come in time.</exception>
+    /// <summary>
+    /// If memory is limited, makes snapshots and hashes run one at a time, in a second pool as large as the one for responses. Otherwise returns null
+    /// immediately.
+    /// </summary>
+    /// <exception cref="RpcException">The wait timed out.</exception>
     public async ValueTask<Reservation?> ReserveSortingAsync(ServerCallContext context) => _sorting is null
         ? null
         : await _sorting.ReserveAsync(_sorting.BytesMax, CallMemory.Patience(context.Http()), context.CancellationToken).ConfigureAwait(false);
 
-    /// <summary>Runs a transaction that only reads, whose answer is built whole.</summary>
-    /// <exception cref="RpcException">There is no room for it now, or never will be.</exception>
+    /// <summary>Runs a read-only transaction, whose whole response is built in memory.</summary>
+    /// <exception cref="RpcException">No memory became available in time, or the response is larger than the pool.</exception>
     public async ValueTask<TransactionResult> ReadAsync(ServerCallContext context, Transaction transaction, bool serializable)
     {
         CancellationToken token = context.CancellationToken;
@@ -82,7 +87,7 @@ internal sealed class ResponseMemory(KeyValueStore store, TimeProvider time)
         {
             Reservation held = await ReserveAsync(context, Math.Min(bytes, most)).ConfigureAwait(false);
             context.Http().Response.RegisterForDispose(held);
-            // The first try has waited for the leader.
+            // The first attempt has already passed the read barrier, if one was needed.
             result = await store.TryReadAsync(transaction, serializable: true, Math.Min(bytes, most), token).ConfigureAwait(false);
             held.Resize(result is null ? 0 : Cost(context, Bytes(result)));
             if (result is not null)

@@ -9,7 +9,7 @@ using RaftKv.Etcd.Wire.Stored;
 
 namespace RaftKv.Etcd.Services;
 
-/// <summary>Manages users, roles and what they may do.</summary>
+/// <summary>The Auth service, which manages users, roles and permissions.</summary>
 internal sealed class AuthService(AuthStore auth, SignIn signIn, Headers headers, IOptions<EtcdApiOptions> options) : Auth.AuthBase
 {
     public override async Task<AuthEnableResponse> AuthEnable(AuthEnableRequest request, ServerCallContext context)

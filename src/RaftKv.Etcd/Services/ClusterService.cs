@@ -10,7 +10,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Etcd.Services;
 
-/// <summary>Tells who belongs to the cluster, and changes it.</summary>
+/// <summary>The Cluster service, which lists and changes the members.</summary>
 internal sealed class ClusterService(
     KeyValueStore store, MemberRegistry members, Headers headers, IOptions<EtcdApiOptions> options, TimeProvider time) : Cluster.ClusterBase
 {
@@ -22,8 +22,8 @@ internal sealed class ClusterService(
         Task.FromResult(new MemberListResponse { Header = headers.At(0), Members = { members.List() } });
 
     /// <summary>
-    /// Adds a member. One that is to vote begins without a vote and gets it once it has caught up, so that nothing is lost while it is not
-    /// started: there is no need to refuse it for the sake of the majority.
+    /// Adds a member. A future voter starts as a learner and is promoted when it has caught up. Adding it therefore cannot cost the quorum, and needs
+    /// no quorum check.
     /// </summary>
     public override async Task<MemberAddResponse> MemberAdd(MemberAddRequest request, ServerCallContext context)
     {
@@ -51,7 +51,7 @@ internal sealed class ClusterService(
             await members.RemoveAsync(id, CancellationToken.None).ConfigureAwait(false);
             throw;
         }
-        // A member that asked the leader may learn of the change a moment later.
+        // A member that forwarded the change to the leader may not list the new member yet.
         IEnumerable<Member> others = members.List().Where(member => member.ID != id);
         return new MemberAddResponse { Header = headers.At(0), Member = added, Members = { others.Append(added).OrderBy(member => member.ID) } };
     }
@@ -92,7 +92,7 @@ internal sealed class ClusterService(
         return new MemberPromoteResponse { Header = headers.At(0), Members = { members.List() } };
     }
 
-    // The client's next request may rest on the change, and this member's own list learns of it a moment later.
+    // Also waits briefly until the local member list shows the change, because the client's next request may depend on it.
     private async Task ChangeAsync(MembershipChange change, Func<IReadOnlyList<ClusterMember>, bool> isSeen, CancellationToken cancellationToken)
     {
         try
@@ -115,7 +115,7 @@ internal sealed class ClusterService(
         }
     }
 
-    // As many started voters have to be left as make a majority of those that are left.
+    // The started voters that remain must form a quorum of the remaining voters.
     private void RequireMajorityWithout(ulong id)
     {
         Member[] left = [.. members.List().Where(member => member.ID != id && !member.IsLearner)];
@@ -129,7 +129,7 @@ internal sealed class ClusterService(
             throw EtcdStatus.PeerUrlExists.Error();
     }
 
-    // Of several the first is used.
+    // Validates all URLs, and uses the first.
     private static EndPoint Address(RepeatedField<string> urls)
     {
         if (urls.Count == 0 || urls.Any(url => PeerUrl.Address(url) is null))

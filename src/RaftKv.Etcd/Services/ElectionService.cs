@@ -9,7 +9,7 @@ using RaftKv.Watch;
 
 namespace RaftKv.Etcd.Services;
 
-/// <summary>Stands in elections for clients that do not contend themselves. What fails here has no code, as in etcd.</summary>
+/// <summary>The Election service, which runs elections on behalf of clients. As in etcd, its errors have the status code Unknown.</summary>
 internal sealed class ElectionService(KeyValueStore store, ElectionKeys contenders, Headers headers, EndlessStreams streams) : Election.ElectionBase
 {
     public override Task<CampaignResponse> Campaign(CampaignRequest request, ServerCallContext context) => Codeless.RunAsync(async () =>
@@ -31,7 +31,7 @@ internal sealed class ElectionService(KeyValueStore store, ElectionKeys contende
         }
         catch (Exception)
         {
-            // One that gave up must not be elected later.
+            // A candidate that gave up must not be elected later.
             await store.DeleteAsync(KeyRange.Single(contender.Key)).ConfigureAwait(false);
             throw;
         }
@@ -66,7 +66,7 @@ internal sealed class ElectionService(KeyValueStore store, ElectionKeys contende
                     await responseStream.WriteAsync(
                         new LeaderResponse { Header = headers.At(revision), Kv = Conversions.Pair(leader) }, token).ConfigureAwait(false);
                 }
-                // The leader's own changes, or anybody's while there is none.
+                // Watch the leader's key. While there is no leader, watch the keys of all candidates.
                 KeyRange watched = leader is null ? ElectionKeys.Under(request.Name.Memory) : KeyRange.Single(leader.Key);
                 WatchOptions next = new() { FromRevision = revision + 1 };
                 await foreach (WatchBatch _ in store.WatchAsync(watched, next, token).ConfigureAwait(false))

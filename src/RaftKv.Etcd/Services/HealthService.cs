@@ -3,7 +3,7 @@ using Grpc.Health.V1;
 
 namespace RaftKv.Etcd.Services;
 
-/// <summary>gRPC's own health check. As in etcd it knows the server as a whole, under the empty name.</summary>
+/// <summary>The standard gRPC health service. As in etcd, it reports only the whole server, under the empty service name.</summary>
 internal sealed class HealthService : Health.HealthBase
 {
     private static readonly HealthCheckResponse Serving = new() { Status = HealthCheckResponse.Types.ServingStatus.Serving };

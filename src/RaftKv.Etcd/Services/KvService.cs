@@ -11,11 +11,11 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Etcd.Services;
 
-/// <summary>Reads and writes keys.</summary>
+/// <summary>The KV service, which reads and writes keys.</summary>
 internal sealed class KvService(
     KeyValueStore store, Headers headers, ResponseMemory memory, EtcdMetrics metrics, IOptions<EtcdApiOptions> api, TimeProvider time) : KV.KVBase
 {
-    // So much of a list is read in vain if it turns out longer.
+    // A larger range is read again and streamed, so this bounds the wasted read.
     private const int WholeBytesMax = 128 * 1024;
 
     public override async Task<RangeResponse> Range(RangeRequest request, ServerCallContext context)
@@ -104,7 +104,7 @@ internal sealed class KvService(
     private ValueTask<T> WriteOnceAsync<T>(Operation operation, WriteContext context)
         where T : OperationResult => SessionWriter.WriteAsync<T>(store, operation, context.Id, context.CancellationToken);
 
-    // Null, with nothing kept, when it is large or there is no room for it.
+    // Returns null, and reserves nothing, if the range is large or the pool has no room.
     private RangeResult? TryReadWhole(RangeReader reader, ServerCallContext context)
     {
         IReadOnlyList<KeyValue> pairs = reader.Read(Math.Min(memory.UnaskedBytes, WholeBytesMax));

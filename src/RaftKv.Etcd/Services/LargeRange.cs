@@ -12,23 +12,25 @@ using RaftKv.Etcd.Wire;
 
 namespace RaftKv.Etcd.Services;
 
-/// <summary>Writes the one answer to a range part by part as its client takes it, so that it is never in memory whole.</summary>
-/// <remarks>Messages of protobuf that follow each other read as one. gRPC wants the length first, which a walk over the keys tells.</remarks>
-/// <param name="reader">The range; it has a pair at least.</param>
-/// <param name="header">The answer's header.</param>
-/// <param name="hidesLeases">Whether pairs come without their leases.</param>
-/// <param name="context">The call. Nothing more must be written to it afterwards.</param>
+/// <summary>Writes a single range response in parts, as fast as the client reads it, so that the whole response is never in memory.</summary>
+/// <remarks>
+/// Concatenated protobuf messages parse as one message. gRPC needs the total length up front, so a first pass over the keys computes it.
+/// </remarks>
+/// <param name="reader">The range. It must contain at least one pair.</param>
+/// <param name="header">The response header.</param>
+/// <param name="hidesLeases">Whether to omit the pairs' lease IDs.</param>
+/// <param name="context">The call. The caller must not write to it afterwards.</param>
 internal sealed class LargeRange(RangeReader reader, ResponseHeader header, bool hidesLeases, ServerCallContext context)
 {
     private const int PartBytes = 128 * 1024;
 
-    // The store keeps what was freed for as long as the range is open, so no client may hold it for good.
+    // The store cannot reuse freed pages while the range is open, so a stalled client is aborted after this time.
     private static readonly TimeSpan StallMax = TimeSpan.FromMinutes(1);
 
     private readonly HttpContext _http = context.Http();
     private readonly bool _isJson = context is GatewayContext;
 
-    /// <returns>How many bytes the answer has as protobuf.</returns>
+    /// <returns>The size of the response as protobuf, in bytes.</returns>
     public async Task<long> SendAsync(ResponseMemory memory, TimeProvider time)
     {
         (long pairBytes, int largest) = Measure();
@@ -54,7 +56,7 @@ internal sealed class LargeRange(RangeReader reader, ResponseHeader header, bool
         }
         catch
         {
-            // An error cannot follow half a message.
+            // An error status cannot follow a partial message, so reset the stream.
             _http.Abort();
             context.CancellationToken.ThrowIfCancellationRequested();
             throw;
@@ -63,7 +65,7 @@ internal sealed class LargeRange(RangeReader reader, ResponseHeader header, bool
 
     private PipeWriter Body => _http.Response.BodyWriter;
 
-    // The bytes of all pairs with their tags, and of the largest.
+    // Returns the total encoded size of the pairs, including their tags, and the size of the largest pair.
     private (long All, int Largest) Measure()
     {
         (long all, int largest) = (0, 0);
@@ -107,7 +109,8 @@ internal sealed class LargeRange(RangeReader reader, ResponseHeader header, bool
         }
     }
 
-    // In one piece: the body's own blocks have 4 KB, and each costs the pipes more than its bytes. Larger pieces would stay in a pool.
+    // Write the part into one span. The body's own blocks are 4 KB, and their overhead exceeds the cost of copying. An oversized part uses those
+    // blocks anyway, because a large buffer would stay in a pool.
     private void Write(RangeResponse part)
     {
         int bytes = part.CalculateSize();

@@ -6,7 +6,7 @@ using RaftKv.Etcd.Wire.Concurrency;
 
 namespace RaftKv.Etcd.Services;
 
-/// <summary>Takes locks for clients that do not contend themselves. What fails here has no code, as in etcd.</summary>
+/// <summary>The Lock service, which acquires locks on behalf of clients. As in etcd, its errors have the status code Unknown.</summary>
 internal sealed class LockService(KeyValueStore store, ElectionKeys contenders, Headers headers) : Wire.Concurrency.Lock.LockBase
 {
     public override Task<LockResponse> Lock(LockRequest request, ServerCallContext context) => Codeless.RunAsync(async () =>

@@ -12,12 +12,12 @@ using RaftKv.Node;
 
 namespace RaftKv.Etcd.Services;
 
-/// <summary>What operators ask one member for.</summary>
+/// <summary>The Maintenance service: status, alarms, hashes, snapshots and leadership transfer.</summary>
 internal sealed class MaintenanceService(
     KeyValueStore store, MemberRegistry members, MemberAlarms alarms, Headers headers, IOptions<EtcdApiOptions> options, ResponseMemory memory)
     : Maintenance.MaintenanceBase
 {
-    // Larger ones would not be collected as cheaply by those who receive them.
+    // Larger pieces would cost the receiver more in garbage collection.
     private const int PieceBytes = 64 * 1024;
 
     public override Task<StatusResponse> Status(StatusRequest request, ServerCallContext context)
@@ -40,7 +40,7 @@ internal sealed class MaintenanceService(
         };
         if (status.Leader is null)
             response.Errors.Add(EtcdStatus.NoLeader.Detail);
-        // As protobuf's text form has it, with the blank at its end.
+        // Matches protobuf's text format, including the trailing space.
         response.Errors.AddRange(alarms.Current.Select(alarm => $"memberID:{alarm.MemberID} alarm:{alarm.Alarm.ToString().ToUpperInvariant()} "));
         return Task.FromResult(response);
     }
@@ -72,11 +72,11 @@ internal sealed class MaintenanceService(
     public async Task<FactsResponse> CollectFacts(FactsRequest request, ServerCallContext context) =>
         new() { Json = await store.Diagnostics.CollectAsync(request.WithHashes, context.CancellationToken).ConfigureAwait(false) };
 
-    /// <summary>Space is given back while the store runs; there is nothing that would have to wait for this call.</summary>
+    /// <summary>Does nothing, because the store reclaims space in the background.</summary>
     public override Task<DefragmentResponse> Defragment(DefragmentRequest request, ServerCallContext context) =>
         Task.FromResult(new DefragmentResponse());
 
-    /// <summary>No etcd can join this cluster, so no version is a target. The way to one is <c>raftkv export</c>.</summary>
+    /// <summary>Always fails, because no etcd member can join this cluster. To move to etcd, use <c>raftkv export</c>.</summary>
     public override Task<DowngradeResponse> Downgrade(DowngradeRequest request, ServerCallContext context) =>
         throw (request.Action == DowngradeRequest.Types.DowngradeAction.Cancel ? EtcdStatus.NoDowngrade : EtcdStatus.DowngradeTargetInvalid).Error();
 
@@ -88,7 +88,7 @@ internal sealed class MaintenanceService(
 
     public override async Task<HashKVResponse> HashKV(HashKVRequest request, ServerCallContext context)
     {
-        // Clients of 3.4 and 3.5 take the header's revision for the one that was hashed.
+        // Clients of etcd 3.4 and 3.5 assume that the header's revision is the one that was hashed.
         ResponseHeader header = headers.Now();
         long revision = request.Revision == 0 ? header.Revision : request.Revision;
         uint hash = await HashAsync(revision, context).ConfigureAwait(false);
@@ -96,7 +96,7 @@ internal sealed class MaintenanceService(
         return new HashKVResponse { Header = header, Hash = hash, HashRevision = revision, CompactRevision = compacted == 0 ? -1 : compacted };
     }
 
-    /// <summary>Sends the store as the database of an etcd, and at the end the digest by which its tools check it.</summary>
+    /// <summary>Sends the store as an etcd database, followed by the digest that etcd's tools verify.</summary>
     public override async Task Snapshot(
         SnapshotRequest request, IServerStreamWriter<SnapshotResponse> responseStream, ServerCallContext context)
     {
@@ -105,7 +105,7 @@ internal sealed class MaintenanceService(
             await SnapshotStream.BeginAsync(store, options.Value.TemporaryFolder, (int?)turn?.Bytes, context.CancellationToken).ConfigureAwait(false);
         await using ConfiguredAsyncDisposable ended = snapshot.ConfigureAwait(false);
         using Stream content = snapshot.Content;
-        // A message is in the connection's own buffers once it was written, so one array does for all.
+        // A write copies the message into the connection's buffers, so one array can be reused.
         byte[] buffer = new byte[PieceBytes];
         for (long left = snapshot.Length; left > 0;)
         {

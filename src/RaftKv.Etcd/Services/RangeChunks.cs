@@ -5,24 +5,24 @@ using RaftKv.Etcd.Wire;
 namespace RaftKv.Etcd.Services;
 
 /// <summary>
-/// Sends a range in chunks, all of one revision. The next is read when the connection has taken the last, so a list of any size takes the
-/// memory of a chunk, and a client that does not read holds no pages of the store.
+/// Sends a range in chunks, all at one revision. The next chunk is read only after the connection has accepted the previous one. So a range of any
+/// size needs the memory of one chunk, and a stalled client pins no pages of the store.
 /// </summary>
 /// <param name="store">The store.</param>
-/// <param name="send">Gives the client a chunk.</param>
-/// <param name="hidesLeases">Whether pairs come without their leases.</param>
+/// <param name="send">Sends a chunk to the client.</param>
+/// <param name="hidesLeases">Whether to omit the pairs' lease IDs.</param>
 internal sealed class RangeChunks(KeyValueStore store, Func<RangeResponse, Task> send, bool hidesLeases)
 {
-    /// <summary>From this size on a chunk is sent.</summary>
+    /// <summary>A chunk is sent when it reaches this size.</summary>
     public const int ChunkBytes = 256 * 1024;
 
-    // Few, for each may be as large as a request.
+    // The page is small, because each pair can be as large as a request.
     private const int PairsAtOnce = 16;
 
     private static readonly Status Sorted = new(StatusCode.Unimplemented, "RangeStream does not support custom sort orders");
     private static readonly Status Filtered = new(StatusCode.Unimplemented, "RangeStream does not support revision filters");
 
-    /// <summary>Refuses what cannot be sent as it is read.</summary>
+    /// <summary>Rejects sort orders and revision filters, which a streamed range does not support.</summary>
     public static void Check(RangeRequest request)
     {
         if (request is not ({ SortOrder: RangeRequest.Types.SortOrder.None }

@@ -12,12 +12,12 @@ using RaftKv.Etcd.Wire;
 
 namespace RaftKv.Etcd.Services;
 
-/// <summary>Watches: any number of them on one stream.</summary>
+/// <summary>The Watch service. One stream carries any number of watches.</summary>
 internal sealed class WatchService(
     KeyValueStore store, Headers headers, EndlessStreams streams, IOptions<EtcdApiOptions> options, Access access, EtcdMetrics metrics,
     ResponseMemory memory) : Wire.Watch.WatchBase
 {
-    // What clients accept beyond the largest request.
+    // Clients accept messages that exceed the maximum request size by this much.
     private const int FragmentSlack = 512 * 1024;
 
     private static readonly TimeSpan ProgressInterval = TimeSpan.FromSeconds(1);
@@ -41,7 +41,7 @@ internal sealed class WatchService(
         }
     }
 
-    // A watch without a right is refused, and its stream goes on.
+    // Returns why the watch is denied, or null. A denied watch does not end its stream.
     private string? Judge(WatchCreateRequest request, ServerCallContext context)
     {
         try
@@ -51,7 +51,7 @@ internal sealed class WatchService(
         }
         catch (RpcException e)
         {
-            // As etcd's client prints it.
+            // The format in which etcd's Go client prints errors.
             return $"rpc error: code = {e.StatusCode} desc = {e.Status.Detail}";
         }
     }
@@ -60,12 +60,12 @@ internal sealed class WatchService(
     {
         while (await requests.MoveNext(cancellationToken).ConfigureAwait(false))
             await stream.HandleAsync(requests.Current, cancellationToken).ConfigureAwait(false);
-        // A client that has no more to ask goes on listening.
+        // A client that closes its request stream still receives events.
         await Task.Delay(Timeout.InfiniteTimeSpan, cancellationToken).ConfigureAwait(false);
     }
 
-    // Our client resumes a quiet watch from where it was last told, and the history may begin later by then. It cannot ask, for some releases
-    // of etcd answer before they have sent everything.
+    // Sends periodic progress to RaftKv's client. It resumes an idle watch from the last reported revision, which could otherwise be compacted by
+    // then. The client cannot request progress itself, because some etcd releases respond before they have sent all events.
     private async Task ReportAllAsync(WatchStream stream, ServerCallContext context, CancellationToken cancellationToken)
     {
         using PeriodicTimer timer = new(context.Header("raftkv-progress") is null ? Timeout.InfiniteTimeSpan : ProgressInterval);

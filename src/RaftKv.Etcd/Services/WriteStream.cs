@@ -7,11 +7,11 @@ using RaftKv.Etcd.Wire;
 
 namespace RaftKv.Etcd.Services;
 
-/// <summary>One client's stream of writes: begins each as it comes, and sends the results that are there together.</summary>
+/// <summary>Serves one client's stream of writes. It starts each write on arrival, and sends the finished results in batches.</summary>
 /// <param name="requests">The client's messages.</param>
-/// <param name="responses">Those to the client.</param>
+/// <param name="responses">The messages to the client.</param>
 /// <param name="context">The stream's call.</param>
-/// <param name="memory">The memory for requests. Nothing more is read while a message waits for it.</param>
+/// <param name="memory">The memory pool for requests. The stream is not read while a message waits for memory.</param>
 /// <param name="time">The clock.</param>
 /// <param name="run">Runs a write, with its deadline.</param>
 internal sealed class WriteStream(
@@ -20,7 +20,7 @@ internal sealed class WriteStream(
 {
     private const int UnansweredMax = 4096;
 
-    // A write is there as bytes, as a message, as a command and on its way to the leader, beside the objects that wait for it.
+    // A write exists as bytes, as a message, as a command and as a proposal to the leader. The objects that wait for it add to that.
     private const int Copies = 12;
     private const int WriteBytes = 1024;
 
@@ -28,17 +28,19 @@ internal sealed class WriteStream(
         StatusCode.InvalidArgument,
         $"raftkv: a message has at most {SessionWrites.BatchWritesMax} writes and {SessionWrites.BatchBytesMax} bytes, and asks for no pairs");
 
-    // Bounded by the window, which is given back as results leave: a client that takes none is read no further.
+    // _window bounds this queue. Permits are released as results are sent, so the server stops reading from a client that reads no results.
     private readonly Channel<SessionResult> _results = Channel.CreateUnbounded<SessionResult>(new UnboundedChannelOptions { SingleReader = true });
     private readonly SemaphoreSlim _window = new(UnansweredMax);
 
-    // Messages whose writes run, and one more while the stream is read.
+    // The number of batches in flight, plus one while the request stream is being read.
     private int _running = 1;
 
-    /// <summary>Serves the stream until the client has no more to send, or the token says so. What was begun is answered in both cases.</summary>
+    /// <summary>
+    /// Serves the stream until the client closes it or the token is canceled. In both cases, the writes in flight still get their results.
+    /// </summary>
     public async Task ServeAsync(CancellationToken ending)
     {
-        // The writes are no parts of the trace of a stream that lasts for days.
+        // The stream can last for days, so its writes must not become part of its trace.
         Activity.Current = null;
         await responses.WriteAsync(new ResultBatch(), CancellationToken.None).ConfigureAwait(false);
         Task sending = SendAsync();
@@ -50,7 +52,7 @@ internal sealed class WriteStream(
         finally
         {
             Leave();
-            // Writes look at the call's headers, which are another call's once this one has ended.
+            // Wait for all writes. They read the call's headers, which Kestrel reuses for another call once this one ends.
             await sending.ConfigureAwait(false);
         }
     }
@@ -75,7 +77,7 @@ internal sealed class WriteStream(
         Reservation? held = null;
         try
         {
-            // A small write by itself does not wait behind large requests, as in a call of its own.
+            // A single small batch skips the pool, so that it does not queue behind large requests. A small unary call does not either.
             if (cost > CallMemory.SmallBytes || Volatile.Read(ref _running) > 1)
                 held = await memory.ReserveAsync(cost, CallMemory.Patience(timeout), ending).ConfigureAwait(false);
         }
@@ -127,14 +129,14 @@ internal sealed class WriteStream(
             _results.Writer.Complete();
     }
 
-    // Ends only after the last write, also when the client has gone.
+    // Completes only after the last write has finished, even if the client has disconnected.
     private async Task SendAsync()
     {
         ResultBatch batch = new();
         Task sent = Task.CompletedTask;
         while (await _results.Reader.WaitToReadAsync(CancellationToken.None).ConfigureAwait(false))
         {
-            // The writes of one flush end together: let the others come.
+            // Writes that share a flush complete together. Yield, so that their results join this batch.
             await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
             for (int bytes = 0; bytes < SessionWrites.BatchBytesMax && _results.Reader.TryRead(out SessionResult? result);)
             {

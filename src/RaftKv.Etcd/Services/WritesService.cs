@@ -6,7 +6,7 @@ using RaftKv.Etcd.Wire;
 
 namespace RaftKv.Etcd.Services;
 
-/// <summary>Writes that a client may send again. Each passes the gate as the put, deletion or transaction that it is.</summary>
+/// <summary>Serves session writes, which a client can retry safely. Each passes through the gate as a regular put, delete or transaction.</summary>
 internal sealed class WritesService(
     KeyValueStore store, KvService keys, CallGate gate, EndlessStreams streams, RequestAdmission admission, TimeProvider time) : Writes.WritesBase
 {

@@ -4,7 +4,7 @@ using RaftKv.Images;
 
 namespace RaftKv.Etcd.Snapshots;
 
-/// <summary>A snapshot on its way to whoever asked for it: written on a thread of its own, as fast as it is taken.</summary>
+/// <summary>Streams a snapshot. A dedicated thread writes it as fast as the consumer reads it.</summary>
 internal sealed class SnapshotStream : IAsyncDisposable
 {
     private const int AheadBytes = 8 << 20;
@@ -26,17 +26,17 @@ internal sealed class SnapshotStream : IAsyncDisposable
             () => Write(folder, bytesMax), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
     }
 
-    /// <summary>Bytes of the database; its digest follows.</summary>
+    /// <summary>The size of the database in bytes, excluding the digest that follows it.</summary>
     public long Length { get; private set; }
 
-    /// <summary>What is written.</summary>
+    /// <summary>The database, followed by its digest.</summary>
     public Stream Content => _pipe.Reader.AsStream(leaveOpen: true);
 
-    /// <summary>Begins a snapshot of what this member has.</summary>
+    /// <summary>Starts a snapshot of this member's local state.</summary>
     /// <param name="store">The member's store.</param>
-    /// <param name="folder">Where a temporary file may be meanwhile.</param>
-    /// <param name="bytesMax">About the most memory for it; null for a share of the machine's.</param>
-    /// <param name="cancellationToken">Ends it.</param>
+    /// <param name="folder">The folder for a temporary file.</param>
+    /// <param name="bytesMax">The approximate memory limit, or null for a share of the machine's memory.</param>
+    /// <param name="cancellationToken">Cancels the snapshot.</param>
     public static async Task<SnapshotStream> BeginAsync(KeyValueStore store, string folder, int? bytesMax, CancellationToken cancellationToken)
     {
         StoreImage image = await store.OpenImageAsync(serializable: true, cancellationToken).ConfigureAwait(false);
@@ -53,7 +53,7 @@ internal sealed class SnapshotStream : IAsyncDisposable
         }
     }
 
-    /// <summary>Ends it, whether or not all was taken.</summary>
+    /// <summary>Stops the snapshot, even if it was not read to the end.</summary>
     public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync().ConfigureAwait(false);
@@ -77,7 +77,7 @@ internal sealed class SnapshotStream : IAsyncDisposable
         }
         catch (Exception e)
         {
-            // Whoever waits for the length or reads is told.
+            // Pass the error to BeginAsync and to the reader.
             _measured.TrySetException(e);
             _pipe.Writer.Complete(e);
         }

@@ -15,17 +15,17 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Etcd.Snapshots;
 
-/// <summary>What a store held at one moment, history included, as a database of etcd has it.</summary>
-/// <param name="image">The store at that moment. It is closed as soon as all of it was read: until then the store keeps what puts replace.</param>
-/// <param name="folder">Where a temporary file may be while the versions are sorted.</param>
-/// <param name="cancellationToken">Ends the reading with <see cref="OperationCanceledException"/>.</param>
-/// <param name="sortBytesMax">The most memory for sorting; null for a share of the machine's.</param>
+/// <summary>Presents an image of a store, including its history, as the content of an etcd database.</summary>
+/// <param name="image">The image. It is closed as soon as it has been read, because the store must keep overwritten data while it is open.</param>
+/// <param name="folder">The folder for the temporary file that sorting may need.</param>
+/// <param name="cancellationToken">Cancels reading with <see cref="OperationCanceledException"/>.</param>
+/// <param name="sortBytesMax">The memory limit for sorting, or null for a share of the machine's memory.</param>
 internal sealed class StoreContent(StoreImage image, string folder, CancellationToken cancellationToken, int? sortBytesMax = null)
     : EtcdContent, IDisposable
 {
     private const int VersionsPerLook = 1024;
 
-    // The C library gives pieces of more than 32 MiB back to the system at once.
+    // The C allocator returns blocks larger than 32 MiB to the system as soon as they are freed.
     private const int PartBytes = 40 << 20;
 
     private readonly AuthData _users = AuthStore.Read(image.GetRecord(AuthStore.RecordName)?.Value ?? default);
@@ -39,7 +39,7 @@ internal sealed class StoreContent(StoreImage image, string folder, Cancellation
     /// <inheritdoc/>
     public override IReadOnlyDictionary<string, byte[]> Meta { get; } = Compaction(image.CompactedRevision);
 
-    /// <summary>The cluster's number.</summary>
+    /// <summary>The cluster ID.</summary>
     public ulong ClusterId => _members.ClusterID;
 
     /// <summary>The members.</summary>
@@ -98,7 +98,8 @@ internal sealed class StoreContent(StoreImage image, string folder, Cancellation
             image.ReadVersions(Into(new KeyWriter(writer)));
     }
 
-    // Who saves a snapshot because the disk is full has no room for the file. Then each version is looked up in its turn, which takes long.
+    // A snapshot must also work when the disk has no room for the temporary file. The fallback looks up each version in revision order, which is
+    // slow.
     private void Sort()
     {
         VersionSorter sorter = sortBytesMax is { } most ? VersionSorter.OnDisk(folder, Math.Min(PartBytes, most / 4)) : new(folder, PartBytes);

@@ -2,17 +2,18 @@ using System.Runtime.InteropServices;
 
 namespace RaftKv.Etcd.Snapshots;
 
-/// <summary>Lets long work stand back behind what clients wait for.</summary>
+/// <summary>Lowers the priority of long background work, so that client requests run first.</summary>
 internal static partial class ThreadPriorities
 {
-    // About a third of the share of others where processors are short. Less would hold up those who wait for a page that this thread loads.
+    // Gives about a third of a normal thread's CPU share under contention. A lower priority would delay threads that wait for a page this thread
+    // loads.
     private const int Niceness = 5;
 
-    /// <summary>Lowers the priority of the calling thread for good, so that it must not be one of a pool.</summary>
-    /// <remarks>The runtime's own priorities count on Windows alone. Linux has one for each thread, other systems one for the process.</remarks>
+    /// <summary>Permanently lowers the priority of the calling thread. Do not call it on a thread pool thread.</summary>
+    /// <remarks>.NET's thread priorities take effect only on Windows. Niceness is per thread on Linux, but per process on other systems.</remarks>
     public static void LowerOwn()
     {
-        // It may always be lowered; where that fails all the same, the work is done as it would be without.
+        // Lowering a priority needs no privilege. If it fails anyway, the work runs at normal priority.
         if (OperatingSystem.IsLinux())
             _ = SetPriority(0, 0, Niceness);
         else

@@ -13,15 +13,15 @@ using Role = RaftKv.Etcd.Wire.Role;
 
 namespace RaftKv.Etcd.Takeover;
 
-/// <summary>Loads what a database of etcd holds.</summary>
+/// <summary>Loads the content of an etcd database into a new store.</summary>
 internal sealed class DatabaseReader(BoltFile database, StoreLoad load)
 {
     private const int VersionsPerReport = 100_000;
 
     private static readonly LogPosition Before = LogPosition.Zero;
 
-    /// <param name="progress">Hears now and then how many versions of keys were taken.</param>
-    /// <param name="revisionBump">How far the revision is raised, with all history compacted; 0 for not at all.</param>
+    /// <param name="progress">Periodically receives the number of key versions loaded.</param>
+    /// <param name="revisionBump">How far to raise the revision. A value above 0 also compacts all history.</param>
     public void Read(Action<long>? progress, long revisionBump = 0)
     {
         ReadKeys(progress, revisionBump);
@@ -35,7 +35,7 @@ internal sealed class DatabaseReader(BoltFile database, StoreLoad load)
         }
     }
 
-    /// <summary>An alarm as the store has it. It stays until somebody disarms it, as with etcd.</summary>
+    /// <summary>Converts an etcd alarm. As in etcd, it stays active until it is disarmed.</summary>
     public static StoreAlarm Alarm(ulong member, AlarmType type) =>
         new() { Kind = (AlarmKind)type, Member = EtcdIds.Node(member), EndsByItself = false };
 

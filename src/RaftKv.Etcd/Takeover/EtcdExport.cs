@@ -46,7 +46,7 @@ public static class EtcdExport
         await destination.WriteAsync(digest, cancellationToken).ConfigureAwait(false);
     }
 
-    // The first that is there on the way up: what is written must be empty before.
+    // Returns the nearest existing ancestor. The temporary file cannot go in the output folder, which must be empty.
     private static string FolderOf(string path)
     {
         string? above = Path.GetDirectoryName(Path.TrimEndingDirectorySeparator(Path.GetFullPath(path)));

@@ -15,20 +15,20 @@ using RaftKv.Transactions;
 namespace RaftKv.Etcd.Takeover;
 
 /// <summary>
-/// Does what etcd would have done with the entries of its log that its database does not include: they are judged where they stand, and what was
-/// refused there is refused again.
+/// Replays the entries of etcd's log that its database does not include yet. Each entry is checked against the state at its log position, so a
+/// request that etcd rejected is rejected again.
 /// </summary>
 internal sealed class LogReplay(EtcdDirectory source, StoreLoad load, TimeSpan leaseTimeMin)
 {
     private readonly RequestJudge _judge = new(load);
 
     /// <summary>Applies the next entry.</summary>
-    /// <exception cref="EtcdFileException">It is about keys of the old v2 store and undecided, or cannot be read.</exception>
+    /// <exception cref="EtcdFileException">The entry is unreadable, or it changes the v2 store and is not known to be committed.</exception>
     public void Apply(EtcdLogEntry entry)
     {
         LogPosition at = EtcdTakeover.Position(entry.Term, entry.Index);
         EtcdRequestKind kind = entry.IsConfiguration ? EtcdRequestKind.Membership : EtcdRequest.KindOf(entry.Data.Span);
-        // Up to there the directory was looked through for such keys when it was opened.
+        // Entries up to source.Known were checked for v2 keys when the directory was opened.
         if (kind == EtcdRequestKind.OldStore && entry.Index > source.Known)
         {
             throw new EtcdFileException(
@@ -43,7 +43,7 @@ internal sealed class LogReplay(EtcdDirectory source, StoreLoad load, TimeSpan l
             load.Pass(at);
     }
 
-    // False when nothing came of it, so that the entry has yet to be noted.
+    // Returns false if nothing was passed to the load. The caller must then record the entry's position.
     private bool TryRun(LogPosition at, InternalRaftRequest request)
     {
         if (_judge.Refuses(request))
@@ -65,11 +65,11 @@ internal sealed class LogReplay(EtcdDirectory source, StoreLoad load, TimeSpan l
         }
         catch (RpcException)
         {
-            return false;       // what etcd answered, too
+            return false;       // etcd rejected the request too.
         }
     }
 
-    // The entry is noted whether or not it changed anything.
+    // The load has recorded the entry's position, whether or not the entry changed anything.
     private static bool Ran(bool _) => true;
 
     private bool TryGrant(LogPosition at, LeaseGrantRequest grant)
@@ -113,7 +113,8 @@ internal sealed class LogReplay(EtcdDirectory source, StoreLoad load, TimeSpan l
         }
     }
 
-    // Nobody waits for the answers any more, so nothing is read for them. A range can still make its transaction fail, by its revision.
+    // No client waits for the responses, so skip the reads that only fill them. A range must still run, because an invalid revision fails its
+    // transaction.
     private static PutRequest Mute(PutRequest put)
     {
         put.PrevKv = false;

@@ -8,7 +8,9 @@ using Kind = RaftKv.Etcd.Wire.Permission.Types.Type;
 
 namespace RaftKv.Etcd.Takeover;
 
-/// <summary>Whether etcd refused a request of its log when its turn came: an alarm was on, or its user lacked a right by then.</summary>
+/// <summary>
+/// Determines whether etcd rejected a logged request when it applied it, because an alarm was active or the user lacked a permission.
+/// </summary>
 internal sealed class RequestJudge(StoreLoad load)
 {
     public bool Refuses(InternalRaftRequest request) => IsAlarmed(request) || IsForbidden(request);
@@ -40,7 +42,7 @@ internal sealed class RequestJudge(StoreLoad load)
             .. KeyRights.Of((object?)request.Put ?? (object?)request.DeleteRange ?? (object?)request.Txn ?? request),
             .. Leased(request.LeaseRevoke?.ID ?? request.Put?.Lease ?? 0),
         ];
-        // A right that was checked against an older state of users does not count.
+        // etcd rejects a request that was authorized at an older auth revision.
         bool isOld = request.Header is null || request.Header.AuthRevision < data.Revision;
         return rights.Length > 0
             && (user is null || isOld || !Array.TrueForAll(rights, right => Permissions.Allow(data, user, right.Right, right.Key, right.RangeEnd)));

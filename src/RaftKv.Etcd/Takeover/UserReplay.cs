@@ -9,7 +9,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Etcd.Takeover;
 
-/// <summary>Changes of users and roles in etcd's log.</summary>
+/// <summary>Replays the changes to users and roles in etcd's log.</summary>
 internal static class UserReplay
 {
     private const int PasswordCost = 10;
@@ -19,14 +19,14 @@ internal static class UserReplay
     /// <summary>Whether a request changes users or roles.</summary>
     public static bool Concerns(InternalRaftRequest request) => ChangeOf(request, LogPosition.Zero) is not null;
 
-    /// <summary>Makes a change; false when the request is none, or changes nothing.</summary>
+    /// <summary>Applies a change to users or roles. Returns false for any other request.</summary>
     public static bool TryRun(StoreLoad load, LogPosition at, InternalRaftRequest request)
     {
         if (ChangeOf(request, at) is not { } change)
             return false;
         AuthData data = AuthStore.Read(load.GetRecord(AuthStore.RecordName));
         change(data);
-        // In the order of etcd's database, from which another member may have them.
+        // Use the order of etcd's database, because another member may load the same users and roles from there.
         Sort(data.Users, static user => user.Name);
         Sort(data.Roles, static role => role.Name);
         load.SetRecord(at, AuthStore.RecordName, data.ToByteArray());
@@ -60,7 +60,7 @@ internal static class UserReplay
 
     private static Action<AuthData> Alter(Action<AuthData> change) => data => AuthChanges.Alter(data, change);
 
-    // etcd 3.4 logs the password as it is. Every member must come to the same hash, so its salt follows from where the entry stands.
+    // etcd 3.4 logs passwords in plain text. All members must compute the same hash, so the salt is derived from the log position and the password.
     private static ByteString Hash(string password, string hashed, LogPosition at)
     {
         if (hashed.Length > 0)

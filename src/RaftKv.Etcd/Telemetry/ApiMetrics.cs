@@ -5,13 +5,13 @@ using RaftKv.Etcd.Gateway;
 
 namespace RaftKv.Etcd.Telemetry;
 
-/// <summary>What is counted of calls, under the names by which dashboards for etcd know it.</summary>
+/// <summary>The call metrics, under the names that etcd dashboards use.</summary>
 internal sealed class ApiMetrics
 {
     private const string UnknownVersion = "unknown";
     private const int VersionsMax = 100;
 
-    // Labels are sorted, as etcd writes them: scripts search for whole lines.
+    // Labels are sorted as in etcd's output, because scripts search for whole lines.
     private static readonly string[] Method = ["grpc_method", "grpc_service", "grpc_type"];
     private static readonly string[] MethodAndCode = ["grpc_code", .. Method];
     private static readonly double[] Seconds = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
@@ -27,7 +27,7 @@ internal sealed class ApiMetrics
     private readonly Histogram? _durations;
     private readonly OperationMetrics _operations;
 
-    /// <param name="families">Where the metrics belong.</param>
+    /// <param name="families">Creates the metrics.</param>
     /// <param name="measuresDurations">Whether the duration of each call is measured, which costs a histogram for each method.</param>
     public ApiMetrics(MetricFactory families, bool measuresDurations)
     {
@@ -53,12 +53,12 @@ internal sealed class ApiMetrics
 
     public Tally Slow { get; }
 
-    /// <summary>Puts a method on record from the start, so that a rate over its calls begins at nothing.</summary>
+    /// <summary>Registers a method at startup, so that its counters begin at zero.</summary>
     /// <param name="path">The method's path.</param>
-    /// <param name="type">How it answers, as etcd's metrics call it.</param>
+    /// <param name="type">The <c>grpc_type</c> label, such as <c>unary</c>.</param>
     public void Expect(string path, string type) => _methods[path] = Register(path, type);
 
-    /// <summary>Notes that a call has begun; disposing of the result notes that it has ended.</summary>
+    /// <summary>Records the start of a call. Dispose of the result to record its end.</summary>
     public CallMeasure Begin(ServerCallContext context)
     {
         MethodMetrics method = _methods[context.Method];
@@ -74,7 +74,7 @@ internal sealed class ApiMetrics
             tally.Tell();
     }
 
-    // Clients may write there what they like: only so many versions are told apart.
+    // Clients control this header, so the number of distinct label values is capped.
     private Tally Client(string type, string version) =>
         _versions.TryGetValue((type, version), out Tally? known) ? known : _versions.GetOrAdd(
             (type, _versions.Count < VersionsMax ? version : UnknownVersion),

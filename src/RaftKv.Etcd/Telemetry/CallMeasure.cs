@@ -4,10 +4,10 @@ using Grpc.Core;
 
 namespace RaftKv.Etcd.Telemetry;
 
-/// <summary>Counts one call.</summary>
+/// <summary>Records the metrics of one call.</summary>
 /// <param name="method">The counters of its method.</param>
-/// <param name="operations">Counts what answers tell.</param>
-/// <param name="bytes">Count the bytes of a call in JSON. For gRPC the marshallers do, and these are null.</param>
+/// <param name="operations">Counts the operations in the responses.</param>
+/// <param name="bytes">The byte counters for a JSON call. They are null for gRPC, where the marshallers count.</param>
 /// <param name="span">Its span; null when it is not traced.</param>
 internal sealed class CallMeasure(MethodMetrics method, OperationMetrics operations, (Tally? Received, Tally? Sent) bytes, Activity? span)
     : IDisposable

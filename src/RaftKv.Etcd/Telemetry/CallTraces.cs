@@ -9,13 +9,13 @@ internal static class CallTraces
 {
     private static readonly ActivitySource Source = new("RaftKv.Etcd");
 
-    /// <summary>Begins a call's span, within the trace of its client; null when nobody listens.</summary>
+    /// <summary>Starts a call's span as part of the client's trace. Returns null if there is no listener.</summary>
     public static Activity? Begin(ServerCallContext context)
     {
         if (!Source.HasListeners())
             return null;
         ActivityContext parent = default;
-        // ASP.NET Core has taken up the client's trace if it traces requests itself.
+        // If ASP.NET Core traces requests, the current activity already belongs to the client's trace.
         if (Activity.Current is null)
             ActivityContext.TryParse(context.Header("traceparent"), context.Header("tracestate"), isRemote: true, out parent);
         Activity? span = Source.StartActivity(context.Method[1..], ActivityKind.Server, parent);
@@ -26,7 +26,7 @@ internal static class CallTraces
 
     public static void End(Activity? span, StatusCode code)
     {
-        // The other codes are the client's doing.
+        // The other codes are client errors, which do not mark a server span as failed.
         if (code is StatusCode.Unknown or StatusCode.DeadlineExceeded or StatusCode.Unimplemented or StatusCode.Internal or StatusCode.Unavailable
             or StatusCode.DataLoss)
             span?.SetStatus(ActivityStatusCode.Error);

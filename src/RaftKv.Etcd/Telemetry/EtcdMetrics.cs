@@ -41,7 +41,7 @@ internal sealed class EtcdMetrics : IDisposable
 
     public WatchMetrics Watches { get; }
 
-    /// <summary>Counts an answer of <c>/health</c>.</summary>
+    /// <summary>Counts a response of <c>/health</c>.</summary>
     public void Probed(bool isHealthy) => (isHealthy ? _healthy : _unhealthy).Inc();
 
     /// <summary>Counts a check of <c>/livez</c> or <c>/readyz</c>.</summary>

@@ -2,17 +2,17 @@ using Grpc.Core;
 
 namespace RaftKv.Etcd.Telemetry;
 
-/// <summary>What is counted of one method.</summary>
+/// <summary>The metrics of one gRPC method.</summary>
 internal sealed class MethodMetrics
 {
     private readonly Tally[] _handled;
 
-    /// <param name="type">How the method answers.</param>
+    /// <param name="type">The <c>grpc_type</c> label.</param>
     /// <param name="started">Counts calls that began.</param>
-    /// <param name="received">Counts messages of clients.</param>
+    /// <param name="received">Counts messages from clients.</param>
     /// <param name="sent">Counts messages to clients.</param>
-    /// <param name="ended">Is told how calls ended and how many seconds they took; null when nobody asks.</param>
-    /// <param name="handled">Counts calls that ended with a code.</param>
+    /// <param name="ended">Receives each call's status code and duration in seconds. Null if no metric needs them.</param>
+    /// <param name="handled">Creates the counter of completed calls for a status code.</param>
     public MethodMetrics(
         string type, Tally started, Tally received, Tally sent, Action<StatusCode, double>? ended, Func<StatusCode, Tally> handled)
     {

@@ -5,11 +5,11 @@ using RaftKv.Etcd.Wire;
 namespace RaftKv.Etcd.Telemetry;
 
 /// <summary>
-/// What is counted of particular requests and answers, under the names by which dashboards for etcd know it. It is counted by the member that
-/// takes a request, where etcd counts writes on every member that applies them.
+/// The metrics of specific operations, under the names that etcd dashboards use. Only the member that receives a request counts it, whereas etcd
+/// counts a write on every member that applies it.
 /// </summary>
-/// <param name="families">Where the metrics belong.</param>
-/// <param name="tally">Makes a cheap counter of a metric.</param>
+/// <param name="families">Creates the metrics.</param>
+/// <param name="tally">Wraps a metric in a <see cref="Tally"/>.</param>
 internal sealed class OperationMetrics(MetricFactory families, Func<ICounter, Tally> tally)
 {
     private readonly Tally _puts = tally(families.CreateCounter("etcd_mvcc_put_total", "Puts, also within transactions."));
@@ -40,7 +40,7 @@ internal sealed class OperationMetrics(MetricFactory families, Func<ICounter, Ta
     public static Histogram Seconds(MetricFactory families, string name, string help, double first, int count, params string[] labels) =>
         families.CreateHistogram(name, help, labels, new HistogramConfiguration { Buckets = Histogram.ExponentialBuckets(first, 2, count) });
 
-    /// <summary>What is to be told how a call of a method ended and how many seconds it took; null when nobody asks.</summary>
+    /// <summary>Returns the callback for a method's status code and duration in seconds, or null if no metric needs them.</summary>
     public Action<StatusCode, double>? For(string method) => method switch
     {
         "Range" => BySuccess(success => _rangeTimes.WithLabels(success)) + BySuccess(success => _requests.WithLabels(success, method)),
@@ -55,9 +55,9 @@ internal sealed class OperationMetrics(MetricFactory families, Func<ICounter, Ta
         _ => null,
     };
 
-    /// <summary>Counts what an answer tells.</summary>
+    /// <summary>Counts the operations in a response.</summary>
     /// <param name="request">The last message of the client.</param>
-    /// <param name="answer">A message to it.</param>
+    /// <param name="answer">The response.</param>
     public void Answered(object? request, object? answer)
     {
         switch (answer)

@@ -4,7 +4,7 @@ using RaftKv.Etcd.Members;
 
 namespace RaftKv.Etcd.Telemetry;
 
-/// <summary>What is counted of the other members, under the names by which dashboards for etcd know it.</summary>
+/// <summary>The peer metrics, under the names that etcd dashboards use.</summary>
 internal sealed class PeerMetrics(MetricFactory families, MemberRegistry members)
 {
     private readonly Counter _sent = families.CreateCounter("etcd_network_peer_sent_bytes_total", "Bytes sent to a member.", "To");
@@ -22,7 +22,7 @@ internal sealed class PeerMetrics(MetricFactory families, MemberRegistry members
         "etcd_network_peer_round_trip_time_seconds", "The round-trip time to a peer.", ["To"],
         new HistogramConfiguration { Buckets = Histogram.ExponentialBuckets(0.0001, 2, 16) });
 
-    // By the numbers of the store. Those for clients are looked up when somebody asks: a new member learns them after its first messages.
+    // Keyed by node ID. The etcd IDs are looked up at scrape time, because a new member learns them only after its first messages.
     private readonly ConcurrentDictionary<long, Traffic> _traffic = [];
 
     public static string NameOf(ulong member) => member.ToString("x", null);
@@ -45,7 +45,7 @@ internal sealed class PeerMetrics(MetricFactory families, MemberRegistry members
         Interlocked.Add(ref traffic.Losses, Interlocked.Exchange(ref traffic.Active, 0));
     }
 
-    /// <summary>Brings the metrics up to date. Every member has them from its start to its removal, so that a rate begins at nothing.</summary>
+    /// <summary>Updates the metrics. A member's series exist from when it is added until it is removed, so that its counters begin at zero.</summary>
     public void Tell()
     {
         string local = NameOf(members.Self);

@@ -6,7 +6,7 @@ using RaftKv.Etcd.Wire;
 
 namespace RaftKv.Etcd.Telemetry;
 
-/// <summary>Measures from time to time how far the other members are: how long it takes to open a connection to where they serve clients.</summary>
+/// <summary>Periodically measures the round-trip time to each other member, as the time to open a TCP connection to its client URL.</summary>
 internal sealed class PeerProbe(MemberRegistry members, EtcdMetrics metrics, TimeProvider time) : BackgroundService
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(30);
@@ -44,7 +44,7 @@ internal sealed class PeerProbe(MemberRegistry members, EtcdMetrics metrics, Tim
         }
         catch (Exception e) when (!stopping.IsCancellationRequested && e is SocketException or OperationCanceledException)
         {
-            // Other metrics tell that it cannot be reached.
+            // Other metrics report an unreachable member.
         }
     }
 }

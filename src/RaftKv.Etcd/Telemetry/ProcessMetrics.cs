@@ -4,7 +4,7 @@ using Prometheus;
 
 namespace RaftKv.Etcd.Telemetry;
 
-/// <summary>What the process uses, under Prometheus' usual names.</summary>
+/// <summary>The process's resource usage, under the standard Prometheus names.</summary>
 internal static class ProcessMetrics
 {
     private const string OwnFiles = "/proc/self/fd";

@@ -5,10 +5,10 @@ using RaftKv.Etcd.Users;
 
 namespace RaftKv.Etcd.Telemetry;
 
-/// <summary>The state of member, log and store, under the names by which dashboards for etcd know it.</summary>
+/// <summary>The metrics of the member, its log and its store, under the names that etcd dashboards use.</summary>
 internal sealed class ServerMetrics : IDisposable
 {
-    // After so many seconds etcd calls a read slow.
+    // etcd's threshold for a slow read.
     private const double SlowReadSeconds = 0.5;
 
     private static readonly ReadOptions Own = new() { Serializable = true };
@@ -20,7 +20,7 @@ internal sealed class ServerMetrics : IDisposable
     private readonly Gauge _alarms;
     private readonly MeterListener _listener = new();
 
-    // By the names of the library's instruments; with the value come the outcome and the peer.
+    // The handlers for the library's instruments, by instrument name. Each receives the value, the outcome tag and the peer tag.
     private readonly Dictionary<string, Action<double, string, long>> _followed = [];
     private readonly List<Action<KeyValueStoreStatus>> _told = [];
 
@@ -161,7 +161,7 @@ internal sealed class ServerMetrics : IDisposable
         Counter failed = _families.CreateCounter("etcd_network_snapshot_receive_failures", "Snapshots that could not be received.", "From");
         long[] counts = [0, 0];
         _followed["raftkv.state.fetched"] = (_, outcome, _) => Interlocked.Increment(ref counts[outcome == "installed" ? 0 : 1]);
-        // As etcd's label for a sender that is not known.
+        // "0" is etcd's label for an unknown sender.
         _told.Add(_ => taken.WithLabels("0").IncTo(counts[0]));
         _told.Add(_ => failed.WithLabels("0").IncTo(counts[1]));
     }
@@ -172,7 +172,7 @@ internal sealed class ServerMetrics : IDisposable
         _told.Add(status => gauge.Set(value(status)));
     }
 
-    // A member that joins learns its number after its start.
+    // The label is evaluated at each scrape, because a joining member learns its ID after startup.
     private void Label(string name, string label, Func<string> value)
     {
         Gauge gauge = _families.CreateGauge(name, $"Always 1; the label {label} has the value.", label);
@@ -185,7 +185,7 @@ internal sealed class ServerMetrics : IDisposable
         });
     }
 
-    // On the threads that do the work.
+    // Runs on the thread that records the measurement.
     private static void Follow(object follow, double value, ReadOnlySpan<KeyValuePair<string, object?>> tags)
     {
         (string outcome, long peer) = ("", 0);

@@ -2,10 +2,10 @@ using Prometheus;
 
 namespace RaftKv.Etcd.Telemetry;
 
-/// <summary>Counts what happens with every call, which costs next to nothing, and tells the metric of it when somebody looks.</summary>
+/// <summary>A cheap counter for hot paths. Its value is copied to the Prometheus metric at scrape time.</summary>
 internal sealed class Tally(ICounter metric)
 {
-    // Processors that add to one cache line wait for each other, so they have a line each.
+    // Each stripe has its own cache line, to avoid contention between processors.
     private const int CountersPerLine = 8;
     private static readonly int Lines = Math.Min(Environment.ProcessorCount, 8);
 
@@ -13,7 +13,7 @@ internal sealed class Tally(ICounter metric)
 
     public long Value => _counters.Sum();
 
-    // The first line has the array's length, which all of them read.
+    // Skip the first cache line. It holds the array's length, which every processor reads.
     public void Add(long count = 1) => Interlocked.Add(ref _counters[(Thread.GetCurrentProcessorId() % Lines + 1) * CountersPerLine], count);
 
     public void Tell() => metric.IncTo(Value);

@@ -3,7 +3,7 @@ using Prometheus;
 
 namespace RaftKv.Etcd.Telemetry;
 
-/// <summary>The clients' streams of watches, under the names by which dashboards for etcd know them.</summary>
+/// <summary>The watch stream metrics, under the names that etcd dashboards use.</summary>
 internal sealed class WatchMetrics(MetricFactory families)
 {
     private readonly Gauge _streams = families.CreateGauge("etcd_debugging_mvcc_watch_stream_total", "Watch streams.");
@@ -11,7 +11,7 @@ internal sealed class WatchMetrics(MetricFactory families)
     private readonly Gauge _slow = families.CreateGauge("etcd_debugging_mvcc_slow_watcher_total", "Watches on streams that are behind.");
     private readonly ConcurrentDictionary<Func<(int Watches, bool IsSlow)>, bool> _open = [];
 
-    /// <summary>Counts a stream, which tells how it is when it is asked.</summary>
+    /// <summary>Registers a stream's callback, which reports the stream's state at scrape time.</summary>
     public void Add(Func<(int Watches, bool IsSlow)> stream) => _open.TryAdd(stream, true);
 
     public void Remove(Func<(int Watches, bool IsSlow)> stream) => _open.TryRemove(stream, out _);

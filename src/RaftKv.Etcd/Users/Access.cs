@@ -10,15 +10,15 @@ using Kind = RaftKv.Etcd.Wire.Permission.Types.Type;
 
 namespace RaftKv.Etcd.Users;
 
-/// <summary>Whether the user behind a call may do what it asks. While users do not count, only confidential keys are kept.</summary>
+/// <summary>Checks the permissions of a call's user. While authentication is disabled, only confidential keys are protected.</summary>
 internal sealed class Access(AuthStore auth, ITokens tokens, ConfidentialAccess confidential, IOptions<EtcdApiOptions> options)
 {
     private const string Bearer = "Bearer ";
 
-    /// <summary>Whether users count.</summary>
+    /// <summary>Whether authentication is enabled.</summary>
     public bool IsOn => auth.Current.Enabled;
 
-    /// <summary>Requires a user, whichever.</summary>
+    /// <summary>Requires an authenticated user.</summary>
     public void RequireUser(ServerCallContext context)
     {
         AuthData data = auth.Current;
@@ -34,7 +34,7 @@ internal sealed class Access(AuthStore auth, ITokens tokens, ConfidentialAccess 
             throw EtcdStatus.PermissionDenied.Error();
     }
 
-    /// <summary>Requires a right to a range of keys.</summary>
+    /// <summary>Requires a permission for a range of keys.</summary>
     public void Require(ServerCallContext context, Kind right, ByteString key, ByteString rangeEnd)
     {
         AuthData data = auth.Current;
@@ -44,7 +44,7 @@ internal sealed class Access(AuthStore auth, ITokens tokens, ConfidentialAccess 
             throw EtcdStatus.PermissionDenied.Error();
     }
 
-    /// <summary>Whether the user has a name, or one of its roles, that it may look at without being root.</summary>
+    /// <summary>Whether the caller is root, is the given user, or has the given role. Always true while authentication is disabled.</summary>
     public bool Is(ServerCallContext context, string? user, string? role)
     {
         AuthData data = auth.Current;
@@ -63,7 +63,7 @@ internal sealed class Access(AuthStore auth, ITokens tokens, ConfidentialAccess 
                 ?? throw EtcdStatus.InvalidToken.Error();
             return AuthStore.FindUser(data, name) ?? throw EtcdStatus.InvalidToken.Error();
         }
-        // The name in a client's certificate, which counts over gRPC only.
+        // Fall back to the common name of the client's certificate. This applies only to gRPC, not to the JSON gateway.
         if (options.Value.TakesUsersFromCertificates && context.Header(GatewayContext.Mark) is null
             && context.Http().Connection.ClientCertificate?.GetNameInfo(X509NameType.SimpleName, forIssuer: false) is { Length: > 0 } common)
         {

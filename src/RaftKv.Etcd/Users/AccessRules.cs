@@ -8,13 +8,13 @@ using Kind = RaftKv.Etcd.Wire.Permission.Types.Type;
 
 namespace RaftKv.Etcd.Users;
 
-/// <summary>Which rights each request needs.</summary>
+/// <summary>Defines the permissions that each request needs.</summary>
 internal sealed class AccessRules(Access access, ConfidentialAccess confidential, KeyValueStore store, IOptions<EtcdApiOptions> options)
 {
     /// <summary>Whether authentication is on.</summary>
     public bool AreOn => access.IsOn;
 
-    /// <summary>Refuses a request whose user lacks a right for it.</summary>
+    /// <summary>Rejects a request if its user lacks a required permission.</summary>
     public async ValueTask CheckAsync(ServerCallContext context, object request)
     {
         if (!access.IsOn)
@@ -44,7 +44,7 @@ internal sealed class AccessRules(Access access, ConfidentialAccess confidential
             case LockRequest or UnlockRequest or CampaignRequest or ProclaimRequest or LeaderRequest or ResignRequest:
                 CheckLockOrElection(context, request);
                 break;
-            // Users manage themselves, and what the server speaks is no secret.
+            // Anyone may log in and check the health. Users may read their own account and roles.
             case AuthenticateRequest or Grpc.Health.V1.HealthCheckRequest:
             case AuthStatusRequest when options.Value.Stated.Minor >= 7:
                 break;
@@ -60,10 +60,10 @@ internal sealed class AccessRules(Access access, ConfidentialAccess confidential
             await CheckLeaseAsync(context, lease, Kind.Write).ConfigureAwait(false);
     }
 
-    /// <summary>Refuses a request about a lease whose keys its user has no right to.</summary>
+    /// <summary>Rejects a lease request unless the user has the permission for all keys attached to the lease.</summary>
     public async ValueTask CheckLeaseAsync(ServerCallContext context, long lease, Kind right)
     {
-        // Root needs no look at the keys, of which a lease may have many.
+        // Skip the lookup for root, because a lease may have many keys.
         if (lease == 0 || (access.IsOn ? access.Is(context, user: null, AuthStore.Root) : !confidential.Restricts(context)))
             return;
         if (await store.Leases.GetAsync(lease, withKeys: true, context.CancellationToken).ConfigureAwait(false) is not { } found)
@@ -94,7 +94,7 @@ internal sealed class AccessRules(Access access, ConfidentialAccess confidential
         ByteString start = Conversions.Bytes(range.Start);
         if (writes)
             access.Require(context, Kind.Write, start, end);
-        // All others compare the key first.
+        // All requests except Unlock also read the key.
         if (request is not UnlockRequest)
             access.Require(context, Kind.Read, start, end);
     }

@@ -6,10 +6,10 @@ using RaftKv.Etcd.Wire.Stored;
 
 namespace RaftKv.Etcd.Users;
 
-/// <summary>What can be done to users and roles. Each method throws what speaks against it, and then has changed nothing that counts.</summary>
+/// <summary>The changes to users and roles. A method throws if its change is invalid, and the caller then discards the data.</summary>
 internal static class AuthChanges
 {
-    /// <summary>Makes users count.</summary>
+    /// <summary>Enables authentication.</summary>
     public static void Enable(AuthData data)
     {
         if (AuthStore.FindUser(data, AuthStore.Root) is not { } root)
@@ -19,7 +19,7 @@ internal static class AuthChanges
         data.Enabled = true;
     }
 
-    /// <summary>Lets everybody do everything.</summary>
+    /// <summary>Disables authentication.</summary>
     public static void Disable(AuthData data)
     {
         if (data.Enabled)
@@ -27,7 +27,7 @@ internal static class AuthChanges
         data.Enabled = false;
     }
 
-    /// <summary>Makes one of the changes below; one that changes something raises the revision.</summary>
+    /// <summary>Applies one of the changes below, and increments the auth revision if the data changed.</summary>
     public static void Alter(AuthData data, Action<AuthData> change)
     {
         AuthData before = data.Clone();
@@ -36,7 +36,7 @@ internal static class AuthChanges
             data.Revision = before.Revision + 1;
     }
 
-    /// <param name="data">What is changed.</param>
+    /// <param name="data">The users and roles to change.</param>
     /// <param name="name">The user.</param>
     /// <param name="password">The password's hash; null for a user that has none.</param>
     public static void AddUser(AuthData data, string name, ByteString? password)
@@ -111,7 +111,7 @@ internal static class AuthChanges
 
     private static User Find(AuthData data, string name) => AuthStore.FindUser(data, name) ?? throw EtcdStatus.UserNotFound.Error();
 
-    // Nobody could turn it off again.
+    // Without root, nobody could disable authentication again.
     private static void RequireNotRoot(AuthData data, string name)
     {
         if (data.Enabled && name == AuthStore.Root)

@@ -5,7 +5,9 @@ using RaftKv.Etcd.Wire.Stored;
 
 namespace RaftKv.Etcd.Users;
 
-/// <summary>Users, roles, and whether they count. All stand in one record, so that each request is judged by one state of them.</summary>
+/// <summary>
+/// Stores the users, the roles and whether authentication is enabled. They share one record, so each request is checked against a consistent state.
+/// </summary>
 internal sealed class AuthStore(KeyValueStore store)
 {
     /// <summary>The user, and the role, that may do everything.</summary>
@@ -18,11 +20,11 @@ internal sealed class AuthStore(KeyValueStore store)
 
     private readonly CachedRecord<AuthData> _record = new(store.Records, RecordName, Read) { NeedsOpenStore = true };
 
-    /// <summary>The state that this member knows.</summary>
+    /// <summary>This member's local state.</summary>
     public AuthData Current => _record.Value;
 
-    /// <summary>Changes the state, until nobody else has changed it in between.</summary>
-    /// <param name="change">Changes a copy, or throws what speaks against it. It may run more than once.</param>
+    /// <summary>Updates the state with compare-and-swap, and retries on a conflict.</summary>
+    /// <param name="change">Modifies a copy of the state, or throws to reject the change. It may run more than once.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     public Task ChangeAsync(Action<AuthData> change, CancellationToken cancellationToken) => _record.ChangeAsync(
         bytes =>
@@ -30,7 +32,7 @@ internal sealed class AuthStore(KeyValueStore store)
             AuthData changed = Read(bytes);
             AuthData before = changed.Clone();
             change(changed);
-            // Whoever knew an empty secret could make tokens: a state that came from elsewhere gets one with the first change.
+            // An empty secret would let anyone forge tokens. So an imported state gets a secret even if nothing else changed.
             if (changed.Equals(before) && (bytes.IsEmpty || !changed.Secret.IsEmpty))
                 return null;
             if (changed.Secret.IsEmpty)
@@ -39,7 +41,7 @@ internal sealed class AuthStore(KeyValueStore store)
         },
         cancellationToken);
 
-    /// <summary>Gives a state that came from elsewhere a secret of its own, with which tokens are signed.</summary>
+    /// <summary>Generates the token signing secret for a state that was imported without one.</summary>
     public Task SealAsync(CancellationToken cancellationToken) =>
         Current is { Revision: > 1, Secret.IsEmpty: true } ? ChangeAsync(static _ => { }, cancellationToken) : Task.CompletedTask;
 
@@ -47,6 +49,6 @@ internal sealed class AuthStore(KeyValueStore store)
 
     public static Role? FindRole(AuthData data, string name) => data.Roles.FirstOrDefault(role => role.Name.ToStringUtf8() == name);
 
-    /// <summary>What a record holds; nobody and nothing when there is none.</summary>
+    /// <summary>Parses the record. A missing record yields a state without users or roles.</summary>
     public static AuthData Read(ReadOnlyMemory<byte> bytes) => bytes.IsEmpty ? new AuthData { Revision = 1 } : AuthData.Parser.ParseFrom(bytes.Span);
 }

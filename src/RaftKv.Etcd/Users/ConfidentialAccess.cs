@@ -7,7 +7,10 @@ using RaftKv.Etcd.Wire;
 
 namespace RaftKv.Etcd.Users;
 
-/// <summary>While users do not count, keeps the application's confidential keys from clients that it does not know in another way.</summary>
+/// <summary>
+/// While authentication is disabled, protects the application's confidential keys from clients that have neither a certificate nor the application's
+/// authorization.
+/// </summary>
 internal sealed class ConfidentialAccess(IEnumerable<ConfidentialPrefix> marked, IOptions<EtcdApiOptions> options)
 {
     private static readonly Status Refusal = new(
@@ -19,7 +22,7 @@ internal sealed class ConfidentialAccess(IEnumerable<ConfidentialPrefix> marked,
         ? ConfidentialKeys.None
         : new ConfidentialKeys(marked.Where(static keys => keys.StoreKey is null).Select(static keys => keys.Prefix));
 
-    /// <summary>Whether there are keys that are kept from the client of a call.</summary>
+    /// <summary>Whether confidential keys exist and the call's client may not access them.</summary>
     public bool Restricts(ServerCallContext context)
     {
         if (_keys.IsEmpty)
@@ -28,14 +31,16 @@ internal sealed class ConfidentialAccess(IEnumerable<ConfidentialPrefix> marked,
         return http.Connection.ClientCertificate is null && !EndpointAccess.IsAuthorized(http);
     }
 
-    /// <summary>Refuses a range that may have such a key.</summary>
+    /// <summary>Rejects a restricted client's range if it overlaps a confidential prefix.</summary>
     public void Require(ServerCallContext context, ByteString key, ByteString rangeEnd)
     {
         if (Restricts(context) && _keys.Overlaps(Conversions.Range(key, rangeEnd)))
             throw new RpcException(Refusal);
     }
 
-    /// <summary>Refuses what leads to all keys: a copy of the store, a member that gets one, or a user that may read everything.</summary>
+    /// <summary>
+    /// Rejects requests that could expose all keys indirectly: snapshots, adding or moving a member, and changes that could give a user access.
+    /// </summary>
     public static void RefuseIndirect(object request)
     {
         if (request is SnapshotRequest or MemberAddRequest or MemberUpdateRequest or AuthEnableRequest or AuthUserAddRequest

@@ -2,12 +2,12 @@ using RaftKv.Etcd.Wire.Stored;
 
 namespace RaftKv.Etcd.Users;
 
-/// <summary>Makes the tokens with which users prove who they are, and reads them.</summary>
+/// <summary>Issues and verifies authentication tokens.</summary>
 internal interface ITokens
 {
-    /// <summary>A token for a user whose password was right.</summary>
+    /// <summary>Issues a token for a user whose password was verified.</summary>
     string Issue(AuthData data, string user);
 
-    /// <summary>Whose token it is; null when it is none, or not valid any more.</summary>
+    /// <summary>Returns the token's user, or null if the token is invalid or expired.</summary>
     string? Read(AuthData data, string token);
 }

@@ -3,7 +3,7 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace RaftKv.Etcd.Users;
 
-/// <summary>Signs bytes as a method of JSON Web Signatures says, and checks such signatures.</summary>
+/// <summary>Creates and verifies JSON Web Signatures.</summary>
 internal sealed class JwtSigner
 {
     private readonly Func<byte[], byte[]>? _sign;
@@ -51,7 +51,7 @@ internal sealed class JwtSigner
 
     public string Method { get; }
 
-    /// <summary>Signs; null where there is no private key.</summary>
+    /// <summary>Signs the data. Returns null if there is no private key.</summary>
     public byte[]? Sign(byte[] data) => _sign?.Invoke(data);
 
     public bool Verify(byte[] data, byte[] signature) => _verify(data, signature);

@@ -7,11 +7,11 @@ using RaftKv.Etcd.Wire.Stored;
 
 namespace RaftKv.Etcd.Users;
 
-/// <summary>JSON Web Tokens with the claims that etcd writes: user, revision of users and roles, and end.</summary>
+/// <summary>JSON Web Tokens with etcd's claims: the user name, the auth revision and the expiry time.</summary>
 /// <remarks>
-/// Microsoft.IdentityModel.JsonWebTokens compiles to native code, but refuses HS secrets that are shorter than their hash, with which clusters of
-/// etcd run, and has no EdDSA either. What it would leave to us is the claims. So the three parts are split here, and the platform does all
-/// cryptography (<see cref="JwtSigner"/>). Tests give the same tokens to etcd.
+/// Microsoft.IdentityModel.JsonWebTokens is not used. It supports native AOT, but it rejects HS secrets shorter than the hash, which etcd clusters
+/// use. It also lacks EdDSA, and would leave the claims to us. This class only splits the token, and .NET does all cryptography
+/// (<see cref="JwtSigner"/>). Tests give the same tokens to etcd.
 /// </remarks>
 internal sealed class JwtTokens(JwtOptions options, TimeProvider time) : ITokens
 {
@@ -37,23 +37,23 @@ internal sealed class JwtTokens(JwtOptions options, TimeProvider time) : ITokens
         if (document?.RootElement is not { ValueKind: JsonValueKind.Object } claims)
             return null;
         long now = time.GetUtcNow().ToUnixTimeSeconds();
-        // What is no number fails every comparison.
+        // A non-numeric claim is NaN, which fails every comparison.
         bool isInTime = (Number(claims, "exp") ?? double.PositiveInfinity) > now && Math.Floor(Number(claims, "nbf") ?? now) <= now;
         if (!isInTime || Number(claims, "revision") is not (>= 0 and var revision)
             || !claims.TryGetProperty("username", out JsonElement user) || user.ValueKind != JsonValueKind.String)
             return null;
-        // Whoever may do what has changed since: the client asks for another token.
+        // If users or roles changed after the token was issued, this error makes the client log in again.
         return revision < data.Revision ? throw EtcdStatus.AuthRevisionOld.Error() : user.GetString();
     }
 
-    // The claims of a token whose signature holds; else null.
+    // Returns the token's claims, or null if its signature is invalid.
     private JsonDocument? Open(string token)
     {
         if (token.Split('.') is not [var head, var claims, var signature])
             return null;
         try
         {
-            // Nothing of a token is read before its signature holds, by our method and never by one that it asks for.
+            // Verify the signature before parsing anything. Always use the configured algorithm, never the one in the token's header.
             if (!_signer.Verify(Encoding.ASCII.GetBytes($"{head}.{claims}"), Base64Url.DecodeFromChars(signature)))
                 return null;
             using JsonDocument header = JsonDocument.Parse(Base64Url.DecodeFromChars(head));
@@ -67,7 +67,7 @@ internal sealed class JwtTokens(JwtOptions options, TimeProvider time) : ITokens
         }
     }
 
-    // Null for a claim that is absent, NaN for one that is no number.
+    // Returns null for a missing claim, and NaN for a non-numeric one.
     private static double? Number(JsonElement claims, string name) => !claims.TryGetProperty(name, out JsonElement claim)
         ? null
         : claim.ValueKind == JsonValueKind.Number && claim.TryGetDouble(out double number) ? number : double.NaN;

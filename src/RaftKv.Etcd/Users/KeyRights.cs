@@ -8,7 +8,7 @@ namespace RaftKv.Etcd.Users;
 /// <summary>Which keys a request reads and writes.</summary>
 internal static class KeyRights
 {
-    /// <summary>The rights that a range, a put, a deletion or a transaction takes, both branches included.</summary>
+    /// <summary>Returns the permissions that a range, put, delete or transaction needs. Both branches of a transaction are included.</summary>
     public static IEnumerable<(Kind Right, ByteString Key, ByteString RangeEnd)> Of(object request)
     {
         switch (request)
@@ -27,7 +27,7 @@ internal static class KeyRights
         }
     }
 
-    /// <summary>The leases to which a request may attach keys, both branches included; 0 stands for none.</summary>
+    /// <summary>Returns the leases to which a request may attach keys, in both branches of a transaction. 0 means no lease.</summary>
     public static IEnumerable<long> LeasesOf(object request) => request switch
     {
         PutRequest put => [put.Lease],

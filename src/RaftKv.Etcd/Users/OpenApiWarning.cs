@@ -3,14 +3,16 @@ using Microsoft.Extensions.Logging;
 
 namespace RaftKv.Etcd.Users;
 
-/// <summary>Warns once, when the application has started and its store is open, if nothing keeps anybody from the API.</summary>
+/// <summary>
+/// Logs one warning if the API is open to unauthenticated clients. It checks after the application has started and the store is open.
+/// </summary>
 internal sealed class OpenApiWarning(
     KeyValueStore store, AuthStore users, IServiceProvider services, IHostApplicationLifetime lifetime, TimeProvider time,
     ILogger<EtcdApiOptions> logger) : BackgroundService
 {
     private static readonly TimeSpan Pause = TimeSpan.FromSeconds(1);
 
-    /// <summary>Whether a port requires certificates of clients. One without them beside it is taken to be for metrics.</summary>
+    /// <summary>Whether any port requires client certificates. If so, other ports are assumed to serve only metrics.</summary>
     public bool RequiresCertificates { get; set; }
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
@@ -24,7 +26,7 @@ internal sealed class OpenApiWarning(
         {
             try
             {
-                // A member that is behind may not have heard of the users yet.
+                // A lagging member may not know yet that authentication is enabled.
                 await store.ReadBarrierAsync(stoppingToken).ConfigureAwait(false);
                 if (!users.Current.Enabled)
                     ApiLog.Open(logger);
@@ -32,7 +34,7 @@ internal sealed class OpenApiWarning(
             }
             catch (RaftKvException)
             {
-                // The store says for itself why it does not answer.
+                // The store reports its own failures, so just retry.
                 await Task.Delay(Pause, time, stoppingToken).ConfigureAwait(false);
             }
         }

@@ -5,7 +5,7 @@ using Kind = RaftKv.Etcd.Wire.Permission.Types.Type;
 
 namespace RaftKv.Etcd.Users;
 
-/// <summary>Whether what roles allow, taken together, covers a range of keys.</summary>
+/// <summary>Checks whether the combined permissions of a user's roles cover a range of keys.</summary>
 internal static class Permissions
 {
     /// <summary>The order of keys.</summary>
@@ -14,7 +14,7 @@ internal static class Permissions
 
     private static readonly ByteString Zero = ByteString.CopyFrom(0);
 
-    /// <summary>Whether a user may do something to a range of keys.</summary>
+    /// <summary>Whether a user has a permission for a range of keys.</summary>
     public static bool Allow(AuthData data, User user, Kind wanted, ByteString key, ByteString rangeEnd)
     {
         IEnumerable<Role> roles = user.Roles.Select(role => AuthStore.FindRole(data, role)).OfType<Role>();
@@ -27,7 +27,7 @@ internal static class Permissions
     /// <param name="rangeEnd">As in a request: empty for one key, one zero byte for no end.</param>
     public static bool Cover(IEnumerable<Permission> granted, Kind wanted, ByteString key, ByteString rangeEnd)
     {
-        // What is not covered yet begins here; null for nothing.
+        // The start of the part that is not covered yet.
         byte[]? from = key.ToByteArray();
         byte[]? end = End(key, rangeEnd);
         foreach (Permission permission in granted.Where(permission => permission.PermType == wanted || permission.PermType == Kind.Readwrite)
@@ -46,7 +46,7 @@ internal static class Permissions
         return false;
     }
 
-    /// <summary>Whether keys and end make a range: a permission for anything else is refused.</summary>
+    /// <summary>Whether a key and a range end form a valid range. Permissions can be granted only for valid ranges.</summary>
     public static bool IsRange(ByteString key, ByteString rangeEnd) =>
         !key.IsEmpty && (rangeEnd.IsEmpty || rangeEnd == Zero || key.Span.SequenceCompareTo(rangeEnd.Span) < 0);
 

@@ -5,14 +5,16 @@ using RaftKv.Etcd.Wire.Stored;
 
 namespace RaftKv.Etcd.Users;
 
-/// <summary>Lets browsers in whose user has the role root; everybody while users do not count.</summary>
-/// <remarks>The browser asks for name and password. A cookie spares it and the server the check for each of its requests.</remarks>
+/// <summary>Admits only browser users with the role root. While authentication is disabled, it admits everyone.</summary>
+/// <remarks>
+/// The browser prompts for a name and a password. A cookie then holds a token, which avoids a slow password check on every request.
+/// </remarks>
 internal sealed class RootGate(AuthStore auth, ITokens tokens, SignIn signIn)
 {
     private const string Cookie = "raftkv-token";
     private const string Scheme = "Basic ";
 
-    /// <summary>Answers a request, or asks who is there.</summary>
+    /// <summary>Passes the request on, or responds with 401 to ask for credentials.</summary>
     public async Task PassAsync(HttpContext context, RequestDelegate next)
     {
         AuthData data = auth.Current;
@@ -36,7 +38,7 @@ internal sealed class RootGate(AuthStore auth, ITokens tokens, SignIn signIn)
         }
         catch (RpcException)
         {
-            // Rights have changed since it was issued, so the password counts again.
+            // Users or roles changed after the token was issued, so the password must be checked again.
             return false;
         }
     }
@@ -56,7 +58,7 @@ internal sealed class RootGate(AuthStore auth, ITokens tokens, SignIn signIn)
         }
         catch (RpcException)
         {
-            // Wrong; which of both it was is nobody's business.
+            // Do not reveal whether the name or the password was wrong.
             return false;
         }
     }

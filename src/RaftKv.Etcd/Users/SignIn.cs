@@ -5,10 +5,10 @@ using RaftKv.Etcd.Wire.Stored;
 
 namespace RaftKv.Etcd.Users;
 
-/// <summary>Gives users a token for their password.</summary>
+/// <summary>Verifies a user's password and issues a token.</summary>
 internal sealed class SignIn(AuthStore auth, ITokens tokens)
 {
-    /// <exception cref="RpcException">Users do not count, or the password is not the user's.</exception>
+    /// <exception cref="RpcException">Authentication is disabled, or the name or password is wrong.</exception>
     public async Task<string> IssueAsync(string name, string password, CancellationToken cancellationToken)
     {
         AuthData data = auth.Current;
@@ -18,7 +18,7 @@ internal sealed class SignIn(AuthStore auth, ITokens tokens)
         if (user.Options?.NoPassword == true)
             throw EtcdStatus.PasswordForNone.Error();
         string hash = user.Password.ToStringUtf8();
-        // It is slow on purpose.
+        // bcrypt is slow by design, so it runs in a separate task.
         if (!await Task.Run(() => BCrypt.Net.BCrypt.Verify(password, hash), cancellationToken).ConfigureAwait(false))
             throw EtcdStatus.AuthFailed.Error();
         return tokens.Issue(data, name);

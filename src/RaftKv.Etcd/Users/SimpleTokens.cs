@@ -8,8 +8,8 @@ using RaftKv.Etcd.Wire.Stored;
 namespace RaftKv.Etcd.Users;
 
 /// <summary>
-/// Tokens that any member can check, signed with a secret of the cluster. They end with the user's password, and when they were not used for
-/// a while: where a member has seen a token lately it lives longer.
+/// Tokens that are signed with a cluster secret, so that any member can verify them. A token becomes invalid when the user's password changes, or
+/// when it is idle for too long. Each member tracks the last use separately.
 /// </summary>
 internal sealed class SimpleTokens(TimeSpan timeToLive, TimeProvider time) : ITokens
 {
@@ -35,7 +35,7 @@ internal sealed class SimpleTokens(TimeSpan timeToLive, TimeProvider time) : ITo
             _used.TryRemove(token, out _);
             return null;
         }
-        // Too many to remember: they live from when they were issued.
+        // Bound the memory. After this, each token's idle time counts from when it was issued.
         if (_used.Count > UsedMax)
             _used.Clear();
         _used[token] = now;
@@ -45,7 +45,7 @@ internal sealed class SimpleTokens(TimeSpan timeToLive, TimeProvider time) : ITo
     private static Token? Open(AuthData data, string token)
     {
         string[] parts = token.Split('.');
-        // Before the cluster has a secret nobody has a token.
+        // No token is valid until the cluster has a secret.
         if (parts.Length != 2 || data.Secret.IsEmpty)
             return null;
         try
@@ -63,7 +63,7 @@ internal sealed class SimpleTokens(TimeSpan timeToLive, TimeProvider time) : ITo
 
     private static byte[] Sign(AuthData data, byte[] body) => HMACSHA256.HashData(data.Secret.Span, body);
 
-    // Another one after a change of the password.
+    // The stamp changes with the password, which invalidates the user's tokens.
     private static ByteString Stamp(AuthData data, string user) =>
         AuthStore.FindUser(data, user) is { } found ? ByteString.CopyFrom(SHA256.HashData(found.Password.Span), 0, 8) : ByteString.Empty;
 }

@@ -7,28 +7,28 @@ using RaftKv.Watch;
 namespace RaftKv.Etcd.Watching;
 
 /// <summary>
-/// The memory for what one stream of watches sends in a turn. Large changes for which there is none go back to the store, and are read again once
-/// there is.
+/// Reserves memory for the events that a watch stream sends in one turn. If there is none for a large batch, the batch is put back and read again
+/// later.
 /// </summary>
 internal sealed class WatchMemory(ResponseMemory memory, ServerCallContext context)
 {
     private Reservation? _held;
     private long _wanted;
 
-    /// <summary>The size of a batch: many streams are to have room for one.</summary>
+    /// <summary>The maximum size of a batch. It is small enough that many streams can hold one at the same time.</summary>
     public int BatchBytes => (int)Math.Clamp(memory.Pool.BytesMax / 256, 32 * 1024, 1024 * 1024);
 
-    /// <summary>Whether the turn has large changes, after which it ends.</summary>
+    /// <summary>Whether this turn has read a large batch, which ends the turn.</summary>
     public bool IsFull { get; private set; }
 
-    /// <summary>Begins a turn; waits for as long as it takes if the last one lacked room.</summary>
+    /// <summary>Begins a turn. If the previous turn lacked memory, this waits for it without a timeout.</summary>
     public async ValueTask BeginAsync(CancellationToken cancellationToken)
     {
         if (_wanted > 0)
             Hold(await memory.Pool.ReserveAsync(_wanted, TimeSpan.MaxValue, cancellationToken).ConfigureAwait(false));
     }
 
-    /// <summary>Reads what there is for one of the watches, if there is room for it.</summary>
+    /// <summary>Reads the next notification of any watch. Returns false if there is none, or no memory for it.</summary>
     public bool TryRead(WatchSet watches, [NotNullWhen(true)] out WatchNews? news)
     {
         news = null;

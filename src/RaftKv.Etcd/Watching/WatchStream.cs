@@ -8,22 +8,23 @@ using RaftKv.Watch;
 namespace RaftKv.Etcd.Watching;
 
 /// <summary>
-/// One client's stream with all its watches. Nothing is queued for it: the next changes are read once the connection has taken the last ones.
+/// Serves one client's stream and all its watches. Events are never queued: the next ones are read only after the connection has accepted the
+/// previous ones.
 /// </summary>
 /// <param name="store">The store.</param>
-/// <param name="headers">Makes headers.</param>
-/// <param name="responses">What the client reads.</param>
-/// <param name="memory">Has room for large changes.</param>
-/// <param name="fragmentBytes">From this size on a response is split for a watch that takes fragments.</param>
-/// <param name="judge">Why the client may not have a watch, in words; null when it may.</param>
+/// <param name="headers">Creates response headers.</param>
+/// <param name="responses">The stream to the client.</param>
+/// <param name="memory">Reserves memory for large batches.</param>
+/// <param name="fragmentBytes">The size above which a response is split, if its watch accepts fragments.</param>
+/// <param name="judge">Returns why a watch is denied, or null if it is allowed.</param>
 internal sealed class WatchStream(
     KeyValueStore store, Headers headers, IServerStreamWriter<WatchResponse> responses, WatchMemory memory, int fragmentBytes,
     Func<WatchCreateRequest, string?> judge) : IDisposable
 {
-    // So much is written before the connection has to take it.
+    // Buffered responses are flushed when they exceed this size.
     private const int UnsentBytesMax = 64 * 1024;
 
-    // Then requests get their turn, though there may always be something to tell.
+    // Limits a turn, so that a steady flow of events cannot starve the client's requests.
     private const int NewsPerTurn = 1024;
 
     private const long AllWatches = -1;
@@ -34,7 +35,7 @@ internal sealed class WatchStream(
 
     private readonly WatchSet _watches = store.OpenWatches();
 
-    // Whoever has the turn writes, and uses what follows.
+    // Guards writing to the stream, and the fields below.
     private readonly SemaphoreSlim _turn = new(1);
     private readonly Dictionary<long, WatchTraits> _traits = [];
     private ResponseHeader? _header;
@@ -43,14 +44,14 @@ internal sealed class WatchStream(
     private bool _isAskedForProgress;
     private bool _isReportDue;
 
-    // Since when there has always been something to send; 0 while there is nothing.
+    // The timestamp since which the stream has continuously had events to send, or 0 if it is idle.
     private long _behindSince;
 
-    /// <summary>How many watches it has, and whether it has been behind for more than a moment. For any thread.</summary>
+    /// <summary>Returns the number of watches, and whether the stream has lagged for more than 100 ms. Thread-safe.</summary>
     public (int Watches, bool IsSlow) Look() =>
         (_traits.Count, Volatile.Read(ref _behindSince) is not 0 and var since && TimeProvider.System.GetElapsedTime(since) > Moment);
 
-    /// <summary>Tells the changes of all watches until the client goes.</summary>
+    /// <summary>Sends the events of all watches until the client disconnects.</summary>
     public async Task FollowAsync(CancellationToken cancellationToken)
     {
         while (true)
@@ -73,7 +74,7 @@ internal sealed class WatchStream(
         }
     }
 
-    /// <summary>Does what the client asks for.</summary>
+    /// <summary>Handles a create, cancel or progress request.</summary>
     public Task HandleAsync(WatchRequest request, CancellationToken cancellationToken) => TakeTurnAsync(
         token => request.RequestUnionCase switch
         {
@@ -84,11 +85,11 @@ internal sealed class WatchStream(
         },
         cancellationToken);
 
-    /// <summary>Tells the watches that asked for it, and to which nothing was sent since the last time, how far they have come.</summary>
+    /// <summary>Sends a progress notification to each watch that requested them and has had no events since the last call.</summary>
     public Task ReportEachAsync(CancellationToken cancellationToken) =>
         TakeTurnAsync(token => ReportAsync(isAsked: false, token), cancellationToken);
 
-    /// <summary>Tells how far all watches have come, as if the client had asked.</summary>
+    /// <summary>Sends one progress notification for all watches, as if the client had requested it.</summary>
     public Task ReportAllAsync(CancellationToken cancellationToken) =>
         TakeTurnAsync(token => ReportAsync(isAsked: true, token), cancellationToken);
 
@@ -113,12 +114,12 @@ internal sealed class WatchStream(
 
     private async Task TellNewsAsync(CancellationToken cancellationToken)
     {
-        // Watches of the same keys get the same batch. A write is done with its message when it ends, so one message serves them all.
+        // Watches of the same keys share a batch, so they can share one response object. A completed write no longer references its message.
         (WatchBatch? Batch, WatchResponse? Response, int Bytes) told = default;
         memory.TryRead(_watches, out WatchNews? next);
         for (int count = 1; next is { } news; count++)
         {
-            // The last one sends all.
+            // Read one ahead, because the last write must flush.
             next = null;
             bool isLast = count == NewsPerTurn || !memory.TryRead(_watches, out next);
             if (news.Batch is not { } batch)
@@ -213,7 +214,7 @@ internal sealed class WatchStream(
         return TellProgressAsync(cancellationToken);
     }
 
-    // As in etcd nothing is said while a watch still lacks something, but after that.
+    // As in etcd, progress is reported only after all watches have caught up.
     private async Task TellProgressAsync(CancellationToken cancellationToken)
     {
         if ((!_isAskedForProgress && !_isReportDue) || !_watches.TryGetProgress(out long revision))
@@ -233,7 +234,7 @@ internal sealed class WatchStream(
     private WatchResponse End(WatchNews news)
     {
         _traits.Remove(news.Id);
-        // Without a revision, as etcd tells it.
+        // etcd sends no revision in this header.
         return new WatchResponse { Header = headers.At(0), WatchId = news.Id, Canceled = true, CompactRevision = news.Ended!.CompactedRevision };
     }
 
@@ -264,13 +265,13 @@ internal sealed class WatchStream(
         await WriteAsync(part, bytes, isLast: true, cancellationToken).ConfigureAwait(false);
     }
 
-    // Many watches are told of the same revision.
+    // Cached, because many watches report the same revision.
     private ResponseHeader Header(long revision) => _header?.Revision == revision ? _header : _header = headers.At(revision);
 
     private Task WriteAsync(WatchResponse response, bool isLast, CancellationToken cancellationToken) =>
         WriteAsync(response, response.CalculateSize(), isLast, cancellationToken);
 
-    // Only what has to be taken by the connection can take long.
+    // Only a write that flushes can block, so only that write needs the cancellation token.
     private Task WriteAsync(WatchResponse response, int bytes, bool isLast, CancellationToken cancellationToken)
     {
         _unsentBytes += bytes;

@@ -2,13 +2,13 @@ using RaftKv.Etcd.Wire;
 
 namespace RaftKv.Etcd.Watching;
 
-/// <summary>What a client wants to be told of a watch, beside its changes.</summary>
+/// <summary>A watch's options for progress notifications and fragments.</summary>
 internal sealed class WatchTraits(WatchCreateRequest request)
 {
     public bool WantsProgress { get; } = request.ProgressNotify;
 
     public bool TakesFragments { get; } = request.Fragment;
 
-    /// <summary>Whether anything was sent to it since the last progress report.</summary>
+    /// <summary>Whether the watch has received events since the last periodic progress report.</summary>
     public bool WasServed { get; set; }
 }
