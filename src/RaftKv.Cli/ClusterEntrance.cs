@@ -7,21 +7,23 @@ using RaftKv.Raft;
 
 namespace RaftKv.Cli;
 
-/// <summary>Settles who a member is: by its directory, by what founds the cluster, or by asking the cluster that it was added to.</summary>
+/// <summary>
+/// Determines a member's identity. It comes from the data directory, from the bootstrap flags, or from the cluster that the member was added to.
+/// </summary>
 internal static class ClusterEntrance
 {
     private const int ForcedMax = 99;
 
-    // The names of clusters for the store: the first for all, another each time that one was forced anew. What tells clusters apart are the
-    // members' numbers, which depend on addresses and token.
+    // The cluster names that the store uses. Every cluster starts with the first, and each force-new-cluster takes the next. Clusters are
+    // distinguished by their member IDs, which are derived from the peer URLs and the token.
     private static readonly string[] StoreNames = ["etcd", .. Enumerable.Range(1, ForcedMax).Select(time => $"etcd-{time}")];
 
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
 
-    /// <summary>The name that a cluster has in the store until it is forced anew.</summary>
+    /// <summary>The store's cluster name until the first force-new-cluster.</summary>
     public static string FirstStoreName => StoreNames[0];
 
-    /// <exception cref="SettingsException">It was not added to the cluster, or none of the cluster's members could be asked.</exception>
+    /// <exception cref="SettingsException">The member was not added to the cluster, or no member of the cluster was reachable.</exception>
     public static async Task<MemberIdentity> EnterAsync(ServerSettings settings, ICertificateSource? certificates)
     {
         if (MemberIdentityFile.Read(settings.DataDirectory) is { } known)
@@ -33,12 +35,12 @@ internal static class ClusterEntrance
         return identity;
     }
 
-    // What is left of a cluster goes on alone, under another name, so that members of the old one cannot disturb it. What was begun and
-    // interrupted is ended by the next start.
+    // Turns this member into a one-member cluster. The cluster gets a new name, so that the old members cannot disturb it. If this is interrupted,
+    // the next start completes it.
     public static MemberIdentity Force(string dataDirectory, string? logDirectory, MemberIdentity known)
     {
         string next = known.NextStoreName ?? StoreNames[Array.IndexOf(StoreNames, known.StoreName) + 1];
-        // Or the next start would finish what was refused.
+        // Check before recording NextStoreName. Otherwise the next start would complete an operation that was refused.
         string store = DataLayout.Store(dataDirectory);
         LayoutMigration.RequireStopped(store);
         KeyValueStoreOptions places = new() { DataDirectory = store, LogDirectory = LogFolder.Find(store, logDirectory) };
@@ -49,7 +51,7 @@ internal static class ClusterEntrance
         }
         catch (RaftKvException e) when (known.NextStoreName is not null && e.Error == RaftKvError.InvalidOptions)
         {
-            // It had been done, and only this was not on record.
+            // An interrupted run already renamed the store, and only the identity file is out of date.
         }
         MemberIdentity forced = known with { StoreName = next, NextStoreName = null };
         MemberIdentityFile.Write(dataDirectory, forced);
@@ -76,7 +78,7 @@ internal static class ClusterEntrance
             using CancellationTokenSource patience = new(Patience);
             try
             {
-                // The store has one of them: the one that "member add" named first.
+                // Try each URL. The cluster records only the first one that "member add" listed.
                 foreach (EndPoint own in settings.Cluster.Self.PeerUrls.Select(UrlList.ToReach))
                 {
                     (string name, NodeId? self) = await AskAsync(UrlList.ToReach(url), own, certificates, patience.Token).ConfigureAwait(false);
@@ -96,7 +98,7 @@ internal static class ClusterEntrance
             : $"could not retrieve cluster information from the given URLs: {string.Join(' ', failures)}");
     }
 
-    // Members answer only who knows their cluster's name. Few clusters were ever forced anew.
+    // Members respond only to the right cluster name, so try the names in order. The first almost always matches.
     private static async Task<(string Name, NodeId? Self)> AskAsync(
         EndPoint member, EndPoint own, ICertificateSource? certificates, CancellationToken cancellationToken)
     {
@@ -109,7 +111,7 @@ internal static class ClusterEntrance
             }
             catch (RaftKvException e) when (at < ForcedMax && e.Error == RaftKvError.InvalidOptions)
             {
-                // The next name.
+                // Try the next name.
             }
         }
     }

@@ -1,9 +1,9 @@
 namespace RaftKv.Cli;
 
-/// <summary>Finds the command that is meant. A program that is called <c>etcd</c> is a server at once.</summary>
+/// <summary>Dispatches the command line. If the program is invoked as <c>etcd</c>, it runs the server without a subcommand.</summary>
 public static class CommandLine
 {
-    // Made when it is asked for: a server starts without it.
+    // Computed on demand, so that it does not slow down a server's startup.
     private static string Usage => $"""
         Usage:
           raftkv serve [flags]      run a server that speaks the etcd v3 API
@@ -12,10 +12,10 @@ public static class CommandLine
         {string.Concat(ToolCommands.List().Select(command => $"  raftkv {command.Name,-17}  {command.Text}\n"))}
         """;
 
-    /// <summary>Runs a command to its end.</summary>
-    /// <param name="program">The name by which the program was called.</param>
-    /// <param name="args">What follows it.</param>
-    /// <param name="around">Where it reads and writes.</param>
+    /// <summary>Runs a command.</summary>
+    /// <param name="program">The name under which the program was invoked.</param>
+    /// <param name="args">The arguments.</param>
+    /// <param name="around">The output streams, the environment variables and the stop token.</param>
     /// <returns>The process's exit code.</returns>
     public static Task<int> RunAsync(string program, string[] args, Surroundings around)
     {

@@ -1,6 +1,6 @@
 namespace RaftKv.Cli;
 
-/// <summary>Where the program begins.</summary>
+/// <summary>The entry point.</summary>
 internal static class Program
 {
     private static async Task<int> Main(string[] args)

@@ -1,11 +1,11 @@
 namespace RaftKv.Cli;
 
-/// <summary>The name by which the program was called, which a link to it may have changed.</summary>
+/// <summary>The name under which the program was invoked, which may be the name of a link.</summary>
 internal static class ProgramName
 {
     private const string OwnArguments = "/proc/self/cmdline";
 
-    // The runtime tells the assembly's name, or the file behind a link.
+    // Read from /proc where possible, because the runtime reports the assembly's name or the link's target.
     public static string Current { get; } =
         File.Exists(OwnArguments) ? File.ReadAllText(OwnArguments).Split('\0')[0] : Environment.GetCommandLineArgs()[0];
 }

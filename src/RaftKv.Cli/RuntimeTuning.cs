@@ -1,9 +1,9 @@
 namespace RaftKv.Cli;
 
-/// <summary>Sets the .NET runtime up for a server whose requests differ in size by a factor of millions.</summary>
+/// <summary>Tunes the .NET runtime for a server whose requests vary widely in size.</summary>
 internal static class RuntimeTuning
 {
-    // Measuring or sorting a large range keeps a thread for long. With one for each processor, a few would hold up all other clients.
+    // Measuring or sorting a large range occupies a thread for a long time. With one thread per CPU, a few such requests would block all clients.
     private const int SpareThreads = 16;
 
     public static void Apply()

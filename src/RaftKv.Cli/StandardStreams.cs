@@ -3,7 +3,9 @@ using Microsoft.Win32.SafeHandles;
 
 namespace RaftKv.Cli;
 
-/// <summary>The process's output and errors. <see cref="Console"/> would first send a terminal escape codes for its keypad.</summary>
+/// <summary>
+/// The standard output and error streams. They bypass <see cref="Console"/> on a terminal, where it would first send keypad escape codes.
+/// </summary>
 internal static class StandardStreams
 {
     public static TextWriter Output { get; } =
@@ -14,7 +16,7 @@ internal static class StandardStreams
 
     private static FileStream Terminal(int descriptor) => new(new SafeFileHandle(descriptor, ownsHandle: false), FileAccess.Write, bufferSize: 0);
 
-    // With room for a line of the log, which then reaches a pipe in one piece.
+    // The buffer holds a whole log line, so that the line reaches a pipe in one write.
     private static TextWriter Open(Stream stream) =>
         TextWriter.Synchronized(new StreamWriter(stream, new UTF8Encoding(false), bufferSize: 4096) { AutoFlush = true });
 }

@@ -10,26 +10,26 @@ using RaftKv.Storage;
 
 namespace RaftKv.Cli;
 
-/// <summary>The commands for operators, beside the server.</summary>
+/// <summary>The operator commands, which are all commands except <c>serve</c>.</summary>
 internal static class ToolCommands
 {
-    // As programs have it: 1 for what did not work, 2 for a command line that cannot be read.
+    // The conventional exit codes: 1 for a failure, and 2 for a usage error.
     private const int Failed = 1;
     private const int Misused = 2;
     private const int Interrupted = 130;
 
-    /// <summary>Whether there is a command of a name.</summary>
+    /// <summary>Whether a command with this name exists.</summary>
     public static bool Has(string name) => Unconnected().Subcommands.Any(command => command.Name == name);
 
-    /// <summary>What each command does, for the overview.</summary>
+    /// <summary>Lists the commands with their descriptions, for the usage text.</summary>
     public static IEnumerable<(string Name, string Text)> List() =>
         Unconnected().Subcommands.Select(command => (command.Name, command.Description ?? ""));
 
-    /// <summary>Runs a command to its end.</summary>
+    /// <summary>Runs a command.</summary>
     /// <returns>The process's exit code.</returns>
     public static async Task<int> RunAsync(string[] args, Surroundings around)
     {
-        // A key or a value may begin with @, which elsewhere names a file of arguments.
+        // A key or a value may begin with @, which the parser would otherwise treat as a response file.
         ParserConfiguration? literal = KeyCommands.Names.Contains(args[0]) ? new() { ResponseFileTokenReplacer = null } : null;
         ParseResult parsed = Create(new ToolOutput(around.Output, around.Errors), around.Variables).Parse(args, literal);
         if ((ArgumentCheck.UnknownOption(parsed, args) ?? ArgumentCheck.MisleadingPath(parsed)) is { } mistake)

@@ -10,7 +10,7 @@ internal static class VersionText
     public static string Product { get; } =
         typeof(VersionText).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()?.InformationalVersion ?? "0";
 
-    /// <param name="stated">The version of etcd that the server states; null for the usual one.</param>
+    /// <param name="stated">The etcd version to report, or null for the default.</param>
     public static string Text(string? stated) => $"""
         etcd Version: {(string.IsNullOrEmpty(stated) ? EtcdApiOptions.EtcdVersion : stated)}
         RaftKv Version: {Product}

@@ -10,8 +10,8 @@ using Command = System.CommandLine.Command;
 namespace RaftKv.Cli.Clusters;
 
 /// <summary>
-/// The options by which a command finds a running cluster: that of an application by its peers, that of servers by their endpoints. Each has a
-/// variable of its name, such as RAFTKV_CLUSTER_ID, which counts where the option is not given.
+/// The options that locate a running cluster: --peers for an application, or --endpoints for servers. Each option falls back to an environment
+/// variable, such as RAFTKV_CLUSTER_ID.
 /// </summary>
 internal sealed class ClusterOptions
 {
@@ -37,13 +37,13 @@ internal sealed class ClusterOptions
         _server = new ServerOptions(variables);
     }
 
-    /// <summary>What a command does with a cluster: it gets the command line and the format of its output, and returns its exit code.</summary>
+    /// <summary>A command's action on a cluster. It receives the command line and the output format, and returns the exit code.</summary>
     public delegate Task<int> Judge(IOperatedCluster cluster, ParseResult parsed, string format, CancellationToken cancellationToken);
 
-    /// <summary>The same for one that succeeds unless it throws.</summary>
+    /// <summary>A command's action that succeeds unless it throws.</summary>
     public delegate Task Act(IOperatedCluster cluster, ParseResult parsed, string format, CancellationToken cancellationToken);
 
-    /// <summary>Gives a command these options, the one for JSON, and its action.</summary>
+    /// <summary>Adds these options, the output format option and an action to a command.</summary>
     public Command Bind(Command command, Act act) => BindWithExitCode(command, async (cluster, parsed, format, cancellationToken) =>
     {
         await act(cluster, parsed, format, cancellationToken).ConfigureAwait(false);
@@ -76,7 +76,7 @@ internal sealed class ClusterOptions
         OperatorAccess access = new()
         {
             ClusterId = clusterId,
-            // The members of one cluster are all reached in the same way.
+            // All members of a cluster use the same transport, so one URL selects HTTP for all.
             Connections = named.Any(peer => UrlOf(peer) is not null) ? new HttpPorts(clusterId) : null,
             SharedSecret = Secret(parsed),
             Certificates = Certificates(_server.Credentials(parsed)),
@@ -90,7 +90,7 @@ internal sealed class ClusterOptions
         return addresses.Length > 0 ? new EmbeddedCluster(addresses, access) : throw new IOException("--peers is empty; write host:port.");
     }
 
-    // The command line counts before all variables. The last one is the application's own, for a shell in its container.
+    // The command line takes precedence over all variables. The last variable is the application's own, for a shell in its container.
     private string? Secret(ParseResult parsed) => parsed.GetValue(_secret) ?? SecretIn(parsed.GetValue(_secretFile))
         ?? VariableOf(_secret) ?? SecretIn(VariableOf(_secretFile)) ?? Variable("RaftKv__SharedSecret");
 
@@ -101,12 +101,12 @@ internal sealed class ClusterOptions
     private static PemCertificateSource? Certificates(EtcdCredentials files) => files switch
     {
         { CertificateFile: null, TrustedRootsFile: null } => null,
-        // Whether a member's certificate must name it is for the members to say; one that names another cluster is refused all the same.
+        // The members decide whether a certificate must name the cluster. A certificate that names another cluster is still rejected.
         { CertificateFile: { } own, TrustedRootsFile: { } roots } => new(own, files.KeyFile ?? own, roots) { AcceptsUnnamed = true },
         _ => throw new IOException("--cert and --cacert must be given together, because the members and the tool verify each other's certificates."),
     };
 
-    // The settings Peers and Members of an application are both taken as they are.
+    // Accepts the syntax of both application settings, Peers and Members.
     private static EndPoint Address(string peer)
     {
         string place = UrlOf(peer) is { } url

@@ -7,10 +7,10 @@ using RaftKv.Raft;
 
 namespace RaftKv.Cli.Clusters;
 
-/// <summary>The members inside an application's processes, reached where they reach each other.</summary>
+/// <summary>The cluster of an application, reached through the members' peer addresses.</summary>
 internal sealed class EmbeddedCluster(IReadOnlyList<EndPoint> named, OperatorAccess access) : IOperatedCluster
 {
-    // By id. Through a tunnel a member is reached elsewhere than it is on record.
+    // The members that responded, by ID. Through a tunnel, their addresses differ from the recorded ones.
     private readonly Dictionary<string, RemoteMember> _answered = [];
     private Answer? _chosen;
 
@@ -30,7 +30,7 @@ internal sealed class EmbeddedCluster(IReadOnlyList<EndPoint> named, OperatorAcc
                 : new MemberView(entry.Address ?? "") { Failure = there?.Failure ?? Missing(there) };
             views.Add(view with { Info = Describe(entry), Lag = entry.Lag });
         }
-        // Who answers and is no member is worth a line. An address that is silent beside those that answer may be one that nobody has taken.
+        // Also list nodes that respond but are not members. Omit unreachable addresses that belong to no member, because they may just be unused.
         views.AddRange(answers.Where(answer => answer.Status is { } status && entries.All(entry => entry.Member != status.Member))
             .DistinctBy(answer => answer.Status!.Member).Select(answer => Describe(answer, null)));
         return views.Count > 0 ? views : [.. answers.Select(answer => new MemberView(answer.Address) { Failure = answer.Failure })];
@@ -49,7 +49,7 @@ internal sealed class EmbeddedCluster(IReadOnlyList<EndPoint> named, OperatorAcc
             throw new IOException(
                 "A new member of an application needs --id with a NodeId that was never used. With Peers, just start the new replica.");
         RemoteMember member = await AnyAsync(cancellationToken).ConfigureAwait(false);
-        // A member that is removed may stop before its answer is out.
+        // Send the removal to another member, because the removed one may stop before it responds.
         if (order.Action == MembershipAction.Remove && _chosen!.Status!.Member == order.Member)
         {
             List<Answer> all = await AskAllAsync(cancellationToken).ConfigureAwait(false);
@@ -98,7 +98,7 @@ internal sealed class EmbeddedCluster(IReadOnlyList<EndPoint> named, OperatorAcc
     private async Task<RemoteMember> AnyAsync(CancellationToken cancellationToken) =>
         (await ChooseAsync(cancellationToken).ConfigureAwait(false)).Member;
 
-    // The first that is ready, so that one that is silent holds nothing up. Failing that, the best of all.
+    // Chooses the first ready member that responds, so that an unreachable one causes no delay. If none is ready, uses Best.
     private async Task<Answer> ChooseAsync(CancellationToken cancellationToken)
     {
         if (_chosen is not null)
@@ -117,7 +117,7 @@ internal sealed class EmbeddedCluster(IReadOnlyList<EndPoint> named, OperatorAcc
     private async Task<List<Answer>> AskAllAsync(CancellationToken cancellationToken)
     {
         List<Answer> answers = [.. await Task.WhenAll(named.Select(address => AskAsync(address, cancellationToken))).ConfigureAwait(false)];
-        // The second time for those that only the leader knew.
+        // The second round finds members that only the leader knew.
         await AskOthersAsync(answers, cancellationToken).ConfigureAwait(false);
         await AskOthersAsync(answers, cancellationToken).ConfigureAwait(false);
         return answers;
@@ -150,7 +150,7 @@ internal sealed class EmbeddedCluster(IReadOnlyList<EndPoint> named, OperatorAcc
         }
     }
 
-    // Whose word counts: the newest leader's, else that of who knows most.
+    // The most authoritative response: preferably from the latest leader, otherwise from the member that has applied the most.
     private static Answer? Best(List<Answer> answers) => answers.Where(answer => answer.Status is not null)
         .MaxBy(answer => (answer.Status!.Leader is not null, answer.Status.Term, answer.Status.Role == Role.Leader, answer.Status.Applied));
 

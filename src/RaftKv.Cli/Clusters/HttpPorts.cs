@@ -3,7 +3,7 @@ using RaftKv.Node.Transport;
 
 namespace RaftKv.Cli.Clusters;
 
-/// <summary>Reaches members that talk over their application's HTTP port, as they reach each other.</summary>
+/// <summary>Connects to members whose peer traffic uses their application's HTTP port.</summary>
 internal sealed class HttpPorts(string clusterId) : IConnectionProvider
 {
     private readonly HttpDialer _dialer = new(clusterId);

@@ -3,31 +3,33 @@ using RaftKv.Operations;
 
 namespace RaftKv.Cli.Clusters;
 
-/// <summary>A running cluster as the commands see it, of an application or of servers.</summary>
-/// <remarks>Calls fail with <see cref="RaftKvException"/>, or with <see cref="IOException"/> for what that kind of cluster does not do.</remarks>
+/// <summary>A running cluster of an application or of servers, as the commands see it.</summary>
+/// <remarks>
+/// Calls throw <see cref="RaftKvException"/> if they fail, and <see cref="IOException"/> if this kind of cluster does not support them.
+/// </remarks>
 internal interface IOperatedCluster : IAsyncDisposable
 {
-    /// <summary>Asks the members that were named, and then the others that they know. Those that do not answer are in the list too.</summary>
+    /// <summary>Gets the status of the given members, and then of the other members that they know. Unreachable members are included.</summary>
     Task<IReadOnlyList<MemberView>> SurveyAsync(CancellationToken cancellationToken);
 
-    /// <summary>The same for a view that is drawn again and again. Of servers it has only those that were named.</summary>
+    /// <summary>Like <see cref="SurveyAsync"/>, for a view that refreshes periodically. For servers, it queries only the given endpoints.</summary>
     Task<IReadOnlyList<MemberView>> PollAsync(CancellationToken cancellationToken) => SurveyAsync(cancellationToken);
 
-    /// <summary>The members as one of them knows them, also without a leader.</summary>
+    /// <summary>Lists the members from one member's local state. This works without a leader.</summary>
     Task<IReadOnlyList<ListedMember>> ListMembersAsync(CancellationToken cancellationToken);
 
-    /// <summary>Has a member that answered collect facts about all members, as JSON.</summary>
+    /// <summary>Asks a reachable member to collect diagnostic facts about all members, as JSON.</summary>
     Task<string> GetFactsAsync(MemberView member, bool withHashes, CancellationToken cancellationToken);
 
     /// <summary>Changes the members.</summary>
-    /// <param name="order">The change. Its numbers are <see cref="ListedMember.Id"/>; 0 for a new member that was given none.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
-    /// <returns>For a new member its id and how it is started; else null.</returns>
+    /// <param name="order">The change. Its IDs are <see cref="ListedMember.Id"/> values, or 0 for a new member without a given ID.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>For a new member, its ID and instructions for starting it. Otherwise null.</returns>
     Task<(string Id, string Next)?> ChangeMembersAsync(MembershipOrder order, CancellationToken cancellationToken);
 
     Task MoveLeaderAsync(ListedMember member, CancellationToken cancellationToken);
 
-    /// <summary>Reads a range of any size as of one revision, in the order of its keys.</summary>
+    /// <summary>Reads a range of any size at one revision, in key order.</summary>
     Task ReadAsync(KeyRange range, RangeOptions options, Action<KeyValue> take, CancellationToken cancellationToken);
 
     Task<long> CountAsync(KeyRange range, CancellationToken cancellationToken);
@@ -38,9 +40,9 @@ internal interface IOperatedCluster : IAsyncDisposable
 
     Task CompactAsync(long revision, CancellationToken cancellationToken);
 
-    /// <summary>Ends all alarms; returns those that were on, in words.</summary>
+    /// <summary>Clears all alarms, and returns descriptions of those that were active.</summary>
     Task<IReadOnlyList<string>> DisarmAsync(CancellationToken cancellationToken);
 
-    /// <summary>Writes a backup: the store's own form of an application, etcd's of a server, which is always of what that member has.</summary>
+    /// <summary>Writes a backup. An application writes the store's own format. A server writes an etcd snapshot, always of its local state.</summary>
     Task BackupAsync(Stream destination, bool serializable, Action<long, long> progress, CancellationToken cancellationToken);
 }

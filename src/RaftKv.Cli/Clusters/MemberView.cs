@@ -2,26 +2,26 @@ using RaftKv.Diagnostics;
 
 namespace RaftKv.Cli.Clusters;
 
-/// <summary>What a member answered when it was asked how it is.</summary>
-/// <param name="Address">Where it was asked.</param>
+/// <summary>A member's response to a status request.</summary>
+/// <param name="Address">The address that the request was sent to.</param>
 internal sealed record MemberView(string Address)
 {
-    /// <summary>What the cluster has on record of it; null for an address that is no member's, or when nobody answered.</summary>
+    /// <summary>The cluster's entry for the member. Null if the address belongs to no member, or if no member responded.</summary>
     public ListedMember? Info { get; init; }
 
-    /// <summary>Why it did not answer; null when it did. Then all that follows is empty.</summary>
+    /// <summary>Why the member did not respond, or null if it did. After a failure, the status properties below are empty.</summary>
     public RaftKvException? Failure { get; init; }
 
-    /// <summary>Its id, in the form of <see cref="ListedMember.Name"/>; empty when that is not known.</summary>
+    /// <summary>The member's ID, formatted like <see cref="ListedMember.Name"/>. Empty if it is unknown.</summary>
     public string Id { get => field ?? Info?.Name ?? ""; init; }
 
-    /// <summary>The name or the id of its cluster.</summary>
+    /// <summary>The name or ID of the member's cluster.</summary>
     public string Cluster { get; init; } = "";
 
-    /// <summary>Leader, follower, candidate, learner, joining or witness, in small letters.</summary>
+    /// <summary>The role in lowercase: leader, follower, candidate, learner, joining or witness.</summary>
     public string Role { get; init; } = "";
 
-    /// <summary>The id of the leader that it knows; null for none.</summary>
+    /// <summary>The ID of the leader that the member knows, or null.</summary>
     public string? Leader { get; init; }
 
     public long Term { get; init; }
@@ -32,19 +32,19 @@ internal sealed record MemberView(string Address)
 
     public long StoreBytes { get; init; }
 
-    /// <summary>How many entries it lacks of the leader's; null when no leader answered.</summary>
+    /// <summary>The number of entries by which the member trails the leader. Null if no leader responded.</summary>
     public long? Lag { get; init; }
 
-    /// <summary>Whether it follows a leader, has caught up and is counted.</summary>
+    /// <summary>Whether the member is ready: it knows the leader and has caught up.</summary>
     public bool IsReady { get; init; }
 
-    /// <summary>How many more voters may fail by the leader's word; null where that is not told.</summary>
+    /// <summary>The cluster's fault tolerance according to the leader, or null if it is not reported.</summary>
     public int? FailuresTolerated { get; init; }
 
-    /// <summary>What is amiss in the cluster and what is being done about it; null when nothing is told.</summary>
+    /// <summary>The cluster's current problem and what is being done about it, or null if none is reported.</summary>
     public string? Activity { get; init; }
 
-    /// <summary>What is wrong with it, such as an alarm.</summary>
+    /// <summary>The member's errors, such as active alarms.</summary>
     public IReadOnlyList<string> Errors { get; init; } = [];
 
     public bool Leads => Failure is null && Leader == Id;

@@ -7,21 +7,21 @@ using RaftKv.Operations;
 
 namespace RaftKv.Cli.Clusters;
 
-/// <summary>A member inside another process, operated through its port for members.</summary>
+/// <summary>Administers a member in another process through its peer port.</summary>
 /// <remarks>
-/// Each call has a connection and a thread of its own. Calls fail with <see cref="RaftKvException"/>:
-/// as <see cref="OperatorAccess.Connect"/> does, or with what the member said. A write is never sent twice.
+/// Each call uses its own connection and thread. A call throws <see cref="RaftKvException"/> if <see cref="OperatorAccess.Connect"/> fails or the
+/// member reports an error. Writes are never retried.
 /// </remarks>
-/// <param name="address">Where other members reach it.</param>
-/// <param name="access">What it is shown.</param>
+/// <param name="address">The member's peer address.</param>
+/// <param name="access">The credentials to present.</param>
 internal sealed class RemoteMember(EndPoint address, OperatorAccess access)
 {
     private static readonly TimeSpan StatusPatience = TimeSpan.FromSeconds(5);
 
-    // Longer than members take to give a request up.
+    // Longer than the members' own request timeout.
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 
-    /// <summary>Where it is reached.</summary>
+    /// <summary>The member's peer address.</summary>
     public EndPoint Address => address;
 
     /// <inheritdoc cref="StoreOperations.GetStatus"/>
@@ -41,8 +41,8 @@ internal sealed class RemoteMember(EndPoint address, OperatorAccess access)
         (await WriteAsync(new(OperatorRequest.Disarm), cancellationToken).ConfigureAwait(false)).Alarms!;
 
     /// <summary>Has the member collect facts about all members: <c>KeyValueStore.Diagnostics</c>.</summary>
-    /// <param name="withHashes">Whether each hashes its store, which takes time.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="withHashes">Whether each member also hashes its store, which is slow.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
     public async Task<string> CollectFactsAsync(bool withHashes, CancellationToken cancellationToken) =>
         (await ReadAsync(new(OperatorRequest.Diagnose) { WithHashes = withHashes }, cancellationToken).ConfigureAwait(false)).Facts!;
 
@@ -64,11 +64,11 @@ internal sealed class RemoteMember(EndPoint address, OperatorAccess access)
     public async Task<long> CountAsync(KeyRange range, CancellationToken cancellationToken) =>
         (await ReadAsync(OperatorRequest.About(OperatorRequest.Count, range), cancellationToken).ConfigureAwait(false)).Count;
 
-    /// <summary>Reads a range of any size, as of one moment and in the order of its keys.</summary>
+    /// <summary>Reads a range of any size at one revision, in key order.</summary>
     /// <param name="range">The keys.</param>
-    /// <param name="options">Its revision, its limit, whether it is serializable and whether keys are enough count; the rest does not.</param>
-    /// <param name="take">Takes each pair. The member gives up if it waits for a minute.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="options">Only <c>Revision</c>, <c>Limit</c>, <c>Serializable</c> and <c>KeysOnly</c> are used.</param>
+    /// <param name="take">Receives each pair. If it blocks for a minute, the member aborts the read.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
     public Task ReadAsync(KeyRange range, RangeOptions options, Action<KeyValue> take, CancellationToken cancellationToken)
     {
         OperatorRequest request = OperatorRequest.About(OperatorRequest.Read, range) with
@@ -86,15 +86,15 @@ internal sealed class RemoteMember(EndPoint address, OperatorAccess access)
         return RunAsync(request, WriteOutcome.NotApplied, TakePage, takePiece: null, cancellationToken);
     }
 
-    /// <summary>Gives up the history before a revision, on all members.</summary>
+    /// <summary>Discards the history before a revision, on all members.</summary>
     public Task CompactAsync(long revision, CancellationToken cancellationToken) =>
         WriteAsync(new(OperatorRequest.Compact) { Revision = revision }, cancellationToken);
 
-    /// <summary>Writes what the member's own <c>BackupAsync</c> writes.</summary>
-    /// <param name="destination">Takes it. What was written before an exception is no backup.</param>
-    /// <param name="serializable">Whether it is of what this member has, possibly stale, even without a leader.</param>
-    /// <param name="progress">Hears how many bytes of how many have come.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <summary>Downloads a backup, in the format of the member's <c>BackupAsync</c>.</summary>
+    /// <param name="destination">The stream to write to. After an exception, its content is not a valid backup.</param>
+    /// <param name="serializable">Whether to back up the member's local state. This works without a leader, but may be stale.</param>
+    /// <param name="progress">Receives the number of bytes transferred and the total size.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
     public async Task<BackupResult> BackupAsync(
         Stream destination, bool serializable, Action<long, long> progress, CancellationToken cancellationToken)
     {
@@ -149,7 +149,7 @@ internal sealed class RemoteMember(EndPoint address, OperatorAccess access)
             }
         }
 
-        // Apart from the callbacks, whose failures are not the member's.
+        // Kept separate from the callbacks, so that their IOExceptions are not reported as a broken connection.
         byte[] Exchange(IOperatorConnection connection, byte[]? sent)
         {
             try

@@ -8,13 +8,13 @@ using MemberKind = RaftKv.Node.MemberKind;
 
 namespace RaftKv.Cli.Clusters;
 
-/// <summary>Servers, of this program or of etcd, reached as any client reaches them: their users and rights count.</summary>
+/// <summary>A cluster of RaftKv or etcd servers. It is reached through the client API, so authentication and permissions apply.</summary>
 internal sealed class ServerCluster(string[] named, EtcdCredentials credentials) : IOperatedCluster
 {
     private static readonly TimeSpan StatusPatience = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan FactsPatience = TimeSpan.FromMinutes(1);
 
-    // By URL.
+    // The clients for single members, by URL.
     private readonly Dictionary<string, RaftKvClient> _members = [];
     private RaftKvClient? _any;
 
@@ -117,7 +117,7 @@ internal sealed class ServerCluster(string[] named, EtcdCredentials credentials)
 
     private async Task<(string Id, string Next)> AddAsync(string url, bool isLearner, CancellationToken cancellationToken)
     {
-        // Before the change: afterwards an etcd may have no majority until the new member runs.
+        // List the members first. After the change, an etcd cluster may have no quorum until the new member runs.
         IReadOnlyList<ClusterMember> others = await Any.Administration.ListMembersAsync(cancellationToken).ConfigureAwait(false);
         ClusterMember added = await Any.Administration.AddMemberAsync(url, isLearner, cancellationToken).ConfigureAwait(false);
         IEnumerable<string> places = others.SelectMany(
@@ -129,7 +129,7 @@ internal sealed class ServerCluster(string[] named, EtcdCredentials credentials)
     private async Task<MemberView> FindAsync(ClusterMember member, IReadOnlyList<MemberView> asked, CancellationToken cancellationToken)
     {
         ListedMember info = Describe(member);
-        // Whoever came with TLS does not have his password sent without it.
+        // If any given endpoint uses TLS, never send the password over a connection without TLS.
         bool needsTls = named.Any(IsSecure);
         MemberView? view = asked.FirstOrDefault(view => view.Id == info.Name);
         foreach (string url in member.ClientUrls.Where(url => IsSecure(url) || (!needsTls && url.StartsWith("http://", StringComparison.Ordinal))))

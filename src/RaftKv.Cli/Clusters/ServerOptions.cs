@@ -4,7 +4,7 @@ using RaftKv.Etcd.Clients;
 
 namespace RaftKv.Cli.Clusters;
 
-/// <summary>The options by which a command finds a running server, named as those of etcd's own client.</summary>
+/// <summary>The options that locate running servers. They have the same names as in etcdctl.</summary>
 internal sealed class ServerOptions(IDictionary variables)
 {
     public const string OneMember = "--endpoints must name one member: the member whose data is copied.";
@@ -50,7 +50,7 @@ internal sealed class ServerOptions(IDictionary variables)
         };
     }
 
-    /// <summary>The members that were named, each with a scheme.</summary>
+    /// <summary>Returns the given endpoints as URLs, adding a scheme where it is missing.</summary>
     public string[] Urls(ParseResult parsed)
     {
         string scheme = Credentials(parsed) is { TrustedRootsFile: null, CertificateFile: null } ? "http" : "https";
@@ -64,10 +64,10 @@ internal sealed class ServerOptions(IDictionary variables)
             : throw new IOException("--endpoints takes host:port, http://host:port or https://host:port, separated by commas.");
     }
 
-    /// <summary>Connects to each member that was named.</summary>
+    /// <summary>Connects to each given endpoint.</summary>
     public IReadOnlyList<EtcdConnection> Connect(ParseResult parsed) => [.. Urls(parsed).Select(url => new EtcdConnection(url, Credentials(parsed)))];
 
-    /// <summary>Connects to the one member that was named.</summary>
+    /// <summary>Connects to the given endpoint. Fails if there are several.</summary>
     public EtcdConnection ConnectToOne(ParseResult parsed) =>
         Urls(parsed) is [var url] ? new EtcdConnection(url, Credentials(parsed)) : throw new IOException(OneMember);
 

@@ -1,9 +1,9 @@
 namespace RaftKv.Cli.Clusters;
 
-/// <summary>Says in one error why no member answered.</summary>
+/// <summary>Combines the failures of all members into one error.</summary>
 internal static class Unanswered
 {
-    /// <summary>A refusal says more than silence, and is the same for all members as a rule.</summary>
+    /// <summary>Prefers a refusal to a timeout, because it is more informative and usually the same for all members.</summary>
     public static RaftKvException Reason(IEnumerable<RaftKvException> failures)
     {
         RaftKvException[] all = [.. failures];

@@ -3,12 +3,12 @@ using RaftKv.Storage.Disk;
 namespace RaftKv.Cli.Directories;
 
 /// <summary>
-/// Moves store and identity from beside <c>member</c> into it. The identity stays beside it until the end, so that the next start goes on after a
+/// Moves the store and the identity file into <c>member</c>. The old identity file is replaced last, so the next start resumes the migration after a
 /// crash at any step.
 /// </summary>
 internal static class LayoutMigration
 {
-    /// <summary>Puts in place what a take-over had built beside <c>member</c> when it was interrupted, and refuses two stores.</summary>
+    /// <summary>Completes or discards an interrupted takeover in the old layout. Fails if both layouts hold a store.</summary>
     public static void Prepare(string dataDirectory)
     {
         string outer = Path.Combine(dataDirectory, DataLayout.StoreName);
@@ -27,8 +27,8 @@ internal static class LayoutMigration
             BusyFiles.DeleteDirectory(outer + ".new");
     }
 
-    /// <summary>Moves what is beside <c>member</c>, if anything.</summary>
-    /// <returns>Why the store stays where it is; null when it lies in <c>member</c>.</returns>
+    /// <summary>Migrates the directory if it has the old layout.</summary>
+    /// <returns>Why the store could not be moved, or null if it is inside <c>member</c>.</returns>
     public static string? Run(string dataDirectory)
     {
         (string? store, string? identity) = (DataLayout.OuterStore(dataDirectory), DataLayout.OuterIdentity(dataDirectory));
@@ -48,8 +48,8 @@ internal static class LayoutMigration
         return hindrance;
     }
 
-    /// <summary>Refuses a store on which a member runs.</summary>
-    /// <exception cref="IOException">One does.</exception>
+    /// <summary>Checks that no member is running on a store.</summary>
+    /// <exception cref="IOException">A member is running on it.</exception>
     public static void RequireStopped(string store)
     {
         try
@@ -75,11 +75,11 @@ internal static class LayoutMigration
         }
         catch (IOException e) when (Directory.Exists(store))
         {
-            return e.Message;       // one of the two is a volume of its own
+            return e.Message;       // The two locations are on different volumes.
         }
     }
 
-    // In place of the file that is there. Where the system has no links, the way back to a server of the first layout is by hand.
+    // Replaces the path with a link. If the system has no links, a rollback to an older server needs manual steps.
     private static void Link(string path, string target)
     {
         if (new FileInfo(path).LinkTarget == target)
@@ -87,7 +87,7 @@ internal static class LayoutMigration
         BusyFiles.Delete(path + ".link");
         try
         {
-            // By a rename where there is a file, so that a server of the first layout never finds a store without its identity.
+            // Replace a file atomically, so that an older server never finds a store without its identity.
             if (File.Exists(path))
                 BusyFiles.Move(File.CreateSymbolicLink(path + ".link", target).FullName, path, overwrite: true);
             else

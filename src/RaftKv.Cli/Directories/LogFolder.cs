@@ -3,25 +3,27 @@ using RaftKv.Node;
 
 namespace RaftKv.Cli.Directories;
 
-/// <summary>Where a server keeps its log when it is given <c>--wal-dir</c>: in a folder of its own there, beside what an etcd left.</summary>
+/// <summary>Locates a server's log when <c>--wal-dir</c> is given. The log has its own subfolder there, next to any etcd files.</summary>
 /// <remarks>
-/// Release 7cecf6b took the flag and kept the log in the store. What such a member's flag names may be gone, or emptied at each boot. So a log
-/// that is in the store moves only once the folder is there, which a take-over or the operator makes.
+/// Release 7cecf6b accepted the flag but kept the log in the store. Such a member's <c>--wal-dir</c> may be missing, or be emptied at each boot. So a
+/// log moves out of the store only once the subfolder exists. A takeover or the operator creates it.
 /// </remarks>
 internal static class LogFolder
 {
-    /// <summary>The option of the tools that names it.</summary>
+    /// <summary>Creates the <c>--wal-dir</c> option of the offline commands.</summary>
     public static Option<string?> Option() =>
         new("--wal-dir") { Description = "the log directory, if it or the data directory was moved or copied since the member last ran" };
 
-    /// <summary>The folder; null without the flag, and where it would be in the way of the store or go with etcd's files.</summary>
+    /// <summary>
+    /// Returns the log's folder. Returns null without the flag, or if the folder would collide with the store or be inside <c>member</c>.
+    /// </summary>
     public static string? Of(string dataDirectory, string? walDirectory) =>
         walDirectory is null
         || Path.GetRelativePath(dataDirectory, walDirectory).Split(Path.DirectorySeparatorChar)[0] is "." or "member" or DataLayout.StoreName
             ? null
             : Path.Combine(walDirectory, DataLayout.StoreName);
 
-    /// <summary>Where a server that starts is to have its log; null in the store.</summary>
+    /// <summary>Returns the log directory for a starting server, or null to keep the log in the store.</summary>
     public static string? ForStart(string dataDirectory, string? walDirectory)
     {
         string inner = Path.Combine(DataLayout.Store(dataDirectory), "wal");
@@ -29,15 +31,15 @@ internal static class LogFolder
         return Of(dataDirectory, walDirectory) is { } folder && (!isInside || Directory.Exists(folder)) ? folder : null;
     }
 
-    /// <summary>Where the log of a stopped server or application is; null when an application keeps it in a store of its own.</summary>
-    /// <param name="store">The member's own directory.</param>
-    /// <param name="named">A server's <c>--wal-dir</c> or an application's log directory; null for where the member last used it.</param>
-    /// <exception cref="RaftKvException">It is missing, or another's.</exception>
+    /// <summary>Finds the log of a stopped member. Returns null if an application uses a custom log store.</summary>
+    /// <param name="store">The store's directory.</param>
+    /// <param name="named">A server's <c>--wal-dir</c> or an application's log directory. Null for the location that the member last used.</param>
+    /// <exception cref="RaftKvException">The log is missing, or belongs to another member.</exception>
     public static string? Find(string store, string? named) => ClusterRecovery.FindLogDirectory(
         store, named is not null && Path.Combine(named, DataLayout.StoreName) is var folder && Directory.Exists(folder) ? folder : named);
 
-    /// <summary>Moves the log of a store that was set aside out of the way of the next one.</summary>
-    /// <returns>The <c>--wal-dir</c> with which that store can be served.</returns>
+    /// <summary>Moves the log of a superseded store aside, so that the new store can use the folder.</summary>
+    /// <returns>The <c>--wal-dir</c> to use for serving the superseded store.</returns>
     public static string SetAside(string folder, string name)
     {
         string aside = Path.Combine(Path.GetDirectoryName(folder)!, "superseded", name);

@@ -5,15 +5,15 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Cli.Directories;
 
-/// <summary>A backup as a store writes it, which is a copy of its file. It is shown as a directory with that file, and can only be read.</summary>
+/// <summary>Presents a store's backup, which is a copy of the store's file, as a read-only directory with that file.</summary>
 internal sealed class StoreBackupFile(string path) : IStorageDirectory
 {
-    // Either of the two metas may be the only one.
+    // The offsets of the two meta pages. A backup may contain only one of them.
     private static readonly int[] Metas = [0, 4096];
 
     public string Path => path;
 
-    /// <summary>Whether a file begins as such a backup; a snapshot of etcd does not.</summary>
+    /// <summary>Whether a file has the magic number of a store's backup. An etcd snapshot does not.</summary>
     public static bool IsOne(string path)
     {
         if (!File.Exists(path))

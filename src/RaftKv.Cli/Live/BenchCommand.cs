@@ -7,7 +7,7 @@ using RaftKv.Etcd.Clients;
 
 namespace RaftKv.Cli.Live;
 
-/// <summary><c>raftkv bench</c>: how many puts or reads a running cluster answers, and how fast.</summary>
+/// <summary><c>raftkv bench</c>: measures the throughput and latency of puts or reads on a running cluster.</summary>
 internal static class BenchCommand
 {
     private const string Prefix = "raftkv-bench/";

@@ -5,14 +5,14 @@ using RaftKv.Diagnostics;
 
 namespace RaftKv.Cli.Live;
 
-/// <summary>Looks at a running cluster until its diagnosis can be trusted: what may pass by itself counts only at the third look.</summary>
+/// <summary>Diagnoses a running cluster. It checks up to three times, so that transient problems are not reported.</summary>
 internal sealed class ClusterExamination(IOperatedCluster cluster, ToolOutput output)
 {
     private const int LooksMax = 3;
 
     private static readonly string[] MayPass = [Checks.Quorum, Checks.Member, Checks.Lag, Checks.Hash];
 
-    /// <returns>The last facts, what follows from them, and the names of the members whose hashes were made.</returns>
+    /// <returns>The latest facts, the findings, and the names of the members that were hashed.</returns>
     public async Task<(ClusterFacts Facts, IReadOnlyList<Finding> Findings, string[] Hashed)> RunAsync(
         bool withHashes, CancellationToken cancellationToken)
     {
@@ -25,14 +25,14 @@ internal sealed class ClusterExamination(IOperatedCluster cluster, ToolOutput ou
         for (int look = 1; ; look++)
         {
             ClusterFacts facts = await LookAsync(reached, withHashes, cancellationToken).ConfigureAwait(false);
-            // As status has it: servers go by their cluster's id.
+            // Name the cluster as "raftkv status" does. For servers, that is the cluster ID.
             facts.Cluster = reached[0].Cluster;
             IReadOnlyList<Finding> findings = Diagnosis.Of(facts, earlier);
             if (withHashes)
                 hashed = [.. facts.Answers.Where(answer => answer.Hash is not null).Select(answer => facts.NameOf(answer.Id))];
             if (look == LooksMax || (!findings.Any(finding => MayPass.Contains(finding.Check)) && Diagnosis.IsConclusive(facts, earlier)))
                 return (facts, findings, hashed);
-            // Hashes that were equal are not made again.
+            // Hash again only if there was a finding about the hashes.
             withHashes &= findings.Any(finding => finding.Check == Checks.Hash);
             earlier = earlier?.FindLeader() is null ? facts : earlier;
             output.Waiting("checking again, to rule out temporary problems");
@@ -40,7 +40,7 @@ internal sealed class ClusterExamination(IOperatedCluster cluster, ToolOutput ou
         }
     }
 
-    // One member speaks for all that it reaches. Those that are cut off from it speak for themselves.
+    // The first member reports on all members that it can reach. Members that are partitioned from it are queried directly.
     private async Task<ClusterFacts> LookAsync(MemberView[] reached, bool withHashes, CancellationToken cancellationToken)
     {
         ClusterFacts? all = null;

@@ -7,10 +7,10 @@ using static RaftKv.Diagnostics.Wording;
 
 namespace RaftKv.Cli.Live;
 
-/// <summary><c>raftkv doctor</c>: what is wrong with a running cluster, and the next step for each.</summary>
+/// <summary><c>raftkv doctor</c>: lists the problems of a running cluster, each with a next step.</summary>
 internal static class DoctorCommand
 {
-    // 1 and 2 mean what they do for all commands.
+    // The exit codes 1 and 2 have the same meaning as for all commands.
     private const int Warnings = 3;
     private const int Critical = 4;
 
@@ -49,7 +49,7 @@ internal static class DoctorCommand
         ]),
     };
 
-    // Also what was not looked at, so that no findings is not taken for more than it is.
+    // Also reports what was not examined, so that "No findings" is not misread as a complete check.
     private static IEnumerable<string> Lines(ClusterFacts facts, IReadOnlyList<Finding> findings, string[] hashed)
     {
         string tolerance = facts.FindHealth() is { } health ? $" and tolerates {Count(health.FailuresTolerated, "failure")}" : "";

@@ -10,7 +10,7 @@ namespace RaftKv.Cli.Live;
 /// <summary><c>raftkv get</c>, <c>list</c>, <c>put</c> and <c>delete</c>: the keys of a running cluster.</summary>
 internal static class KeyCommands
 {
-    // A server's answer has to hold a page of the largest values.
+    // One server response must be able to hold a page of maximum-size values.
     private const int PageWithValues = 100;
 
     private const string NoText = "The value is not text; use --file or -o json.";
@@ -61,7 +61,7 @@ internal static class KeyCommands
                 Serializable = parsed.GetValue(isStale),
                 PageSize = values ? PageWithValues : new RangeOptions().PageSize,
             };
-            // Written as it comes, for there may be millions.
+            // Stream the output, because there may be millions of keys.
             void Take(KeyValue pair)
             {
                 if (isJson)
@@ -105,7 +105,7 @@ internal static class KeyCommands
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
             byte[] name = KeyText.Parse(parsed.GetValue(key)!, parsed.GetValue(isHex));
-            // A variable of a script that was never set must not empty the store.
+            // An unset variable in a script must not delete all keys.
             if (name.Length == 0)
                 throw new IOException("The key is empty. To delete all keys, delete each of their prefixes.");
             KeyRange range = parsed.GetValue(isPrefix) ? KeyRange.Prefix(name) : KeyRange.Single(name);
@@ -121,7 +121,7 @@ internal static class KeyCommands
         });
     }
 
-    // A pipe has no length, and a device may have no end.
+    // Reads in pieces, because a pipe has no length and a device may never end.
     private static async Task<byte[]> ReadValueAsync(string path, CancellationToken cancellationToken)
     {
         await using FileStream file = File.OpenRead(path);

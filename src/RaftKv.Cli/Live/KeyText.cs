@@ -5,10 +5,10 @@ using System.Text.Unicode;
 
 namespace RaftKv.Cli.Live;
 
-/// <summary>Keys and values are any bytes; this is how they are typed and shown.</summary>
+/// <summary>Converts binary keys and values to and from text.</summary>
 internal static class KeyText
 {
-    /// <summary>The bytes of a key on the command line.</summary>
+    /// <summary>Parses a key from the command line.</summary>
     public static byte[] Parse(string text, bool isHex)
     {
         try
@@ -21,7 +21,7 @@ internal static class KeyText
         }
     }
 
-    /// <summary>A pair with all that is known of it. Text stays text; other bytes are in Base64, under another name.</summary>
+    /// <summary>Describes a pair as JSON. A key or value that is not UTF-8 is written as <c>keyBase64</c> or <c>valueBase64</c>.</summary>
     public static JsonObject Describe(KeyValue pair, bool hasValue)
     {
         JsonObject described = [];

@@ -7,7 +7,7 @@ using RaftKv.Operations;
 
 namespace RaftKv.Cli.Live;
 
-/// <summary><c>raftkv member</c> and <c>raftkv move-leader</c>: who belongs to a running cluster, and who leads it.</summary>
+/// <summary><c>raftkv member</c> and <c>raftkv move-leader</c>: manage the members and the leadership of a running cluster.</summary>
 internal static class MemberCommands
 {
     public static Command Create(ToolOutput output, ClusterOptions options) => new("member", "list and change the members of a running cluster")

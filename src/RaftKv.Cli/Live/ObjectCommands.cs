@@ -114,7 +114,7 @@ internal static class ObjectCommands
         return (reached, ClusterFacts.Parse(await cluster.GetFactsAsync(reached[0], withHashes: false, cancellationToken).ConfigureAwait(false)));
     }
 
-    // It prefers a member whose replica runs, then one that has the object open at all.
+    // Prefers a member whose replica is running, and then any member that has the object open.
     private static async Task<string> RunAsync(IOperatedCluster cluster, OperatorRequest request, CancellationToken cancellationToken)
     {
         if (cluster is not EmbeddedCluster application)

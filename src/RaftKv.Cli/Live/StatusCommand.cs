@@ -5,7 +5,9 @@ using RaftKv.Cli.Tools;
 
 namespace RaftKv.Cli.Live;
 
-/// <summary><c>raftkv status</c>: who leads and how each member is; with <c>--wait</c>, once the next member may be stopped.</summary>
+/// <summary>
+/// <c>raftkv status</c>: shows the leader and each member's state. With <c>--wait</c>, it first waits until a member can be stopped safely.
+/// </summary>
 internal static class StatusCommand
 {
     private const double Mebibyte = 1024 * 1024;
@@ -38,7 +40,7 @@ internal static class StatusCommand
         IOperatedCluster cluster, int? voters, int seconds, ToolOutput output, CancellationToken cancellationToken)
     {
         long since = TimeProvider.System.GetTimestamp();
-        // Under load members never hold the same at one moment. Each must reach what the newest had when all first answered.
+        // Under load, the members never have the same revision at once. So fix a goal: the highest revision when all were first ready.
         long? goal = null;
         while (true)
         {
@@ -56,7 +58,7 @@ internal static class StatusCommand
         }
     }
 
-    // What is not yet as it should be, in words; null when all is.
+    // Describes the first unmet condition. Returns null if all are met.
     private static string? Missing(IReadOnlyList<MemberView> members, int? wanted)
     {
         if (members.FirstOrDefault(member => member.Failure is not null) is { } silent)
@@ -75,7 +77,7 @@ internal static class StatusCommand
     {
         int voters = Voters(members);
         int spare = members.Count(member => member is { Info.Votes: true, IsReady: true }) - (voters / 2) - 1;
-        // The leader's word counts where it gives one: it may hear members that are not reached from here.
+        // Prefer the leader's figure, because the leader may reach members that this tool cannot.
         int? tolerated = best.Leader is null ? null : best.FailuresTolerated ?? Math.Max(0, spare);
         JsonObject[] rows = [.. members.OrderBy(member => member.Address, StringComparer.Ordinal).Select(member => Describe(member, format))];
         if (format == "json")

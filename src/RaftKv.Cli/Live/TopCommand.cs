@@ -5,7 +5,7 @@ using RaftKv.Cli.Tools;
 
 namespace RaftKv.Cli.Live;
 
-/// <summary><c>raftkv top</c>: what the members of a cluster do, again and again.</summary>
+/// <summary><c>raftkv top</c>: shows the members' activity, refreshed every second.</summary>
 internal static class TopCommand
 {
     private const string Clear = "\u001b[H\u001b[J";
@@ -26,7 +26,7 @@ internal static class TopCommand
             {
                 long asked = TimeProvider.System.GetTimestamp();
                 IReadOnlyList<MemberView> members = await cluster.PollAsync(cancellationToken).ConfigureAwait(false);
-                // A member that is silent makes a round longer than a second.
+                // Measure the interval, because an unreachable member makes a round take longer than a second.
                 double seconds = TimeProvider.System.GetElapsedTime(since, asked).TotalSeconds;
                 JsonObject[] rows = [.. members.Select(member => Describe(member, before, seconds))];
                 (before, since) = (members, asked);

@@ -6,22 +6,22 @@ using Microsoft.Extensions.Logging;
 
 namespace RaftKv.Cli.Logs;
 
-/// <summary>Writes the log as etcd does: one JSON object a line, or for people its first fields between tabs.</summary>
+/// <summary>Writes the log in etcd's formats: one JSON object per line, or tab-separated fields for the console.</summary>
 internal sealed class JsonLog(LogLevel least, IReadOnlyList<TextWriter> outputs, TextWriter errors) : IDisposable
 {
-    // People read it too; nobody puts it into a web page.
+    // Relaxed escaping keeps the log readable. It is never embedded in HTML.
     private static readonly JsonWriterOptions Plain = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
     private readonly Lock _lock = new();
     private readonly HashSet<TextWriter> _failing = [];
 
-    /// <summary>Whether lines are for people.</summary>
+    /// <summary>Whether to use the console format.</summary>
     public bool IsForConsole { get; init; }
 
     /// <summary>The outputs that are closed with the log.</summary>
     public IReadOnlyList<TextWriter> Files { get; init; } = [];
 
-    /// <summary>Writes the numbers of members in a text as clients see them.</summary>
+    /// <summary>Converts the node IDs in messages to etcd member IDs.</summary>
     public MemberNumbers Numbers { get; } = new();
 
     public bool IsEnabled(LogLevel level) => level >= least && level != LogLevel.None;
@@ -42,7 +42,7 @@ internal sealed class JsonLog(LogLevel least, IReadOnlyList<TextWriter> outputs,
             return;
         string at = (time ?? TimeProvider.System.GetUtcNow()).ToString("yyyy-MM-dd'T'HH:mm:ss.ffffff'Z'", CultureInfo.InvariantCulture);
         message = Numbers.Rewrite(message);
-        // Without its quotes, and with line breaks and escape codes spelt out.
+        // The console format writes the message without quotes, but still escapes control characters.
         string line = IsForConsole
             ? $"{at}\t{NameOf(level)}\t{caller}\t{JsonEncodedText.Encode(message, Plain.Encoder)}{(fields.IsEmpty ? "" : "\t" + Json(fields))}"
             : Json([("level", NameOf(level)), ("ts", at), ("caller", caller), ("msg", message), .. fields]);
@@ -69,7 +69,7 @@ internal sealed class JsonLog(LogLevel least, IReadOnlyList<TextWriter> outputs,
         return Encoding.UTF8.GetString(buffer.GetBuffer().AsSpan(0, (int)buffer.Length));
     }
 
-    // A full disk costs lines of the log, never the member: it has to serve on, so that room can be made.
+    // A write error drops the line but never stops the member. With a full disk, the member must keep serving so that space can be freed.
     private void ToEach(Action<TextWriter> write)
     {
         lock (_lock)
@@ -84,7 +84,7 @@ internal sealed class JsonLog(LogLevel least, IReadOnlyList<TextWriter> outputs,
         }
     }
 
-    // Why it failed, or null.
+    // Returns the error message, or null on success.
     private static string? Try(Action<TextWriter> write, TextWriter output)
     {
         try

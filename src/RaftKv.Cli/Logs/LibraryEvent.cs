@@ -3,7 +3,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Cli.Logs;
 
-/// <summary>A message of the libraries: its text, and its arguments as fields.</summary>
+/// <summary>A log message from the libraries, with its arguments as fields.</summary>
 internal sealed record LibraryEvent(DateTimeOffset Time, LogLevel Level, string Category, int Id, string Text, (string Name, object? Value)[] Fields)
 {
     private const int RoleChanged = 4;
@@ -15,15 +15,15 @@ internal sealed record LibraryEvent(DateTimeOffset Time, LogLevel Level, string 
     private const int AlarmRaised = 60;
     private const int Compacted = 62;
 
-    /// <summary>The members that it names.</summary>
+    /// <summary>The node IDs in the message's fields.</summary>
     public IEnumerable<NodeId> Nodes => Fields.Select(named => named.Value).OfType<NodeId>();
 
-    /// <summary>Whether its text may name new members that its fields do not.</summary>
+    /// <summary>Whether the text may mention new members that are not in the fields.</summary>
     public bool TellsMembers => Id == MembersChanged && Nodes.Any();
 
     private object? this[string name] => Array.Find(Fields, named => named.Name == name).Value;
 
-    /// <summary>Writes it, and after it the lines that scripts and tests wait for in etcd's log.</summary>
+    /// <summary>Writes the message, followed by the equivalent etcd log lines that scripts and tests wait for.</summary>
     public void WriteTo(JsonLog log)
     {
         log.Write(Level, Category, Text, Fields, Time);

@@ -5,8 +5,8 @@ using RaftKv.Raft;
 namespace RaftKv.Cli.Logs;
 
 /// <summary>
-/// Takes the messages of the libraries. One that names a member whose number for clients is not known waits, with all that follow it, until the
-/// store has been asked. That cannot be done at once: who logs may be the thread that the store waits for.
+/// The logger provider for the libraries. If a message mentions a member whose etcd ID is unknown, it and all later messages are queued until the ID
+/// has been looked up. The lookup is asynchronous, because the store may be waiting for the thread that logs.
 /// </summary>
 internal sealed class LibraryLog(JsonLog log, TimeProvider time) : ILoggerProvider
 {
@@ -17,20 +17,20 @@ internal sealed class LibraryLog(JsonLog log, TimeProvider time) : ILoggerProvid
 
     private readonly Lock _lock = new();
 
-    // Full: the first ones are written with what is known.
+    // When the queue is full, the oldest messages are written with the IDs known so far.
     private readonly Queue<LibraryEvent> _waiting = [];
     private KeyValueStore? _store;
     private bool _isAsking;
     private DateTimeOffset _askedAt;
 
-    /// <summary>Asks a store for the members' numbers from now on.</summary>
+    /// <summary>Starts using a store to look up member IDs.</summary>
     public Task FollowAsync(KeyValueStore store)
     {
         Volatile.Write(ref _store, store);
         return LearnAsync();
     }
 
-    /// <summary>Learns the numbers that the cluster has on record.</summary>
+    /// <summary>Reads the etcd member IDs from the store.</summary>
     public async Task LearnAsync()
     {
         if (Volatile.Read(ref _store) is not { } store)
@@ -43,7 +43,7 @@ internal sealed class LibraryLog(JsonLog log, TimeProvider time) : ILoggerProvid
         }
         catch (RaftKvException)
         {
-            // It has stopped or is being rebuilt, which it tells by itself.
+            // The store has stopped or is being rebuilt, and logs that itself.
         }
         lock (_lock)
         {
@@ -54,14 +54,14 @@ internal sealed class LibraryLog(JsonLog log, TimeProvider time) : ILoggerProvid
 
     public ILogger CreateLogger(string categoryName) => new Logger(this, categoryName);
 
-    /// <summary>Writes what waits.</summary>
+    /// <summary>Writes the queued messages.</summary>
     public void Dispose()
     {
         lock (_lock)
             Write(static _ => true);
     }
 
-    // Compactions are told at the level of debugging, and by etcd always.
+    // The store logs compactions at debug level, but etcd logs them at info level. So the store's debug messages must reach LibraryEvent.
     private bool IsEnabled(string category, LogLevel level) =>
         log.IsEnabled(level == LogLevel.Debug && category == typeof(KeyValueStore).FullName && !log.IsEnabled(level) ? LogLevel.Information : level);
 
@@ -95,7 +95,8 @@ internal sealed class LibraryLog(JsonLog log, TimeProvider time) : ILoggerProvid
         while (await timer.WaitForNextTickAsync().ConfigureAwait(false));
     }
 
-    // A new member is put on record just before it is added.
+    // Whether all IDs in a message are known. A membership change waits for one more lookup, because a new member is recorded only just before it is
+    // added.
     private bool IsClear(LibraryEvent told) => told.Nodes.All(log.Numbers.Knows) && (!told.TellsMembers || _askedAt - told.Time >= LookInterval);
 
     private void Write(Func<LibraryEvent, bool> isDue)
@@ -119,7 +120,7 @@ internal sealed class LibraryLog(JsonLog log, TimeProvider time) : ILoggerProvid
 
         public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
         {
-            // gRPC takes a client that gives up while its request is read for an error, and in an overload there are thousands of them.
+            // gRPC logs an error when a client cancels while its request is being read. Under overload, that happens thousands of times.
             if (exception is IOException or OperationCanceledException && category == GrpcCalls)
                 logLevel = LogLevel.Debug;
             if (!IsEnabled(logLevel))
@@ -131,7 +132,7 @@ internal sealed class LibraryLog(JsonLog log, TimeProvider time) : ILoggerProvid
             library.Take(logLevel, category, eventId.Id, formatter(state, exception), [.. fields]);
         }
 
-        // As etcd names fields: expected-duration.
+        // Converts a name to etcd's field style, such as expected-duration.
         private static string Name(string argument) => string.Concat(
             argument.Select((letter, at) => char.IsUpper(letter) ? (at == 0 ? "" : "-") + char.ToLowerInvariant(letter) : $"{letter}"));
     }

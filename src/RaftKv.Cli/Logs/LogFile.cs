@@ -5,7 +5,7 @@ using System.Text;
 namespace RaftKv.Cli.Logs;
 
 /// <summary>
-/// A file of the log. When it is rotated, <c>etcd.log</c> becomes <c>etcd-2026-01-31T12-00-00.000.log</c>, as with etcd. For one writer at a time.
+/// A log file. As in etcd, rotation renames <c>etcd.log</c> to a name such as <c>etcd-2026-01-31T12-00-00.000.log</c>. Not thread-safe.
 /// </summary>
 internal sealed class LogFile : TextWriter
 {
@@ -18,7 +18,7 @@ internal sealed class LogFile : TextWriter
     private FileStream? _file;
     private Task _tidying = Task.CompletedTask;
 
-    /// <exception cref="IOException">It cannot be opened.</exception>
+    /// <exception cref="IOException">The file cannot be opened.</exception>
     public LogFile(string path, LogRotation? rotation, TimeProvider time)
     {
         (_path, _rotation, _time) = (Path.GetFullPath(path), rotation, time);
@@ -43,11 +43,11 @@ internal sealed class LogFile : TextWriter
         if (_rotation is not null && _file is { CanSeek: true, Length: > 0 and var length } && length + bytes.Length > _rotation.BytesMax)
             Rotate();
         _file ??= Open();
-        // Others may have cut the file, as logrotate does.
+        // Another program, such as logrotate, may have truncated the file.
         if (_file.CanSeek)
             _file.Seek(0, SeekOrigin.End);
         _file.Write(bytes);
-        // Told once, as a line that could not be written.
+        // Report a failed cleanup once, as a write error.
         if (_tidying.Exception?.InnerException is { } failure)
         {
             _tidying = Task.CompletedTask;
@@ -74,7 +74,7 @@ internal sealed class LogFile : TextWriter
         _file!.Dispose();
         _file = null;
         BusyFiles.Move(_path, Stem + Now.ToString(Stamp, CultureInfo.InvariantCulture) + Path.GetExtension(_path));
-        // Packing takes seconds, and who logs may be the thread that sends heartbeats.
+        // Compression takes seconds, so it runs in the background. The caller may be the thread that sends heartbeats.
         _tidying = _tidying.ContinueWith(_ => Tidy(), default, TaskContinuationOptions.LongRunning, TaskScheduler.Default);
     }
 
@@ -93,7 +93,7 @@ internal sealed class LogFile : TextWriter
         }
     }
 
-    // Null for a file that is not ours.
+    // Returns the rotation time from a file's name, or null if the file is not one of this log's rotated files.
     private DateTime? SetAsideAt(string path)
     {
         string name = path.EndsWith(Packed, StringComparison.Ordinal) ? path[..^Packed.Length] : path;

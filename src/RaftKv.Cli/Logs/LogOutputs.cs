@@ -3,7 +3,7 @@ using RaftKv.Cli.Settings;
 
 namespace RaftKv.Cli.Logs;
 
-/// <summary>Opens the log that the flags ask for.</summary>
+/// <summary>Opens the log outputs that the flags specify.</summary>
 internal static class LogOutputs
 {
     public static JsonLog Open(FlagValues values, Surroundings around)

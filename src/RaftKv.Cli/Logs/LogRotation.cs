@@ -3,17 +3,17 @@ using RaftKv.Cli.Settings;
 
 namespace RaftKv.Cli.Logs;
 
-/// <summary>When a log file is set aside, and how long such files are kept.</summary>
-/// <param name="BytesMax">How large a file may become.</param>
-/// <param name="DaysMax">How long one is kept; 0 for ever.</param>
-/// <param name="FilesMax">How many are kept; 0 for all.</param>
-/// <param name="IsLocalTime">Whether their names have local time.</param>
-/// <param name="Compresses">Whether they are packed with gzip.</param>
+/// <summary>The settings for log rotation.</summary>
+/// <param name="BytesMax">The maximum size of a file.</param>
+/// <param name="DaysMax">How many days a rotated file is kept, or 0 for no limit.</param>
+/// <param name="FilesMax">How many rotated files are kept, or 0 for no limit.</param>
+/// <param name="IsLocalTime">Whether file names use local time instead of UTC.</param>
+/// <param name="Compresses">Whether rotated files are compressed with gzip.</param>
 internal sealed record LogRotation(long BytesMax, int DaysMax, int FilesMax, bool IsLocalTime, bool Compresses)
 {
     private const int MebibytesDefault = 100;
 
-    /// <exception cref="SettingsException">It is not the JSON that etcd takes.</exception>
+    /// <exception cref="SettingsException">The JSON is not a valid etcd rotation configuration.</exception>
     public static LogRotation Read(string json)
     {
         try

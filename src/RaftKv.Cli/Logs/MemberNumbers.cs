@@ -6,17 +6,19 @@ using RaftKv.Raft;
 
 namespace RaftKv.Cli.Logs;
 
-/// <summary>The members' numbers as <c>member list</c> has them. The store writes them in decimal, and lacks their highest bit.</summary>
+/// <summary>
+/// Rewrites node IDs as the hexadecimal etcd IDs that <c>member list</c> shows. The store logs them in decimal, without the highest bit.
+/// </summary>
 internal sealed class MemberNumbers
 {
-    // Shorter ones could be anything. One member in a million has such a number.
+    // Shorter numbers are ambiguous, and only about one member in a million has such a short ID.
     private static readonly Regex Long = new(@"\b[0-9]{13,19}\b", RegexOptions.CultureInvariant);
 
     private readonly ConcurrentDictionary<long, ulong> _known = [];
 
     public void Learn(ulong member) => _known[EtcdIds.Node(member).Value] = member;
 
-    /// <summary>Writes a member without its highest bit until that is learnt.</summary>
+    /// <summary>Uses the node ID as the etcd ID until the real one is known.</summary>
     public void Assume(NodeId node) => _known.TryAdd(node.Value, (ulong)node.Value);
 
     public bool Knows(NodeId node) => _known.ContainsKey(node.Value);

@@ -9,7 +9,7 @@ using Command = System.CommandLine.Command;
 
 namespace RaftKv.Cli.Offline;
 
-/// <summary><c>raftkv force-new-cluster</c>: a survivor goes on alone.</summary>
+/// <summary><c>raftkv force-new-cluster</c>: turns a surviving member into a one-member cluster.</summary>
 internal static class ForceNewClusterCommand
 {
     private const string Warning = "Writes that only the other members have will be lost, and those members can never rejoin with their data. "

@@ -8,7 +8,7 @@ using RaftKv.Storage.Wal;
 
 namespace RaftKv.Cli.Offline;
 
-/// <summary><c>raftkv inspect</c>: tells what a member's log and store hold.</summary>
+/// <summary><c>raftkv inspect</c>: summarizes a member's log and store.</summary>
 internal static class InspectCommand
 {
     public static Command Create(ToolOutput output)

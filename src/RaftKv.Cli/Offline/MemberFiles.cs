@@ -7,7 +7,7 @@ using RaftKv.Storage.Mvcc;
 namespace RaftKv.Cli.Offline;
 
 /// <summary>
-/// The files of a server's or an application's member that does not run, held so that it cannot be started meanwhile; or a store's backup.
+/// The files of a stopped member, or a store's backup. A member's directory is locked, so that the member cannot start in the meantime.
 /// </summary>
 internal sealed class MemberFiles : IDisposable
 {
@@ -17,13 +17,13 @@ internal sealed class MemberFiles : IDisposable
 
     private MemberFiles(string path) => Path = path;
 
-    /// <summary>What was named.</summary>
+    /// <summary>The path that the user gave.</summary>
     public string Path { get; }
 
-    /// <summary>Whether it is a backup, and no member.</summary>
+    /// <summary>Whether the path is a backup instead of a member's directory.</summary>
     public bool IsBackup => _root is null;
 
-    /// <summary>The key-value stores, by their folders: one, one for each group of a host, or none beside a state machine of another kind.</summary>
+    /// <summary>The key-value stores, by folder. A member has one, a host has one per group, and a custom state machine has none.</summary>
     public IReadOnlyList<(string Name, IStorageDirectory Files)> Stores => _stores;
 
     /// <summary>The option that names the data directory.</summary>
@@ -33,8 +33,8 @@ internal sealed class MemberFiles : IDisposable
         Required = true,
     };
 
-    /// <summary>The member's own directory within what a server or an application is given as its data directory.</summary>
-    /// <exception cref="IOException">There is none; the message says what is there.</exception>
+    /// <summary>Finds the store's directory in the data directory of a server or an application.</summary>
+    /// <exception cref="IOException">There is no store. The message describes what was found instead.</exception>
     public static string Find(string dataDirectory)
     {
         if (DataLayout.IsStore(dataDirectory))
@@ -51,7 +51,7 @@ internal sealed class MemberFiles : IDisposable
     }
 
     /// <summary>Opens the files below a data directory, or a backup.</summary>
-    /// <exception cref="IOException">A member runs there, or there is none.</exception>
+    /// <exception cref="IOException">A member is running in the directory, or the directory holds no member.</exception>
     public static MemberFiles Open(string path)
     {
         MemberFiles files = new(path);
@@ -72,13 +72,13 @@ internal sealed class MemberFiles : IDisposable
         }
     }
 
-    /// <summary>Opens the log; null for a backup, and where an application keeps it in a store of its own.</summary>
-    /// <param name="named">What <c>--wal-dir</c> says.</param>
-    /// <exception cref="RaftKvException">It is missing, or another's.</exception>
+    /// <summary>Opens the log. Returns null for a backup, or if an application uses a custom log store.</summary>
+    /// <param name="named">The value of <c>--wal-dir</c>.</param>
+    /// <exception cref="RaftKvException">The log is missing, or belongs to another member.</exception>
     public IStorageDirectory? OpenLog(string? named) =>
         _root is not null && LogFolder.Find(_root, named) is { } log ? Hold(OsDirectory.Open(log)) : null;
 
-    /// <summary>The one key-value store.</summary>
+    /// <summary>Returns the only key-value store.</summary>
     /// <exception cref="IOException">There is none, or there are several.</exception>
     public IStorageDirectory RequireStore() => _stores is [var only] ? only.Files : throw new IOException(_stores.Count == 0
         ? $"{Path} holds no {MvccStore.FileName}: either its state machine is not a key-value store, or the file is lost."
@@ -98,7 +98,7 @@ internal sealed class MemberFiles : IDisposable
         string[] folders = [System.IO.Path.Combine(root, "store"), .. Directory.Exists(groups) ? Directory.GetDirectories(groups) : []];
         foreach (string folder in folders.Where(folder => File.Exists(System.IO.Path.Combine(folder, MvccStore.FileName))))
             _stores.Add((System.IO.Path.GetRelativePath(root, folder), Hold(OsDirectory.Open(folder))));
-        // An application may have a state machine of another kind; a server may not.
+        // A server always has a key-value store, whereas an application may use a custom state machine.
         if (root != Path)
             RequireStore();
     }

@@ -7,7 +7,7 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Cli.Offline;
 
-/// <summary><c>raftkv salvage</c>: copies what is readable of a damaged store.</summary>
+/// <summary><c>raftkv salvage</c>: copies the readable data out of a damaged store.</summary>
 internal static class SalvageCommand
 {
     public static Command Create(ToolOutput output)
@@ -41,7 +41,7 @@ internal static class SalvageCommand
         return command;
     }
 
-    // A backup has one checkpoint, and zeros in the place of the other.
+    // A backup has only one checkpoint. Its second meta page is all zeros, which is not damage.
     private static bool IsUnwrittenMeta(IStorageDirectory store, StoreSalvageLoss loss)
     {
         if (loss.Part != StoreSalvagePart.Checkpoint)
@@ -52,7 +52,7 @@ internal static class SalvageCommand
         return !sector.ContainsAnyExcept((byte)0);
     }
 
-    // Keys are any bytes, so they are escaped as in a URL.
+    // Keys are binary, so they are URL-encoded.
     private static string Describe(StoreSalvageLoss loss)
     {
         static string Key(ReadOnlyMemory<byte> key, string otherwise) => key.IsEmpty ? otherwise : $"'{HttpUtility.UrlEncode(key.ToArray())}'";

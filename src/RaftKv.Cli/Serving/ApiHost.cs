@@ -12,10 +12,10 @@ using RaftKv.WebConsole;
 
 namespace RaftKv.Cli;
 
-/// <summary>Puts together the web application that serves a member's clients.</summary>
+/// <summary>Builds the web application that serves a member's clients.</summary>
 internal static class ApiHost
 {
-    /// <summary>How long calls may go on when the server stops.</summary>
+    /// <summary>How long calls in flight may continue after the server begins to stop.</summary>
     public static readonly TimeSpan StopPatience = TimeSpan.FromSeconds(5);
 
     private const string ConsolePath = "/console";
@@ -23,7 +23,7 @@ internal static class ApiHost
     public static WebApplication Build(
         ServerSettings settings, KeyValueStore store, IReadOnlyList<EtcdMember> founders, ClientPorts ports, ILoggerFactory loggers)
     {
-        // Without what ASP.NET Core reads from files and variables of its own: the flags say everything.
+        // The empty builder ignores ASP.NET Core's own files and variables, so only the flags configure the server.
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.WebHost.UseKestrelCore();
         builder.Services.AddSingleton<IMemoryPoolFactory<byte>>(new BlockPool(Math.Min(store.Memory.BudgetBytes / 6, 32 << 20)));
@@ -38,7 +38,7 @@ internal static class ApiHost
         builder.Services.AddSingleton<IHostLifetime, QuietLifetime>();
         builder.Services.Configure<SocketTransportOptions>(sockets =>
         {
-            // A buffer for a connection on which nothing happens spares one system call for each that something does.
+            // This saves one system call per read, at the cost of a buffer for each idle connection.
             sockets.WaitForDataBeforeAllocatingBuffer = false;
             sockets.CreateBoundListenSocket = ports.Bind;
         });
@@ -51,18 +51,18 @@ internal static class ApiHost
         if (settings.ServesConsole)
         {
             app.RequireEtcdRoot(ConsolePath);
-            // Who may see it is up to the users of the API, which warns while there are none.
+            // RequireEtcdRoot protects the console. The API logs a warning while authentication is disabled.
             app.MapRaftKvConsole(ConsolePath).AllowAnonymous();
         }
         return app;
     }
 
-    /// <summary>Leaves out what ASP.NET Core says of itself and nobody needs.</summary>
+    /// <summary>Filters out ASP.NET Core's own log messages that operators do not need.</summary>
     public static void Filter(ILoggingBuilder logging) => logging.SetMinimumLevel(LogLevel.Trace)
         .AddFilter("Microsoft", LogLevel.Warning)
-        // What it says of a start that failed is told in one sentence.
+        // Server reports a failed start itself, in one line.
         .AddFilter("Microsoft.Extensions.Hosting", LogLevel.None)
-        // It follows each request for as long as anybody might read of it. Failures are told by the server itself as well.
+        // While this category is enabled at any level, ASP.NET Core tracks every request. Failures are also logged by the server itself.
         .AddFilter("Microsoft.AspNetCore.Hosting", LogLevel.None)
         .AddFilter("Grpc", LogLevel.Warning);
 }

@@ -7,10 +7,10 @@ namespace RaftKv.Cli;
 
 /// <summary>The buffers of all connections. Thread-safe.</summary>
 /// <remarks>
-/// Kestrel's own have 4 KiB. It reads from a socket into one at a time and passes each through three pipes, so that large requests and answers
-/// cost by their blocks more than by their bytes.
+/// Kestrel's own blocks are 4 KiB. It reads from a socket one block at a time, and passes each block through three pipes. For large messages, that
+/// per-block overhead exceeds the cost of the bytes.
 /// </remarks>
-/// <param name="keptBytesMax">How much is kept for later; what is given back beyond it is garbage.</param>
+/// <param name="keptBytesMax">The maximum size of the free list. Blocks returned beyond it are left to the garbage collector.</param>
 internal sealed class BlockPool(long keptBytesMax) : MemoryPool<byte>, IMemoryPoolFactory<byte>
 {
     private const int BlockBytes = 16 * 1024;
@@ -31,7 +31,7 @@ internal sealed class BlockPool(long keptBytesMax) : MemoryPool<byte>, IMemoryPo
         return block;
     }
 
-    // Each listener disposes of it, while others may go on. The blocks need no more than the garbage collector.
+    // Does nothing: each listener disposes of the pool while others may still use it, and the blocks are managed memory.
     protected override void Dispose(bool disposing)
     {
     }

@@ -10,7 +10,9 @@ using RaftKv.Etcd;
 
 namespace RaftKv.Cli;
 
-/// <summary>Opens the ports for clients, and keeps each to what it is for: those for metrics often have no TLS, and anybody may reach them.</summary>
+/// <summary>
+/// Opens the client ports, and restricts each to its kind of traffic. This matters because metrics ports often have no TLS and are open to anyone.
+/// </summary>
 internal sealed class ClientPorts(ServerSettings settings, EtcdTls? tls)
 {
     private static readonly PathString[] ForMonitoring = ["/metrics", "/health", "/livez", "/readyz"];
@@ -25,7 +27,7 @@ internal sealed class ClientPorts(ServerSettings settings, EtcdTls? tls)
         foreach (Listener listener in settings.Listeners)
         {
             listener.RemoveStaleSocket();
-            // Holds for the end points that are added next. A request has the features of its connection.
+            // Applies to the endpoints that are added next. It tags each connection with its listener, which requests then see as a feature.
             kestrel.ConfigureEndpointDefaults(options => options.Use(next => connection =>
             {
                 connection.Features.Set(listener);
@@ -39,7 +41,7 @@ internal sealed class ClientPorts(ServerSettings settings, EtcdTls? tls)
         kestrel.Limits.Http2.MaxStreamsPerConnection = settings.StreamsMax;
     }
 
-    /// <summary>Binds a socket. As with etcd, 0.0.0.0 and [::] each take both families.</summary>
+    /// <summary>Binds a socket. As in etcd, both 0.0.0.0 and [::] accept IPv4 and IPv6.</summary>
     public Socket Bind(EndPoint address)
     {
         if (address is not IPEndPoint given)
@@ -51,7 +53,7 @@ internal sealed class ClientPorts(ServerSettings settings, EtcdTls? tls)
         {
             if (isAny && Socket.OSSupportsIPv6)
                 socket.DualMode = true;
-            // Outside Windows the runtime sets SO_REUSEADDR by itself, and SO_REUSEPORT with this option.
+            // On Unix, .NET always sets SO_REUSEADDR, and this option adds SO_REUSEPORT.
             if (settings.SharesPorts)
                 socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.ReuseAddress, true);
             socket.Bind(place);
@@ -74,7 +76,7 @@ internal sealed class ClientPorts(ServerSettings settings, EtcdTls? tls)
             app.Use(PassAsync);
     }
 
-    // Kestrel looks at its connections once a second, and takes no shorter time.
+    // Kestrel checks its connections once a second, and rejects shorter intervals.
     private static TimeSpan WholeSeconds(TimeSpan time) => TimeSpan.FromSeconds(Math.Ceiling(time.TotalSeconds));
 
     private Task PassAsync(HttpContext context, RequestDelegate next)
@@ -91,7 +93,7 @@ internal sealed class ClientPorts(ServerSettings settings, EtcdTls? tls)
         };
         if (!isServed)
             return RefuseAsync(context, StatusCodes.Status404NotFound, "404 page not found\n");
-        // Against pages in a browser whose own name was pointed at this server.
+        // Protects against DNS rebinding, where a web page's host name is made to resolve to this server.
         bool isGuarded = _hosts.Length > 0 && !isGrpc && !request.IsHttps && traffic != Listener.Metrics;
         return isGuarded && !_hosts.Contains(request.Host.Host.Trim('[', ']'), StringComparer.OrdinalIgnoreCase)
             ? RefuseAsync(context, StatusCodes.Status421MisdirectedRequest, "This host name is not in --host-whitelist; add it, or use TLS.\n")

@@ -2,16 +2,16 @@ using System.Globalization;
 
 namespace RaftKv.Cli;
 
-/// <summary>Shares the process's file descriptors, so that clients never take those that the log's next file or a member needs.</summary>
+/// <summary>Budgets the process's file descriptors, so that clients cannot use up those needed for log segments and peer connections.</summary>
 internal static class Descriptors
 {
     private const string OwnFiles = "/proc/self/fd";
     private const string OwnLimits = "/proc/self/limits";
 
-    // For files, members, and what the runtime loads later.
+    // Reserved for data files, peer connections, and files that the runtime loads later.
     private const int Reserved = 150;
 
-    /// <summary>How many connections clients may have; any number where the limit is not known.</summary>
+    /// <summary>Returns the maximum number of client connections. It is unlimited if the descriptor limit is unknown.</summary>
     public static int ForClients()
     {
         if (!File.Exists(OwnLimits))

@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace RaftKv.Cli;
 
-/// <summary>Turns the signals by which a process is asked to end into a call.</summary>
+/// <summary>Calls back on SIGTERM and SIGINT, instead of letting them end the process.</summary>
 internal sealed class PosixSignals : IDisposable
 {
     private readonly PosixSignalRegistration[] _registrations;

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Hosting;
 
 namespace RaftKv.Cli;
 
-/// <summary>Leaves signals and messages about the start to <see cref="Server"/>.</summary>
+/// <summary>A host lifetime that does nothing, because <see cref="Server"/> handles signals and startup messages.</summary>
 internal sealed class QuietLifetime : IHostLifetime
 {
     public Task WaitForStartAsync(CancellationToken cancellationToken) => Task.CompletedTask;

@@ -4,10 +4,10 @@ using RaftKv.Cli.Settings;
 
 namespace RaftKv.Cli;
 
-/// <summary>Runs a member until it is told to stop.</summary>
+/// <summary><c>raftkv serve</c>: runs a member until it is stopped.</summary>
 internal static class ServeCommand
 {
-    /// <returns>The process's exit code, as etcd's: 1 for settings that cannot be used, 2 for a command line that cannot be read.</returns>
+    /// <returns>The exit code. As in etcd, 1 means invalid settings, and 2 means a command line that cannot be parsed.</returns>
     public static async Task<int> RunAsync(string[] args, Surroundings around)
     {
         if (args.Any(given => given is "--version" or "-version"))

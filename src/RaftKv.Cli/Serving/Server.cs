@@ -14,7 +14,7 @@ using RaftKv.Node.Transport;
 
 namespace RaftKv.Cli;
 
-/// <summary>One member with its API, from its start to its end.</summary>
+/// <summary>Runs one member and its API, from startup to shutdown.</summary>
 internal sealed class Server(ServerSettings settings, JsonLog log, CancellationToken stop)
 {
     /// <returns>The process's exit code.</returns>
@@ -22,7 +22,7 @@ internal sealed class Server(ServerSettings settings, JsonLog log, CancellationT
     {
         try
         {
-            // A first start that is refused leaves no directory behind.
+            // Validate the cluster flags first, so that a rejected first start leaves no directory behind.
             if (!Directory.Exists(settings.DataDirectory))
                 _ = settings.Cluster;
             PrivateFiles.CreateDirectory(settings.DataDirectory);
@@ -42,7 +42,7 @@ internal sealed class Server(ServerSettings settings, JsonLog log, CancellationT
             if (settings.LogDirectory is not null && options.LogDirectory is null)
                 TellThatLogStays();
             await using KeyValueStore store = await KeyValueStore.OpenAsync(options, stop).ConfigureAwait(false);
-            // In this order: a founder's URL may have had no TLS then, and have it now.
+            // Follow the store first. An initial member's recorded URL may have switched to TLS since the bootstrap.
             settings.Peers.Follow(store);
             settings.Peers.Assume(founders);
             await library.FollowAsync(store).ConfigureAwait(false);
@@ -67,7 +67,7 @@ internal sealed class Server(ServerSettings settings, JsonLog log, CancellationT
         }
     }
 
-    // Of the roots the one that lasts longest: an old one may stay trusted for a while after a renewal.
+    // Returns the server's certificates and the CA that expires last. An old CA may stay in the file after a renewal.
     private static X509Certificate2Collection ReadCertificates(EtcdTls tls)
     {
         X509Certificate2Collection own = [];
@@ -100,7 +100,7 @@ internal sealed class Server(ServerSettings settings, JsonLog log, CancellationT
             log.Warn("these settings have no effect", ("settings", idle));
     }
 
-    // Probes and metrics are answered from the first moment: a member that waits for the others is alive.
+    // Probes and metrics are served from the start, because a member that is waiting for the others is still alive.
     private async Task<int> ServeAsync(KeyValueStore store, WebApplication app, LibraryLog library)
     {
         IHostApplicationLifetime lifetime = app.Services.GetRequiredService<IHostApplicationLifetime>();
@@ -138,7 +138,7 @@ internal sealed class Server(ServerSettings settings, JsonLog log, CancellationT
         return hasFailed ? Failed(store.Completion.Exception?.InnerException) : 0;
     }
 
-    // A rollout by systemd stops the next member on this word, so this one must count again by then.
+    // A rolling restart under systemd stops the next member when this one reports ready. So this one must be part of the quorum by then.
     private async Task TellOnceReadyAsync(KeyValueStore store, Task ended)
     {
         while (!store.Status.IsReady && !ended.IsCompleted)
@@ -147,7 +147,7 @@ internal sealed class Server(ServerSettings settings, JsonLog log, CancellationT
             TellReady(store);
     }
 
-    // In the words that scripts and tests wait for.
+    // Uses etcd's exact messages, because scripts and tests wait for them.
     private void TellReady(KeyValueStore store)
     {
         log.Info("published local member to cluster through raft", ("local-member-id", store.Status.NodeId));
@@ -161,7 +161,7 @@ internal sealed class Server(ServerSettings settings, JsonLog log, CancellationT
         SystemdNotification.Send("READY=1");
     }
 
-    // A member that was removed has done nothing wrong, and a unit with Restart=on-failure must not start it again and again.
+    // A removed member exits with 0, so that a systemd unit with Restart=on-failure does not restart it in a loop.
     private int Failed(Exception? cause)
     {
         if (cause is RaftKvException { Error: RaftKvError.Removed })

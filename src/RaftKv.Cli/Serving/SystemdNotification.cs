@@ -3,7 +3,7 @@ using System.Text;
 
 namespace RaftKv.Cli;
 
-/// <summary>Tells systemd how the service is (units with <c>Type=notify</c>). Does nothing where nobody listens.</summary>
+/// <summary>Reports the service's state to systemd (<c>Type=notify</c>). Does nothing if <c>NOTIFY_SOCKET</c> is not set.</summary>
 internal static class SystemdNotification
 {
     public static void Send(string state)
@@ -13,13 +13,13 @@ internal static class SystemdNotification
         try
         {
             using Socket socket = new(AddressFamily.Unix, SocketType.Dgram, ProtocolType.Unspecified);
-            // An address in the abstract namespace is written with an @ for its first byte.
+            // A leading @ denotes the abstract namespace, whose addresses begin with a zero byte.
             socket.Connect(new UnixDomainSocketEndPoint(path[0] == '@' ? "\0" + path[1..] : path));
             socket.Send(Encoding.UTF8.GetBytes(state));
         }
         catch (SocketException)
         {
-            // systemd decides by its own time limit.
+            // Without the notification, systemd's own timeout applies.
         }
     }
 }

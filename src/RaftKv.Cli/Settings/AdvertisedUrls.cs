@@ -4,7 +4,9 @@ using System.Net.Sockets;
 
 namespace RaftKv.Cli.Settings;
 
-/// <summary>Where others are told to reach a member. One that listens everywhere and names no place is at the address of its default route.</summary>
+/// <summary>
+/// Determines a member's advertised URLs. A member that listens on 0.0.0.0 and advertises nothing uses the address of its default route.
+/// </summary>
 internal static class AdvertisedUrls
 {
     public static string[] ForPeers(FlagValues values) => Read(values, "initial-advertise-peer-urls", "listen-peer-urls");

@@ -2,10 +2,10 @@ using RaftKv.Backups;
 
 namespace RaftKv.Cli.Settings;
 
-/// <summary>What the flags say of backups, and of the one that a new cluster begins with.</summary>
+/// <summary>Reads the backup and restore flags.</summary>
 internal static class BackupFlags
 {
-    /// <exception cref="SettingsException">Details are given without the folder.</exception>
+    /// <exception cref="SettingsException">A backup flag is set without <c>--backup-folder</c>.</exception>
     public static BackupOptions? Backup(FlagValues values) => Folder(values, "backup", "interval", "full-interval", "keep") is { } folder
         ? new BackupOptions
         {
@@ -16,7 +16,7 @@ internal static class BackupFlags
         }
         : null;
 
-    /// <exception cref="SettingsException">Details are given without the folder, or the time is none.</exception>
+    /// <exception cref="SettingsException">A restore flag is set without <c>--restore-folder</c>, or the time is invalid.</exception>
     public static RestoreOptions? Restore(FlagValues values) => Folder(values, "restore", "revision", "time", "history") is { } folder
         ? new RestoreOptions
         {
@@ -27,7 +27,7 @@ internal static class BackupFlags
         }
         : null;
 
-    /// <summary>What is wrong with the folders or URLs; null if nothing is.</summary>
+    /// <summary>Validates the folders or URLs. Returns the error message, or null.</summary>
     public static string? Mistake(FlagValues values)
     {
         (string? backup, string? restore) = (values.Path("backup-folder"), values.Path("restore-folder"));
@@ -35,7 +35,7 @@ internal static class BackupFlags
             ?? BucketUrl.Mistake("--restore-folder", restore) ?? PathText.MistakeUnlessPresent("--restore-folder", BucketUrl.PathOrNull(restore));
     }
 
-    /// <exception cref="SettingsException">The text is no time.</exception>
+    /// <exception cref="SettingsException">The text is not a valid time.</exception>
     public static DateTimeOffset? Time(string flag, string? text) =>
         text is null ? null : Moments.Parse(text) ?? throw new SettingsException($"{flag} is \"{text}\", but must be {Moments.Wanted}");
 
@@ -44,7 +44,7 @@ internal static class BackupFlags
             + "configuration file means nanoseconds; add a unit, as in 30s or 24h")
         : values.Duration(name);
 
-    // Whoever sets a detail believes that there are backups, or that one is restored.
+    // A related flag without the folder is an error, because the operator evidently expects a backup or a restore.
     private static string? Folder(FlagValues values, string group, params string[] details) => values.Path($"{group}-folder")
         ?? (Array.Find(details, detail => values.IsSet($"{group}-{detail}")) is { } given
             ? throw new SettingsException($"--{group}-{given} needs --{group}-folder")

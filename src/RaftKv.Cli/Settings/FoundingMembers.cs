@@ -3,7 +3,7 @@ using RaftKv.Etcd;
 
 namespace RaftKv.Cli.Settings;
 
-/// <summary>The cluster that the flags describe. They count at a member's first start only.</summary>
+/// <summary>The initial cluster that the flags describe. These flags apply only at a member's first start.</summary>
 internal sealed class FoundingMembers
 {
     private FoundingMembers(EtcdMember self, IReadOnlyList<EtcdMember> all)
@@ -16,7 +16,7 @@ internal sealed class FoundingMembers
 
     public IReadOnlyList<EtcdMember> All { get; }
 
-    /// <exception cref="SettingsException">The flags contradict each other, or leave it to discovery.</exception>
+    /// <exception cref="SettingsException">The flags contradict each other, or ask for discovery.</exception>
     public static FoundingMembers Read(FlagValues values)
     {
         RequireNoOtherSource(values);
@@ -32,7 +32,7 @@ internal sealed class FoundingMembers
             throw new SettingsException($"couldn't find local name \"{name}\" in the initial cluster configuration");
         if (cluster.Values.SelectMany(urls => urls).CountBy(url => url).FirstOrDefault(url => url.Value > 1).Key is { } twice)
             throw new SettingsException($"--initial-cluster has the duplicate url {twice}; give each member a unique address");
-        // One that joins told its address when it was added.
+        // A joining member is not checked, because its address was recorded when it was added.
         bool keepsDefault = !values.IsSet("initial-advertise-peer-urls") && listed.SetEquals([FlagTable.DefaultPeerUrls]);
         if (values.Text("initial-cluster-state") != "existing" && !keepsDefault)
             Compare(name, listed, own);
@@ -44,7 +44,7 @@ internal sealed class FoundingMembers
     /// <summary>Reads members with their addresses, written as <c>name=url,name=url</c>.</summary>
     /// <param name="given">The text.</param>
     /// <param name="allowsUnnamed">Whether <c>=url</c> is valid. <c>etcdctl member add</c> prints that for a member that has not started yet.</param>
-    /// <exception cref="SettingsException">They are not written so.</exception>
+    /// <exception cref="SettingsException">The text is malformed.</exception>
     public static Dictionary<string, SortedSet<string>> Parse(string given, bool allowsUnnamed = false)
     {
         Dictionary<string, SortedSet<string>> cluster = [];
@@ -61,7 +61,7 @@ internal sealed class FoundingMembers
         return cluster;
     }
 
-    // A member that passed over these would found a cluster of its own, and so would each of the others.
+    // If these settings were ignored, each member would bootstrap a cluster of its own.
     private static void RequireNoOtherSource(FlagValues values)
     {
         if (FlagTable.Discovery().FirstOrDefault(flag => values.Text(flag.Name).Length > 0) is { } asked)
@@ -77,7 +77,7 @@ internal sealed class FoundingMembers
         }
     }
 
-    // The same place may be written as a name here and as an address there. A name may have several addresses, in any order.
+    // Compares the URLs by resolved address, because one flag may use a host name and the other an IP address. A name may have several addresses.
     private static void Compare(string name, IEnumerable<string> listed, string[] own)
     {
         Dictionary<string, EndPoint[]> places = listed.Union(own).ToDictionary(url => url, Places);

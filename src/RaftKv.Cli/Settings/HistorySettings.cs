@@ -1,15 +1,15 @@
 namespace RaftKv.Cli.Settings;
 
 /// <summary>How much history is kept, and how often the rest is compacted.</summary>
-/// <param name="Revisions">So many revisions; 0 for all.</param>
-/// <param name="Time">Those of that long; 0 for all.</param>
-/// <param name="Interval">As with etcd, whose clients count on finding more than that in between.</param>
+/// <param name="Revisions">The number of revisions to keep, or 0 for no limit.</param>
+/// <param name="Time">How long to keep revisions, or 0 for no limit.</param>
+/// <param name="Interval">The time between compactions. It matches etcd, whose clients rely on the extra history between compactions.</param>
 internal sealed record HistorySettings(long Revisions, TimeSpan Time, TimeSpan Interval)
 {
     private static readonly TimeSpan RevisionInterval = TimeSpan.FromMinutes(5);
     private static readonly TimeSpan PeriodicIntervalMax = TimeSpan.FromHours(1);
 
-    /// <exception cref="SettingsException">The mode or the retention is none.</exception>
+    /// <exception cref="SettingsException">The mode or the retention is invalid.</exception>
     public static HistorySettings Read(FlagValues values)
     {
         string mode = values.Text("auto-compaction-mode");
@@ -22,7 +22,7 @@ internal sealed record HistorySettings(long Revisions, TimeSpan Time, TimeSpan I
         // A number alone means hours.
         TimeSpan time = GoValues.Duration(number is null ? retention : $"{number}h")
             ?? throw new SettingsException($"error parsing auto-compaction-retention: \"{retention}\"; write hours, or a duration such as 30m");
-        // For revisions etcd takes a duration's nanoseconds, so that it keeps everything.
+        // In revision mode, etcd reads a duration's nanoseconds as the number of revisions, which in effect keeps everything.
         if (time <= TimeSpan.Zero || mode == "revision")
             return new HistorySettings(0, TimeSpan.Zero, TimeSpan.Zero);
         time = time < StoreLimits.HistoryTimeMin ? StoreLimits.HistoryTimeMin : time;

@@ -5,11 +5,11 @@ namespace RaftKv.Cli.Settings;
 
 /// <summary>An address at which clients are served.</summary>
 /// <param name="Address">A port, or the file of a unix socket.</param>
-/// <param name="IsSecure">Whether it speaks TLS.</param>
-/// <param name="Traffic">What is served there.</param>
+/// <param name="IsSecure">Whether it uses TLS.</param>
+/// <param name="Traffic">The kind of traffic that it serves: one of the constants of this record.</param>
 internal sealed record Listener(EndPoint Address, bool IsSecure, string Traffic)
 {
-    // As etcd's log calls them.
+    // These are the names in etcd's log.
     public const string Everything = "grpc+http";
     public const string Grpc = "grpc";
     public const string Http = "http";
@@ -26,11 +26,11 @@ internal sealed record Listener(EndPoint Address, bool IsSecure, string Traffic)
             .. http.Select(url => Of(url, Http)),
             .. values.Urls("listen-metrics-urls").Select(url => Of(url, Metrics)),
         ];
-        // One socket serves localhost and 127.0.0.1, and one serves 0.0.0.0 and [::].
+        // Remove duplicates: localhost is the same socket as 127.0.0.1, and 0.0.0.0 the same as [::].
         return [.. all.DistinctBy(listener => listener with { Address = Widened(listener.Address) })];
     }
 
-    /// <summary>The address that takes both IPv4 and IPv6, for one that takes all of either.</summary>
+    /// <summary>Maps 0.0.0.0 to the dual-stack address [::]. Other addresses are returned unchanged.</summary>
     public static EndPoint Widened(EndPoint address) =>
         address is IPEndPoint any && any.Address.Equals(IPAddress.Any) ? new IPEndPoint(IPAddress.IPv6Any, any.Port) : address;
 

@@ -5,28 +5,28 @@ using RaftKv.Raft;
 
 namespace RaftKv.Cli.Settings;
 
-/// <summary>Who a member is from its first start on, whatever its flags say later: as with etcd they found or join a cluster once.</summary>
-/// <param name="StoreName">The cluster's name in the store; another one after the cluster was forced anew.</param>
-/// <param name="NodeId">Its number in the store.</param>
-/// <param name="Joined">Whether it was added to a cluster that existed.</param>
-/// <param name="Founders">The founding members, by number, with their addresses; empty for one that joined.</param>
+/// <summary>A member's identity, which is fixed at its first start. As in etcd, the bootstrap flags are ignored afterwards.</summary>
+/// <param name="StoreName">The cluster's name in the store. It changes with each force-new-cluster.</param>
+/// <param name="NodeId">The member's node ID.</param>
+/// <param name="Joined">Whether the member was added to an existing cluster.</param>
+/// <param name="Founders">The initial members' addresses, by node ID. Empty for a member that joined.</param>
 internal sealed record MemberIdentity(string StoreName, long NodeId, bool Joined, Dictionary<long, string> Founders)
 {
-    /// <summary>The name that the cluster is being given; null but for the moment in which a member is made one of its own.</summary>
+    /// <summary>The cluster's new name while a force-new-cluster is in progress, otherwise null.</summary>
     public string? NextStoreName { get; init; }
 
     /// <summary>
-    /// The founding members' URLs by their numbers for clients, which count until the cluster has them on record; null for a member that
-    /// founded nothing, and in files that lack them.
+    /// The initial members' peer URLs, by etcd ID. They are used until the cluster has recorded its members. Null for a member that did not bootstrap
+    /// the cluster, and in files without this field.
     /// </summary>
     public Dictionary<ulong, string[]>? FounderUrls { get; init; }
 
-    /// <summary>The founding members as clients know them, as far as this tells.</summary>
+    /// <summary>Returns the initial members for the etcd API. Without <c>FounderUrls</c>, IDs and URLs are derived from <c>Founders</c>.</summary>
     public EtcdMember[] Members() => FounderUrls is null
         ? [.. Founders.Select(founder => new EtcdMember { Id = (ulong)founder.Key, PeerUrls = [$"http://{founder.Value}"] })]
         : [.. FounderUrls.Select(founder => new EtcdMember { Id = founder.Key, PeerUrls = founder.Value })];
 
-    /// <summary>The founding members as the store takes them.</summary>
+    /// <summary>Returns the initial members for the store's options.</summary>
     public Dictionary<NodeId, EndPoint> Addresses() => Founders.ToDictionary(
         founder => new NodeId(founder.Key),
         founder => MemberEndPoint.TryParse(founder.Value, out EndPoint? address)

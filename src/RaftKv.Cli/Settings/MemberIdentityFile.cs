@@ -4,13 +4,13 @@ using RaftKv.Cli.Directories;
 
 namespace RaftKv.Cli.Settings;
 
-/// <summary>Keeps a member's identity in its data directory.</summary>
+/// <summary>Stores a member's identity in its data directory.</summary>
 [JsonSerializable(typeof(MemberIdentity))]
 internal sealed partial class MemberIdentityFile : JsonSerializerContext
 {
     public const string Name = DataLayout.IdentityName;
 
-    /// <summary>Reads it; null before the first start.</summary>
+    /// <summary>Reads the identity. Returns null before the first start.</summary>
     /// <exception cref="IOException">The file is damaged.</exception>
     public static MemberIdentity? Read(string dataDirectory)
     {
@@ -28,11 +28,11 @@ internal sealed partial class MemberIdentityFile : JsonSerializerContext
         }
     }
 
-    /// <summary>Writes it whole or not at all.</summary>
+    /// <summary>Writes the identity atomically.</summary>
     public static void Write(string dataDirectory, MemberIdentity identity) =>
         WriteInto(Path.GetDirectoryName(DataLayout.Identity(dataDirectory))!, identity);
 
-    /// <summary>The same into a store that is not in its place yet.</summary>
+    /// <summary>Writes the identity atomically into a given store directory, such as one that is still being staged.</summary>
     public static void WriteInto(string store, MemberIdentity identity)
     {
         PrivateFiles.CreateDirectory(store);

@@ -3,17 +3,17 @@ using RaftKv.Etcd;
 
 namespace RaftKv.Cli.Settings;
 
-/// <summary>The URLs of this member and the others. The store knows one address of each, and no scheme. For any thread.</summary>
+/// <summary>The peer URLs of all members. The store itself knows only one address per member, and no scheme. Thread-safe.</summary>
 internal sealed class PeerUrls
 {
     private readonly (IPEndPoint Address, bool IsSecure)[] _listeners;
 
-    // What counts for members that are not on record.
+    // The fallback for members that the store has not recorded.
     private volatile IReadOnlyList<string>[] _given = [];
     private volatile IReadOnlyList<string>[] _recorded = [];
     private volatile KeyValueStore? _store;
 
-    /// <exception cref="SettingsException">There is nowhere to listen.</exception>
+    /// <exception cref="SettingsException"><c>--listen-peer-urls</c> is empty.</exception>
     public PeerUrls(FlagValues values)
     {
         _listeners = [.. values.Urls("listen-peer-urls").Select(url => (UrlList.ToListen(url), UrlList.IsSecure(url)))];
@@ -27,19 +27,21 @@ internal sealed class PeerUrls
             throw new SettingsException("--listen-peer-urls is empty; give an address, or remove the flag");
     }
 
-    /// <summary>Where this member listens; first where other machines can reach it.</summary>
+    /// <summary>The addresses that this member listens on, with loopback addresses last.</summary>
     public IReadOnlyList<IPEndPoint> Listen { get; }
 
-    /// <summary>Goes by the URLs of these members as long as there is nothing on record about them.</summary>
+    /// <summary>Adds the URLs to use for members that the store has not recorded.</summary>
     public void Assume(IEnumerable<EtcdMember> members) => _given = [.. _given, .. members.Select(member => member.PeerUrls)];
 
-    /// <summary>Goes by what a store has on record, which <c>member update</c> changes.</summary>
+    /// <summary>Starts using the URLs recorded in a store, which <c>member update</c> can change.</summary>
     public void Follow(KeyValueStore store) => _store = store;
 
-    /// <summary>All addresses of the member that has this one.</summary>
+    /// <summary>Returns all addresses of the member that has the given address.</summary>
     public IEnumerable<EndPoint> AlternativesTo(EndPoint address) => UrlsOf(address).Select(PeerUrl.Address).OfType<EndPoint>();
 
-    /// <summary>By the URL's scheme. An address that no member is known to have is dialed the way this member listens.</summary>
+    /// <summary>
+    /// Whether to dial an address with TLS, based on its URL's scheme. An unknown address uses TLS if all of this member's listeners do.
+    /// </summary>
     public bool RequiresTlsTo(EndPoint address) => UrlsOf(address).Where(url => address.Equals(PeerUrl.Address(url))).ToArray() is [_, ..] urls
         ? urls.Any(UrlList.IsSecure)
         : _listeners.All(listener => listener.IsSecure);
@@ -48,7 +50,7 @@ internal sealed class PeerUrls
     public bool RequiresTlsAt(EndPoint socket) => _listeners.Any(listener => listener.IsSecure)
         && !_listeners.Any(listener => !listener.IsSecure && socket is IPEndPoint place && Covers(listener.Address, place));
 
-    // "Any address" is that of both families.
+    // A wildcard address covers both IPv4 and IPv6.
     private static bool Covers(IPEndPoint wide, IPEndPoint place) => wide.Port == place.Port
         && (wide.Address.Equals(place.Address) || wide.Address.Equals(IPAddress.Any) || wide.Address.Equals(IPAddress.IPv6Any));
 
@@ -59,13 +61,13 @@ internal sealed class PeerUrls
     {
         try
         {
-            // Read from this member's own state, on a thread of the transport.
+            // This runs on a transport thread, and only reads local state.
             if (_store is { } store)
                 _recorded = [.. store.ListEtcdMembersAsync().GetAwaiter().GetResult().Select(member => member.PeerUrls)];
         }
         catch (Exception e) when (e is RaftKvException or ObjectDisposedException)
         {
-            // The store is being repaired or has ended. What it last said holds, for the repair needs the others.
+            // The store is being repaired or has stopped. Keep the last known URLs, because a repair needs to reach the other members.
         }
         return _recorded;
     }

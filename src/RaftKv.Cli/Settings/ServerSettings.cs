@@ -6,7 +6,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Cli.Settings;
 
-/// <summary>What the flags mean for the store and the API.</summary>
+/// <summary>Translates the flags into options for the store and the API.</summary>
 internal sealed class ServerSettings
 {
     private const long StoreBytesMost = long.MaxValue / 2;
@@ -24,7 +24,7 @@ internal sealed class ServerSettings
     private readonly BackupOptions? _backup;
     private readonly RestoreOptions? _restore;
 
-    /// <exception cref="SettingsException">The flags contradict each other, or ask for what is not offered.</exception>
+    /// <exception cref="SettingsException">The flags contradict each other, or request an unsupported feature.</exception>
     public ServerSettings(FlagValues values)
     {
         _values = values;
@@ -39,21 +39,21 @@ internal sealed class ServerSettings
         Peers = new PeerUrls(values);
     }
 
-    /// <summary>The cluster to found or join. Ask at a member's first start only: later these flags may be stale.</summary>
-    /// <exception cref="SettingsException">The flags describe none.</exception>
+    /// <summary>The cluster to bootstrap or join. Use it only at a member's first start, because these flags may be stale later.</summary>
+    /// <exception cref="SettingsException">The flags do not describe a valid cluster.</exception>
     public FoundingMembers Cluster => field ??= FoundingMembers.Read(_values);
 
     public string Name => _values.Text("name");
 
     public string DataDirectory { get; }
 
-    /// <summary>The version of etcd that clients are told.</summary>
+    /// <summary>The etcd version that is reported to clients.</summary>
     public string Version { get; }
 
-    /// <summary>Where traces go; null when there are none.</summary>
+    /// <summary>The tracing settings, or null if tracing is disabled.</summary>
     public TracingSettings? Tracing { get; }
 
-    /// <summary>Most calls at a time on one connection.</summary>
+    /// <summary>The maximum number of concurrent calls on one connection.</summary>
     public int StreamsMax => _values.Number("max-concurrent-streams") is > 0 and < int.MaxValue and var most ? (int)most : int.MaxValue;
 
     /// <summary>Whether other processes may listen at the ports for clients too.</summary>
@@ -66,7 +66,7 @@ internal sealed class ServerSettings
     /// <summary>The names by which HTTP without TLS may reach the server; empty for any.</summary>
     public string[] AllowedHosts => _values.Allowed("host-whitelist");
 
-    /// <summary>How long a client may be silent until it is pinged, and then has to answer; null when none is pinged.</summary>
+    /// <summary>The idle time before a client is pinged, and the timeout for its response. Null if pings are disabled.</summary>
     public (TimeSpan Interval, TimeSpan Timeout)? KeepAlive =>
         _values.Duration("grpc-keepalive-interval") is { Ticks: > 0 } interval && _values.Duration("grpc-keepalive-timeout") is { Ticks: > 0 } timeout
             ? (interval, timeout)
@@ -78,11 +78,14 @@ internal sealed class ServerSettings
 
     public int RequestBytesMax => Limited("max-request-bytes");
 
-    /// <summary>Flags that allow more than the store takes, with what counts instead. They are often set high just in case.</summary>
+    /// <summary>
+    /// The flags that exceed the store's limits, each with the value used instead. They are not errors, because they are often set high as a
+    /// precaution.
+    /// </summary>
     public IEnumerable<(string Flag, int Used)> Lowered =>
         Limits.Where(limit => _values.Number(limit.Key) > limit.Value.Max).Select(limit => (limit.Key, limit.Value.Max));
 
-    /// <summary>What was set and changes nothing, with the reason.</summary>
+    /// <summary>The settings that have no effect, each with the reason.</summary>
     public IEnumerable<(string Name, string Reason)> WithoutEffect =>
     [
         .. FlagTable.WithoutEffect.Where(flag => _values.Text(flag.Name).Length > 0).Select(flag => ($"--{flag.Name}", flag.Help)),
@@ -97,22 +100,22 @@ internal sealed class ServerSettings
     /// <summary>Where the store is, within the data directory.</summary>
     public string StoreDirectory => Directories.DataLayout.Store(DataDirectory);
 
-    /// <summary>Where the log is to be, and where an etcd kept its own, if not in the data directory; else null.</summary>
+    /// <summary>The value of <c>--wal-dir</c>, or null. It locates both this server's log and the log of an etcd that is taken over.</summary>
     public string? LogDirectory => _values.Path("wal-dir");
 
     /// <summary>The shortest time for which a lease is granted.</summary>
     public TimeSpan LeaseTimeMin => TimeSpan.FromSeconds(Math.Ceiling(1.5 * ElectionTimeout.TotalSeconds));
 
-    /// <summary>Whether what this member has is to become a cluster of its own.</summary>
+    /// <summary>Whether to turn this member's data into a one-member cluster.</summary>
     public bool ForcesNewCluster => _values.Switch("force-new-cluster");
 
     /// <summary>Whether the member was added to a cluster that exists.</summary>
     public bool JoinsExisting => _values.Text("initial-cluster-state") == "existing";
 
-    // Below 0 there is none.
+    // A negative value means no quota.
     private long QuotaBytes => _values.Number("quota-backend-bytes") is not 0 and var bytes ? bytes : new EtcdApiOptions().QuotaBytes;
 
-    /// <summary>How the store is opened.</summary>
+    /// <summary>Creates the store's options.</summary>
     public KeyValueStoreOptions Store(MemberIdentity identity, ICertificateSource? certificates, ILoggerFactory loggers) => new()
     {
         DataDirectory = StoreDirectory,
@@ -137,26 +140,28 @@ internal sealed class ServerSettings
         HistoryRevisionsMax = _history.Revisions,
         HistoryTimeMax = _history.Time,
         CompactionInterval = _history.Interval,
-        // Puts are refused at the quota; what the store keeps for deletions and compaction comes on top.
+        // Puts are rejected at the quota. The store's reserve for deletions and compaction is added on top.
         StoreBytesMax = QuotaBytes is < 0 or > StoreBytesMost ? 0 : Math.Max(StoreLimits.StoreBytesMin, QuotaBytes + (QuotaBytes / 7)),
         AlarmsStay = true,
         Backup = _backup,
         Restore = _restore,
-        // They come through the API, where users and their rights count.
+        // Operators must use the etcd API, which enforces authentication and permissions.
         ServesOperators = false,
     };
 
-    /// <summary>Whether browsers are shown the cluster.</summary>
+    /// <summary>Whether the web console is enabled.</summary>
     public bool ServesConsole => _values.Switch("enable-console");
 
-    /// <summary>The founding members as clients know them; none for a member that joined, which finds them on record.</summary>
+    /// <summary>
+    /// Returns the initial members for the etcd API. The list is empty for a member that joined, which reads the members from the store.
+    /// </summary>
     public IReadOnlyList<EtcdMember> Founders(MemberIdentity identity)
     {
         if (identity.Joined || identity.FounderUrls is not null)
             return identity.Members();
         try
         {
-            // The file lacks them, and the flags tell more than it does if they are still those of the first start.
+            // The identity file has no URLs. Use the flags instead, if they still describe the same initial members.
             return Cluster.All.Select(member => member.NodeId.Value).ToHashSet().SetEquals(identity.Founders.Keys) ? Cluster.All : identity.Members();
         }
         catch (SettingsException)
@@ -165,9 +170,9 @@ internal sealed class ServerSettings
         }
     }
 
-    /// <summary>How the API is set up.</summary>
+    /// <summary>Configures the etcd API.</summary>
     /// <param name="api">The options.</param>
-    /// <param name="founders">What <see cref="Founders"/> told.</param>
+    /// <param name="founders">The result of <see cref="Founders"/>.</param>
     public void Api(EtcdApiOptions api, IReadOnlyList<EtcdMember> founders)
     {
         api.ClusterId = EtcdIds.Cluster(founders.Select(member => member.Id));
@@ -211,7 +216,7 @@ internal sealed class ServerSettings
         }
     }
 
-    // Release 0.1.0 read YAML's null as a name. A member that has its data under that name stays there.
+    // Release 0.1.0 took YAML's null literally, as a name. A member whose data is under that name keeps using that directory.
     private static string ReadDataDirectory(FlagValues values)
     {
         string meant = values.Path("data-dir") ?? $"{values.Text("name")}.etcd";
@@ -220,7 +225,7 @@ internal sealed class ServerSettings
         return !Directory.Exists(meant) && Directories.DataLayout.HoldsMember(literal) ? literal : meant;
     }
 
-    // Values that etcd accepts and does not follow either.
+    // Values that etcd also accepts but ignores.
     private IEnumerable<(string, string)> Overridden()
     {
         if (_values.Number("bcrypt-cost") is < 4 or > 31)

@@ -4,17 +4,17 @@ using OpenTelemetry.Trace;
 
 namespace RaftKv.Cli.Settings;
 
-/// <summary>Which calls are traced, and where the traces go.</summary>
-/// <param name="Collector">Takes OTLP over gRPC.</param>
+/// <summary>The settings for distributed tracing.</summary>
+/// <param name="Collector">The collector, which receives OTLP over gRPC.</param>
 /// <param name="Service">The service's name in traces.</param>
-/// <param name="Instance">This member's; null for none.</param>
-/// <param name="Share">The share of calls that are traced though their client traces nothing.</param>
+/// <param name="Instance">This member's instance ID in traces, or null.</param>
+/// <param name="Share">The fraction of calls to sample among those that the client does not trace.</param>
 internal sealed record TracingSettings(Uri Collector, string Service, string? Instance, double Share)
 {
     private const int Million = 1_000_000;
 
-    /// <returns>Null when there are to be no traces.</returns>
-    /// <exception cref="SettingsException">The address or the rate is none.</exception>
+    /// <returns>The settings, or null if tracing is disabled.</returns>
+    /// <exception cref="SettingsException">The address or the sampling rate is invalid.</exception>
     public static TracingSettings? Read(FlagValues values)
     {
         if (!values.Switch("enable-distributed-tracing"))

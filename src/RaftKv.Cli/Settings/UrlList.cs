@@ -2,12 +2,12 @@ using System.Net;
 
 namespace RaftKv.Cli.Settings;
 
-/// <summary>Addresses as etcd takes them: scheme, host and port, nothing else.</summary>
+/// <summary>Parses etcd's URL lists. Each URL has only a scheme, a host and a port.</summary>
 internal static class UrlList
 {
     private static readonly string[] Schemes = ["http", "https", "unix", "unixs"];
 
-    /// <summary>What is wrong with a list, in etcd's words; null when nothing is.</summary>
+    /// <summary>Validates a list. Returns the error message in etcd's wording, or null.</summary>
     public static string? Mistake(string text)
     {
         foreach (string url in Split(text))
@@ -26,7 +26,7 @@ internal static class UrlList
         return null;
     }
 
-    /// <summary>The addresses of a list without repetitions, in order, as etcd keeps them.</summary>
+    /// <summary>Splits a list into distinct URLs, sorted as in etcd.</summary>
     public static string[] Split(string text) =>
         [.. text.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries)
             .Select(url => url.TrimEnd('/')).Distinct().Order(StringComparer.Ordinal)];
@@ -34,7 +34,7 @@ internal static class UrlList
     public static bool IsSecure(string url) =>
         url.StartsWith("https", StringComparison.Ordinal) || url.StartsWith("unixs", StringComparison.Ordinal);
 
-    /// <summary>Where to listen for a URL: an address of this machine, not a name.</summary>
+    /// <summary>Returns the address to bind for a URL. The host must be an IP address or localhost.</summary>
     public static IPEndPoint ToListen(string url)
     {
         Uri parsed = new(url);
@@ -47,7 +47,7 @@ internal static class UrlList
             : throw new SettingsException($"expected IP in URL for binding ({url})");
     }
 
-    /// <summary>Where others reach a URL.</summary>
+    /// <summary>Returns the address to dial for a URL.</summary>
     public static EndPoint ToReach(string url)
     {
         Uri parsed = new(url);

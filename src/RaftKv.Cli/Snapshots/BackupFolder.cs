@@ -13,7 +13,7 @@ using Command = System.CommandLine.Command;
 
 namespace RaftKv.Cli.Snapshots;
 
-/// <summary>What <c>raftkv snapshot</c> does with a folder to which a cluster saves its backups.</summary>
+/// <summary>The parts of <c>raftkv snapshot</c> that handle a cluster's backup folder.</summary>
 internal sealed class BackupFolder
 {
     private readonly Option<long?> _revision = new("--revision") { Description = "folders: the revision to restore; default the latest" };
@@ -26,7 +26,7 @@ internal sealed class BackupFolder
         Description = "folders: which cluster to restore, if the folder has backups of several",
     };
 
-    /// <summary>Reads every file, and says what can be restored.</summary>
+    /// <summary>Verifies every file, and reports the revisions that can be restored.</summary>
     /// <exception cref="IOException">There is no backup, or a file is damaged or missing.</exception>
     public static void Examine(string folder, string format, ToolOutput output, CancellationToken cancellationToken)
     {
@@ -55,7 +55,9 @@ internal sealed class BackupFolder
     public static string? Describe(RestorePoint? point) =>
         point is null ? null : $"The content is that of revision {point.Revision}, saved at {Text(point.Time)}.";
 
-    /// <summary>Refuses to make one member of several: the folder may have changed when the next is made, and give it another state.</summary>
+    /// <summary>
+    /// Refuses to restore only one of several members. The folder may change before the next one is restored, so their states could differ.
+    /// </summary>
     public static void RequireAllAtOnce(Option one, bool isOneOfSeveral)
     {
         if (isOneOfSeveral)
@@ -65,11 +67,11 @@ internal sealed class BackupFolder
         }
     }
 
-    /// <summary>Makes a server's data directory around a store.</summary>
+    /// <summary>Creates a server's data directory with a restored store.</summary>
     /// <param name="directory">The data directory.</param>
-    /// <param name="self">Whose it is.</param>
-    /// <param name="members">All founders.</param>
-    /// <param name="restore">Makes the store, and tells its revision.</param>
+    /// <param name="self">The member that owns the directory.</param>
+    /// <param name="members">All initial members.</param>
+    /// <param name="restore">Creates the store, and returns its revision.</param>
     public static long MakeServer(string directory, EtcdMemberInfo self, EtcdMemberInfo[] members, Func<KeyValueStoreOptions, long> restore)
     {
         MemberIdentity identity = new(
@@ -87,7 +89,7 @@ internal sealed class BackupFolder
             ClusterId = identity.StoreName,
             NodeId = new NodeId(identity.NodeId),
             Members = identity.Addresses(),
-            // Nothing listens now, but options with members must say where.
+            // Nothing listens during a restore, but options with members require a listen address.
             Listen = new IPEndPoint(IPAddress.Loopback, 0),
         });
         MemberIdentityFile.WriteInto(store, identity);
@@ -101,7 +103,7 @@ internal sealed class BackupFolder
         command.Add(_history);
     }
 
-    /// <summary>The state that was asked for; null when the source is a file.</summary>
+    /// <summary>Finds the restore point that the options select. Returns null if the source is a file.</summary>
     public RestorePoint? Find(ParseResult parsed, BackupSource source, CancellationToken cancellationToken)
     {
         if (!source.IsFolder)

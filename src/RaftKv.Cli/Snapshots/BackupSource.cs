@@ -3,7 +3,7 @@ using RaftKv.Cli.Settings;
 
 namespace RaftKv.Cli.Snapshots;
 
-/// <summary>What a command reads: a folder of backups or one file, on a disk or in a bucket. A file in a bucket is downloaded first.</summary>
+/// <summary>A command's input: a backup folder or a single file, on disk or in a bucket. A file in a bucket is downloaded first.</summary>
 internal sealed class BackupSource(string place, bool isFolder, DirectoryInfo? download = null) : IDisposable
 {
     /// <summary>A local path, or the URL of a folder.</summary>
@@ -21,7 +21,7 @@ internal sealed class BackupSource(string place, bool isFolder, DirectoryInfo? d
             RequireNoPartOfChain(given, Path.GetFileName(given), () => Path.GetDirectoryName(Path.GetFullPath(given)));
             return new BackupSource(given, isFolder: false);
         }
-        // Buckets have no directories, so a URL is a folder unless nothing is below it.
+        // Buckets have no directories, so a URL counts as a folder if any object has it as a prefix.
         if (BucketFile.Of(given) is not { } file || (await BucketUrl.Open(given).ListAsync(cancellationToken)).Count > 0)
             return new BackupSource(given, isFolder: true);
         RequireNoPartOfChain(file.ToString(), file.Name, file.Folder.ToString);

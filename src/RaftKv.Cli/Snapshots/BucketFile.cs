@@ -5,11 +5,11 @@ namespace RaftKv.Cli.Snapshots;
 /// <summary>A single snapshot in a bucket. It passes through a temporary file, because snapshots are written and examined with seeks.</summary>
 internal sealed record BucketFile(IBackupTarget Folder, string Name)
 {
-    /// <summary>The file that a URL ends in; null if it ends in a bucket or a slash.</summary>
+    /// <summary>Returns the file that a URL names, or null if the URL ends in a bucket or a slash.</summary>
     public static BucketFile? Of(string url)
     {
         Uri parsed = new(url);
-        // An http URL begins its path with the container.
+        // In an HTTP URL, the first path segment is the container.
         if (parsed.AbsolutePath.EndsWith('/') || parsed.Segments.Length < (parsed.Scheme is "http" or "https" ? 3 : 2))
             return null;
         return new BucketFile(
@@ -17,7 +17,7 @@ internal sealed record BucketFile(IBackupTarget Folder, string Name)
             Uri.UnescapeDataString(parsed.Segments[^1]));
     }
 
-    /// <summary>Stores what a function writes, whole or not at all, and returns its length.</summary>
+    /// <summary>Uploads what a callback writes, atomically, and returns its length.</summary>
     public async Task<long> UploadAsync(Func<FileStream, Task> fill, CancellationToken cancellationToken)
     {
         DirectoryInfo scratch = Directory.CreateTempSubdirectory("raftkv-upload-");

@@ -2,7 +2,9 @@ using RaftKv.Etcd.Takeover;
 
 namespace RaftKv.Cli.Snapshots;
 
-/// <summary>A store's backup as a snapshot of etcd, in a temporary folder. It has what the etcd API of that store would have sent.</summary>
+/// <summary>
+/// A store's backup, converted to an etcd snapshot in a temporary folder. It has the content that the store's etcd API would have sent.
+/// </summary>
 internal sealed class ConvertedBackup : IDisposable
 {
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("raftkv-restore-");

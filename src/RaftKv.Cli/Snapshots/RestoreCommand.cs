@@ -14,10 +14,10 @@ using Command = System.CommandLine.Command;
 
 namespace RaftKv.Cli.Snapshots;
 
-/// <summary><c>raftkv snapshot restore</c>: a snapshot of etcd or a store's backups become the directories of servers or applications.</summary>
+/// <summary><c>raftkv snapshot restore</c>: creates data directories for servers or applications from an etcd snapshot or from backups.</summary>
 internal sealed class RestoreCommand(ToolOutput output)
 {
-    // Leaves room for the revisions before and after.
+    // Prevents an overflow when the existing and future revisions are added.
     private const long BumpMax = long.MaxValue / 2;
 
     private readonly Argument<string> _file = new("file") { Description = "path or URL of an etcd snapshot, a backup, or a backup folder" };
@@ -48,7 +48,7 @@ internal sealed class RestoreCommand(ToolOutput output)
         Description = "servers: the empty --wal-dir that a single member will be started with",
     };
 
-    // The cluster says it already.
+    // Accepted but unused, because --initial-cluster already has the URL.
     private readonly Option<string?> _own = new("--initial-advertise-peer-urls") { Hidden = true };
 
     private readonly Option<bool> _isEmbedded = new("--embedded") { Description = "create directories for an application instead of for servers" };
@@ -194,7 +194,7 @@ internal sealed class RestoreCommand(ToolOutput output)
                 ClusterId = parsed.GetValue(_clusterId)!,
                 NodeId = made[at],
                 Members = members,
-                // Nothing listens now, but options with members must say where.
+                // Nothing listens during a restore, but options with members require a listen address.
                 Listen = members.Count > 0 ? new IPEndPoint(IPAddress.Loopback, 0) : null,
             };
             using FileStream? backup = isBackup ? File.OpenRead(file) : null;

@@ -3,14 +3,14 @@ using RaftKv.Cli.Settings;
 
 namespace RaftKv.Cli.Snapshots;
 
-/// <summary>The place of a restored server's log, which a server with <c>--wal-dir</c> reads from there and nowhere else.</summary>
+/// <summary>Moves a restored server's log to its <c>--wal-dir</c>. A server with that flag looks for the log nowhere else.</summary>
 internal sealed class RestoredLog
 {
     private readonly string _place;
 
     private RestoredLog(string place) => _place = place;
 
-    /// <summary>Looks before anything is written whether a place can take it.</summary>
+    /// <summary>Checks that the directory can take the log. Call it before anything is written.</summary>
     public static RestoredLog Plan(string place, int members)
     {
         if (members > 1)
@@ -20,7 +20,7 @@ internal sealed class RestoredLog
         return new RestoredLog(place);
     }
 
-    /// <summary>Moves the log of a directory that was just restored. It has one entry for each member.</summary>
+    /// <summary>Moves the log out of a newly restored directory. The log is small: it has one entry per member.</summary>
     public void TakeFrom(string dataDirectory)
     {
         string inner = Path.Combine(DataLayout.Member(dataDirectory), "wal");

@@ -11,7 +11,7 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Cli.Snapshots;
 
-/// <summary><c>raftkv snapshot</c>: what etcd's tools do with snapshots, in their form, and with the backups of a store.</summary>
+/// <summary><c>raftkv snapshot</c>: the snapshot commands of etcd's tools, for both etcd snapshots and store backups.</summary>
 internal static class SnapshotCommands
 {
     public static Command Create(ToolOutput output, ClusterOptions cluster) => new("snapshot", "save, inspect and restore snapshots and backups")
@@ -97,7 +97,7 @@ internal static class SnapshotCommands
         return command;
     }
 
-    // As it would be examined when it is restored.
+    // Runs the same check as a restore.
     private static JsonObject Examine(string backup, ToolOutput output)
     {
         using StoreBackupFile file = new(backup);

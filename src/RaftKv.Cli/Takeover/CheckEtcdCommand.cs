@@ -10,7 +10,9 @@ using RaftKv.EtcdFiles;
 
 namespace RaftKv.Cli.Takeover;
 
-/// <summary><c>raftkv check-etcd</c>: a whole take-over into a temporary folder. The directory is only read, and etcd may run on it.</summary>
+/// <summary>
+/// <c>raftkv check-etcd</c>: runs a complete takeover into a temporary folder. It only reads the directory, so etcd may be running.
+/// </summary>
 internal static class CheckEtcdCommand
 {
     public static Command Create(ToolOutput output, ServerOptions server)
@@ -61,7 +63,8 @@ internal static class CheckEtcdCommand
         }
     }
 
-    // Only etcd can copy its database whole while it writes to it. Each part is taken after the one that it has to reach as far as.
+    // Only etcd can copy its database consistently while it runs. The snapshot files, the database and the log are copied in that order, because each
+    // must be at least as recent as the one before.
     private static async Task<EtcdDirectory> CopyRunningAsync(
         string directory, string? log, EtcdConnection member, string scratch, CancellationToken cancellationToken)
     {

@@ -10,8 +10,9 @@ using RaftKv.Storage;
 namespace RaftKv.Cli.Takeover;
 
 /// <summary>
-/// Settles before a start what the server serves: its store, or files of etcd that are newer. A store is built aside and takes its place by one
-/// rename, and one that is superseded leaves by one, so the next start begins anew after a crash at any step. The files of etcd stay as they are.
+/// Decides at startup whether to serve the existing store, or to take over newer etcd files. A new store is staged and installed with one rename, and
+/// a superseded store is moved aside with another. So after a crash at any step, the next start simply begins again. The etcd files are never
+/// modified.
 /// </summary>
 internal sealed class DirectoryTakeover(ServerSettings settings, ICertificateSource? certificates, JsonLog log)
 {
@@ -21,8 +22,8 @@ internal sealed class DirectoryTakeover(ServerSettings settings, ICertificateSou
 
     private string Store => DataLayout.Store(_data);
 
-    /// <summary>Takes over what an etcd or a restore left, unless the store is ahead of it.</summary>
-    /// <exception cref="IOException">It cannot be taken over; the message says why, and nothing of it was changed.</exception>
+    /// <summary>Takes over the files from an etcd or a restore, unless the store is newer.</summary>
+    /// <exception cref="IOException">The files cannot be taken over, and were not changed. The message gives the reason.</exception>
     public async Task RunAsync()
     {
         try
@@ -39,7 +40,7 @@ internal sealed class DirectoryTakeover(ServerSettings settings, ICertificateSou
         }
     }
 
-    // A member would be founded beside the data that is meant, and serve nothing.
+    // Catches a wrong --data-dir. Otherwise an empty member would be bootstrapped next to the intended data.
     private void RequireServerDirectory()
     {
         if (DataLayout.HoldsMember(_data))
@@ -124,7 +125,7 @@ internal sealed class DirectoryTakeover(ServerSettings settings, ICertificateSou
         }
     }
 
-    // A restored backup is meant to take the store's place. Files on which etcd has run do so if no write is lost by that.
+    // A newly restored backup always replaces the store. Files that etcd has run on replace it only if no write is lost.
     private async Task<bool> SupersedesAsync(EtcdOrigin files, EtcdOrigin? known)
     {
         if (files.Backup is not null)
@@ -149,7 +150,7 @@ internal sealed class DirectoryTakeover(ServerSettings settings, ICertificateSou
                 + $"raftkv's, run raftkv discard-etcd --force --data-dir={_data}{flag}. Nothing was changed.");
     }
 
-    // As a data directory of its own, on which a server can be started.
+    // The old store becomes a data directory of its own, so that a server can still be started on it.
     private void SetAside()
     {
         string time = TimeProvider.System.GetUtcNow().ToString("yyyyMMdd'T'HHmmss.fff'Z'", CultureInfo.InvariantCulture);
@@ -161,7 +162,7 @@ internal sealed class DirectoryTakeover(ServerSettings settings, ICertificateSou
             log.Warn("its log is set aside too", ("wal-dir", LogFolder.SetAside(folder, time)));
     }
 
-    // The store is built with its log inside, and moves that into the folder when it starts.
+    // The new store is built with its log inside. When it starts, it moves the log into this folder.
     private void MakeLogFolder()
     {
         if (LogFolder.Of(_data, settings.LogDirectory) is not { } folder)
@@ -185,7 +186,7 @@ internal sealed class DirectoryTakeover(ServerSettings settings, ICertificateSou
         }
     }
 
-    // Whatever hinders it is told by who builds there.
+    // A failure is only a warning. If the leftovers block a later build, that build reports the error.
     private void RemoveStaged()
     {
         try

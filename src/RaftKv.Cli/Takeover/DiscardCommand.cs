@@ -10,7 +10,7 @@ using RaftKv.EtcdFiles.Log;
 
 namespace RaftKv.Cli.Takeover;
 
-/// <summary><c>raftkv discard-etcd</c>: removes what is left of an etcd once nobody wants to go back to it.</summary>
+/// <summary><c>raftkv discard-etcd</c>: removes etcd's files after a takeover, once a rollback is no longer wanted.</summary>
 internal static class DiscardCommand
 {
     private const string Segments = "????????????????-????????????????.wal";
@@ -74,7 +74,7 @@ internal static class DiscardCommand
         output.Report(format, done, lines);
     }
 
-    // The server's own log lies in a folder there. 0.tmp and 1.tmp are the segments that etcd makes ahead.
+    // Deletes only etcd's files, because the server's own log is in a subfolder. 0.tmp and 1.tmp are etcd's preallocated segments.
     private static void RemoveLog(string folder)
     {
         foreach (string file in Directory.GetFiles(folder, Segments).Concat([Path.Combine(folder, "0.tmp"), Path.Combine(folder, "1.tmp")]))
@@ -82,14 +82,14 @@ internal static class DiscardCommand
         PrivateFiles.FlushDirectory(folder);
     }
 
-    // The database goes first: a start takes no notice of what is left without it.
+    // Delete the database first. Without it, a starting server ignores the remaining files.
     private static void Remove(string directory)
     {
         string database = DataLayout.EtcdDatabase(directory);
         string files = Path.GetDirectoryName(database)!;
         if (File.Exists(database))
         {
-            // This fails while an etcd runs on it.
+            // This fails while etcd is running, because etcd locks the file.
             File.OpenRead(database).Dispose();
             BusyFiles.Delete(database);
             PrivateFiles.FlushDirectory(files);

@@ -7,18 +7,18 @@ using RaftKv.Storage.Wal;
 
 namespace RaftKv.Cli.Takeover;
 
-/// <summary>Tells whether files of etcd beside a store are what a take-over left, or have changed since. It changes nothing.</summary>
+/// <summary>Determines whether the etcd files next to a store have changed since their takeover. It modifies nothing.</summary>
 internal static class EtcdLeftovers
 {
-    // Copying a directory gives its files times that lie this far apart, at most, unless it is very large.
+    // The maximum spread of modification times that copying a directory causes, unless the directory is very large.
     private static readonly TimeSpan CopyTime = TimeSpan.FromMinutes(1);
 
-    /// <summary>Whether there are files of etcd that the store is not known to be ahead of.</summary>
+    /// <summary>Whether etcd files exist that may be newer than the store.</summary>
     public static bool AreNew(string dataDirectory, string? logDirectory) =>
         File.Exists(DataLayout.EtcdDatabase(dataDirectory)) && Recognize(dataDirectory, logDirectory) is null;
 
-    /// <summary>The files as the store is to know them, if they are what it was made of; else null.</summary>
-    /// <exception cref="IOException">That cannot be told.</exception>
+    /// <summary>Returns the origin to record if the store was built from these files, otherwise null.</summary>
+    /// <exception cref="IOException">It cannot be determined.</exception>
     public static EtcdOrigin? Recognize(string dataDirectory, string? logDirectory)
     {
         if (EtcdOrigin.Read(DataLayout.Store(dataDirectory)) is { } known)
@@ -28,7 +28,7 @@ internal static class EtcdLeftovers
             : null;
     }
 
-    // A store of the first layout has no record of them. What it holds can prove that it is of other files; the times can only raise doubt.
+    // A store in the first layout has no origin record. Its content can prove that it was built from other files, but file times are only a hint.
     private static EtcdOrigin? RecognizeUnrecorded(string dataDirectory, string? logDirectory, string store, string identityFile)
     {
         bool areLater = AreLater(DataLayout.EtcdDatabase(dataDirectory), store, File.GetLastWriteTimeUtc(identityFile));
@@ -39,12 +39,12 @@ internal static class EtcdLeftovers
         }
         catch (EtcdFileException) when (!areLater)
         {
-            return EtcdOrigin.Of(dataDirectory, null, null);        // a part was removed, or its log's place is not named any more
+            return EtcdOrigin.Of(dataDirectory, null, null);        // Some files were removed, or --wal-dir is no longer given.
         }
         using (source)
         {
             MemberIdentity identity = MemberIdentityFile.Read(dataDirectory)!;
-            // A take-over begins the store's log behind what etcd knew to be committed.
+            // A takeover starts the store's log after the last entry that etcd knew to be committed.
             ulong? begin = LogBegin(store);
             if (identity.Joined || identity.NodeId != EtcdIds.Node(source.Log.NodeId).Value || begin < source.Known || begin > source.Log.LastIndex)
                 return null;
@@ -57,7 +57,8 @@ internal static class EtcdLeftovers
         }
     }
 
-    // A copy writes one folder after the other. So where the take-over's time lies between those of the store's files, all times are true.
+    // Whether the database was modified after the takeover. Copying a directory resets the file times, one folder after another. So the times are
+    // trusted only if the takeover time lies between those of the store's files. Otherwise CopyTime is allowed as a margin.
     private static bool AreLater(string database, string store, DateTime takenOver)
     {
         DateTime[] times = [.. Directory.GetFiles(store, "*", SearchOption.AllDirectories).Select(File.GetLastWriteTimeUtc)];
@@ -65,7 +66,7 @@ internal static class EtcdLeftovers
         return File.GetLastWriteTimeUtc(database) - takenOver > (areTrue ? TimeSpan.Zero : CopyTime);
     }
 
-    // The entry after which the store's log began; null once its first segment is gone.
+    // Returns the index just before the first entry of the store's log, or null if the first segment is gone.
     private static ulong? LogBegin(string store)
     {
         const string FirstSegment = "0000000000000000001.wal";
@@ -79,7 +80,7 @@ internal static class EtcdLeftovers
         }
         catch (Storage.StorageCorruptException)
         {
-            return null;        // the member repairs it with the help of the others
+            return null;        // The member repairs its log from the other members.
         }
     }
 }

@@ -7,12 +7,12 @@ using RaftKv.EtcdFiles.Bolt;
 
 namespace RaftKv.Cli.Takeover;
 
-/// <summary>The files of etcd that a store knows of and is ahead of. It is kept in the store, so that a start notices others.</summary>
+/// <summary>Identifies the etcd files that a store supersedes. It is saved in the store, so that a starting server detects changed files.</summary>
 /// <param name="DatabaseBytes">The length of etcd's database.</param>
-/// <param name="DatabaseTime">When it was written last; with the length it spares reading it.</param>
-/// <param name="DatabaseHash">Its SHA-256, which outlasts a copy. Every start of etcd changes it.</param>
-/// <param name="Backup">Which backup the files were restored from, if no etcd had run on them: <see cref="BackupOf"/>; else null.</param>
-/// <param name="State">What the store held when it was made of them; null when that is not known.</param>
+/// <param name="DatabaseTime">The database's modification time. If it and the length match, the hash is not computed.</param>
+/// <param name="DatabaseHash">The database's SHA-256, which survives copying. Every start of etcd changes it.</param>
+/// <param name="Backup">The result of <see cref="BackupOf"/> for restored files that etcd has not run on, otherwise null.</param>
+/// <param name="State">The store's state right after the takeover, or null if it is unknown.</param>
 internal sealed record EtcdOrigin(long DatabaseBytes, DateTime DatabaseTime, string DatabaseHash, string? Backup, StateMark? State)
 {
     private const string FileName = "etcd-origin.json";
@@ -24,7 +24,7 @@ internal sealed record EtcdOrigin(long DatabaseBytes, DateTime DatabaseTime, str
         return new EtcdOrigin(database.Length, database.LastWriteTimeUtc, Hash(database), backup, state);
     }
 
-    /// <summary>Reads what a store knows; null when it knows of no files.</summary>
+    /// <summary>Reads a store's origin record. Returns null if there is none.</summary>
     public static EtcdOrigin? Read(string store)
     {
         string path = Path.Combine(store, FileName);
@@ -46,10 +46,12 @@ internal sealed record EtcdOrigin(long DatabaseBytes, DateTime DatabaseTime, str
         PrivateFiles.FlushDirectory(store);
     }
 
-    /// <summary>Tells restored files apart by the new cluster, its last change and its users; null for files on which a cluster has worked.</summary>
+    /// <summary>
+    /// Identifies restored files by their cluster and member IDs, auth revision and last change. Returns null if a cluster has run on the files.
+    /// </summary>
     public static string? BackupOf(EtcdDirectory source)
     {
-        // A restore writes a vote into term 1. An etcd that is founded has none there, and its first leader has a later term.
+        // Only a restore writes a vote in term 1. A bootstrapped etcd has no vote in that term, and its first leader has a later term.
         if (source.Log is not { LastTerm: 1, State: { Term: 1, Vote: not 0 } })
             return null;
         byte[] last = [];
@@ -63,7 +65,7 @@ internal sealed record EtcdOrigin(long DatabaseBytes, DateTime DatabaseTime, str
     public void Write(string store) =>
         PrivateFiles.Write(Path.Combine(store, FileName), JsonSerializer.SerializeToUtf8Bytes(this, EtcdOriginJson.Default.EtcdOrigin));
 
-    /// <summary>This, with the time of a copy, if the files are still those; else null.</summary>
+    /// <summary>Returns this record with the database's current modification time if the database is unchanged, otherwise null.</summary>
     public EtcdOrigin? Recognize(string dataDirectory)
     {
         FileInfo database = new(DataLayout.EtcdDatabase(dataDirectory));
@@ -81,7 +83,7 @@ internal sealed record EtcdOrigin(long DatabaseBytes, DateTime DatabaseTime, str
         }
         catch (IOException)
         {
-            // It tells an etcd that runs from other causes.
+            // BoltFile.Open throws a clearer error if the cause is a running etcd.
             BoltFile.Open(database.FullName).Dispose();
             throw;
         }

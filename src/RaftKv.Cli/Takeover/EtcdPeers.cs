@@ -6,12 +6,12 @@ using RaftKv.Node.Transport;
 
 namespace RaftKv.Cli.Takeover;
 
-/// <summary>Finds out whether other members of a cluster still run as etcd: that one answers HTTP where the members talk to each other.</summary>
+/// <summary>Detects members that still run as etcd. Unlike RaftKv, etcd serves HTTP on its peer port.</summary>
 internal sealed class EtcdPeers(ICertificateSource? certificates)
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(2);
 
-    /// <summary>The version of the etcd that answers at an address; null when none does.</summary>
+    /// <summary>Returns the version of the etcd at a peer URL, or null if no etcd responds.</summary>
     [SuppressMessage("Security", "CA5359", Justification = "Nothing is told to whoever answers, and nothing is believed but that it is an etcd.")]
     public async Task<string?> FindVersionAsync(string peerUrl)
     {
@@ -27,7 +27,7 @@ internal sealed class EtcdPeers(ICertificateSource? certificates)
         }
         catch (Exception e) when (e is HttpRequestException or OperationCanceledException or JsonException or InvalidOperationException)
         {
-            return null;        // nobody is there, or somebody else
+            return null;        // Nothing is listening, or the listener is not etcd.
         }
     }
 }

@@ -11,7 +11,7 @@ using RaftKv.EtcdFiles.Snapshots;
 
 namespace RaftKv.Cli.Takeover;
 
-/// <summary><c>raftkv export</c>: data directories on which etcd starts, with the same members, keys, revisions and hash.</summary>
+/// <summary><c>raftkv export</c>: writes etcd data directories with the same members, keys, revisions and hash.</summary>
 internal static class ExportCommand
 {
     private const string OldLog =
@@ -44,7 +44,7 @@ internal static class ExportCommand
         return command;
     }
 
-    // Its store is opened as by the server, so that what only its log has is in it too.
+    // Opens the store as the server would, so that the export includes entries that are only in the log.
     private static async Task<(IReadOnlyList<string> Directories, long Revision)> ExportStoppedAsync(
         string directory, string? log, string folder, Action<long, long> progress, CancellationToken cancellationToken)
     {

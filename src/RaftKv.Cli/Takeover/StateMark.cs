@@ -2,13 +2,13 @@ using RaftKv.Etcd.Takeover;
 
 namespace RaftKv.Cli.Takeover;
 
-/// <summary>What of a store changes when clients write, and not when a server merely runs. A lease counts by its keys.</summary>
-/// <param name="Revision">The revision of its keys.</param>
-/// <param name="Users">Whether users count, and their revision.</param>
-/// <param name="Members">The members with their addresses and votes.</param>
+/// <summary>Summarizes the state that changes when clients write, but not when a server merely runs. Leases show only through their keys.</summary>
+/// <param name="Revision">The revision of the keys.</param>
+/// <param name="Users">Whether authentication is enabled, and the auth revision.</param>
+/// <param name="Members">The members, with their peer URLs and learner flags.</param>
 internal sealed record StateMark(long Revision, string Users, string Members)
 {
-    /// <summary>Whether nobody has ever written a key or a user.</summary>
+    /// <summary>Whether no key or user was ever written.</summary>
     public bool IsEmpty() => Revision <= 1 && Users == DescribeUsers(false, 1);
 
     public static StateMark Of(EtcdSummary summary) => new(

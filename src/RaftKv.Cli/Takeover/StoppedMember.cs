@@ -5,10 +5,10 @@ using RaftKv.Raft;
 
 namespace RaftKv.Cli.Takeover;
 
-/// <summary>The store of a member that does not run, opened for a while to be read.</summary>
+/// <summary>Opens the store of a stopped member temporarily, to read it.</summary>
 internal static class StoppedMember
 {
-    /// <summary>Opens it; one that runs is refused.</summary>
+    /// <summary>Opens the store. Fails if the member is running.</summary>
     public static Task<KeyValueStore> OpenAsync(
         string dataDirectory, string? logDirectory, MemberIdentity identity, CancellationToken cancellationToken) =>
         KeyValueStore.OpenAsync(

@@ -8,12 +8,12 @@ using RaftKv.Raft;
 
 namespace RaftKv.Cli.Takeover;
 
-/// <summary>Makes a server's store, with its identity, of the files of an etcd.</summary>
+/// <summary>Builds a server's store and identity file from etcd's files.</summary>
 internal static class StoreBuilder
 {
-    /// <summary>Makes it in a folder that is not there yet.</summary>
-    /// <returns>What it holds.</returns>
-    /// <exception cref="IOException">The files cannot be taken over, or the folder cannot take them.</exception>
+    /// <summary>Builds the store in a new folder.</summary>
+    /// <returns>A summary of the store's content.</returns>
+    /// <exception cref="IOException">The files cannot be taken over, or the folder cannot be written.</exception>
     public static EtcdSummary Build(EtcdDirectory source, string folder, IPEndPoint listen, TimeSpan leaseTimeMin, Action<long>? progress)
     {
         if (source.Members.Members.All(member => member.Id != source.Log.NodeId))

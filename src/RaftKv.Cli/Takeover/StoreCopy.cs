@@ -9,8 +9,8 @@ using RaftKv.Node;
 namespace RaftKv.Cli.Takeover;
 
 /// <summary>
-/// A copy of a stopped member's store that runs as a cluster of its own. So it shows all that the member's log has, also what the member did not
-/// know to be committed, and the member stays as it is.
+/// A copy of a stopped member's store that runs as a one-member cluster. It applies the member's whole log, including entries not known to be
+/// committed, and leaves the original unchanged.
 /// </summary>
 internal sealed class StoreCopy : IAsyncDisposable
 {
@@ -23,7 +23,7 @@ internal sealed class StoreCopy : IAsyncDisposable
 
     public StateMark State { get; }
 
-    /// <summary>Copies a store with its log into a folder, in place of what an interrupted call left there, and opens the copy.</summary>
+    /// <summary>Copies a store and its log into a folder, and opens the copy. Leftovers of an interrupted call are removed first.</summary>
     public static async Task<StoreCopy> OpenAsync(string original, string? logDirectory, string folder)
     {
         KeyValueStore? store = null;
@@ -54,7 +54,7 @@ internal sealed class StoreCopy : IAsyncDisposable
         }
     }
 
-    /// <summary>Whether this store once was what another one is, and differs from it by later changes of keys alone.</summary>
+    /// <summary>Whether this store is a continuation of another: it once had the same state, and only keys have changed since.</summary>
     public async Task<bool> ContinuesAsync(StoreCopy earlier)
     {
         long revision = earlier.State.Revision;
@@ -66,7 +66,7 @@ internal sealed class StoreCopy : IAsyncDisposable
         }
         catch (CompactedException)
         {
-            return false;       // it cannot be told any more
+            return false;       // The history needed for the comparison is gone.
         }
     }
 
@@ -76,14 +76,14 @@ internal sealed class StoreCopy : IAsyncDisposable
         Remove(_folder);
     }
 
-    /// <summary>Removes a folder that holds nothing but copies, if it is there.</summary>
+    /// <summary>Deletes a folder of copies, if it exists.</summary>
     public static void Remove(string folder)
     {
         if (Directory.Exists(folder))
             BusyFiles.DeleteDirectory(folder);
     }
 
-    /// <summary>Copies a folder, if it is there, with those of its files that are wanted. One that goes away meanwhile is left out.</summary>
+    /// <summary>Copies the matching files of a folder, if it exists. Files that disappear during the copy are skipped.</summary>
     public static void Copy(string from, string to, string pattern = "*")
     {
         PrivateFiles.CreateDirectory(to);
@@ -101,7 +101,7 @@ internal sealed class StoreCopy : IAsyncDisposable
             }
             catch (FileNotFoundException)
             {
-                // An etcd that runs removes old files.
+                // A running etcd removes old files.
             }
         }
     }

@@ -13,7 +13,7 @@ internal static class ArgumentCheck
     // Negative numbers, a lone dash, PEM blocks and YAML documents are values.
     private static readonly Regex OptionName = new(@"^(--?[A-Za-z][\w.-]*)(=|:|\z)");
 
-    /// <summary>The parser takes an option that it does not know for a key, a value or a file name.</summary>
+    /// <summary>Detects unknown options, which the parser would accept as a key, a value or a file name.</summary>
     /// <returns>The message, or null if all options are known.</returns>
     public static string? UnknownOption(ParseResult parsed, string[] args)
     {
@@ -21,7 +21,8 @@ internal static class ArgumentCheck
         Token? previous = null;
         foreach (Token token in parsed.Tokens.TakeWhile(token => token.Type != TokenType.DoubleDash))
         {
-            // A password such as -abc may follow its option. What follows an equals sign is not an element of the arguments.
+            // An option's value may begin with a dash, as in the password -abc. A value after an equals sign is skipped too, because it is not in
+            // args.
             bool isValue = previous is { Type: TokenType.Option } && !token.Value.StartsWith("--", StringComparison.Ordinal)
                 && command.Options.Any(option => option.Name == previous.Value && option.Arity.MinimumNumberOfValues > 0);
             if (token.Type == TokenType.Argument && !isValue && args.Contains(token.Value)
@@ -35,8 +36,10 @@ internal static class ArgumentCheck
         return null;
     }
 
-    /// <summary>A shell does not expand <c>--data-dir=~/data</c>, and only the snapshot commands take the URL of a bucket.</summary>
-    /// <returns>The message, or null if all paths mean what they say.</returns>
+    /// <summary>
+    /// Detects paths that would be misread: an unexpanded tilde, as in <c>--data-dir=~/data</c>, or a bucket URL outside the snapshot commands.
+    /// </summary>
+    /// <returns>The message, or null if all paths are valid.</returns>
     public static string? MisleadingPath(ParseResult parsed)
     {
         Command command = parsed.CommandResult.Command;

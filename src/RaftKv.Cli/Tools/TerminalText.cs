@@ -7,12 +7,12 @@ namespace RaftKv.Cli.Tools;
 /// <summary>Escapes control characters and invalid UTF-8 as <c>\x1b</c>, so that text from a cluster cannot control the terminal.</summary>
 internal static class TerminalText
 {
-    /// <param name="text">What is shown.</param>
+    /// <param name="text">The text to escape.</param>
     /// <param name="keepsLines">Whether line feeds and tabs stay as they are.</param>
     public static string Escape(string text, bool keepsLines = false) =>
         text.Any(char.IsControl) ? Escape(Encoding.UTF8.GetBytes(text), keepsLines) : text;
 
-    /// <param name="bytes">What is shown.</param>
+    /// <param name="bytes">The bytes to escape.</param>
     /// <param name="keepsLines">Whether line feeds and tabs stay as they are.</param>
     public static string Escape(ReadOnlySpan<byte> bytes, bool keepsLines = false)
     {

@@ -5,19 +5,19 @@ using System.Text.Json.Nodes;
 
 namespace RaftKv.Cli.Tools;
 
-/// <summary>Where commands write: what was asked for, as lines or as JSON, and how far they are where somebody watches.</summary>
+/// <summary>The output of a command: results as text or JSON, and progress if the error stream is a terminal.</summary>
 internal sealed class ToolOutput(TextWriter output, TextWriter errors)
 {
     private const int Percent = 100;
 
     private static readonly JsonSerializerOptions Plain = new() { Encoder = System.Text.Encodings.Web.JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
-    // Only a terminal can take back what stands there.
+    // Progress overwrites its own line, which works only on a terminal.
     private readonly bool _isWatched = ReferenceEquals(errors, StandardStreams.Errors) && !Console.IsErrorRedirected;
     private long _told = -1;
     private string? _awaited;
 
-    /// <summary>The option by which each command is asked for JSON.</summary>
+    /// <summary>Creates the option that selects the output format.</summary>
     public static Option<string> Format()
     {
         Option<string> format = new("--write-out", "-w", "-o")
@@ -28,10 +28,10 @@ internal sealed class ToolOutput(TextWriter output, TextWriter errors)
         return format;
     }
 
-    /// <summary>Whether the screen can be drawn again.</summary>
+    /// <summary>Whether the output is a terminal, which can be redrawn.</summary>
     public bool IsScreen { get; } = ReferenceEquals(output, StandardStreams.Output) && !Console.IsOutputRedirected;
 
-    /// <summary>Writes what was found out, one thing a line or all as one object.</summary>
+    /// <summary>Writes a result, either as one line per field or as one JSON object.</summary>
     public void Write(string format, JsonObject found)
     {
         if (format == "json")
@@ -43,17 +43,17 @@ internal sealed class ToolOutput(TextWriter output, TextWriter errors)
             WriteLines(name, value);
     }
 
-    /// <summary>Says what was done: as an object, or in lines for people.</summary>
+    /// <summary>Reports a result, either as a JSON object or as the given lines of text.</summary>
     public void Report(string format, JsonObject done, params IEnumerable<string> lines)
     {
         foreach (string line in format == "json" ? [done.ToJsonString(Plain)] : lines)
             WriteLine(line);
     }
 
-    /// <summary>A value as JSON, for output that is too long to be held.</summary>
+    /// <summary>Formats one value as JSON, for output that is streamed.</summary>
     public static string Json(JsonNode value) => value.ToJsonString(Plain);
 
-    /// <summary>Says which directories were written.</summary>
+    /// <summary>Reports the directories that were written.</summary>
     public void ReportDirectories(string format, string verb, IReadOnlyList<string> directories, long? revision, string? note = null)
     {
         JsonObject done = new() { ["directories"] = new JsonArray([.. directories.Select(directory => JsonValue.Create(directory))]) };
@@ -74,7 +74,7 @@ internal sealed class ToolOutput(TextWriter output, TextWriter errors)
     /// <summary>Writes the program's own text unchanged: JSON, or a command for the terminal.</summary>
     public void Write(string text) => output.Write(text);
 
-    /// <summary>Writes rows in columns under their names. A column in which no row has anything is left out, unless all are asked for.</summary>
+    /// <summary>Writes a table with a header. Empty columns are omitted unless <c>showsEmpty</c> is set.</summary>
     public void Table(IReadOnlyList<JsonObject> rows, string[] columns, bool showsEmpty = false)
     {
         static string Cell(JsonObject row, string name) => TerminalText.Escape($"{row[name]}");
@@ -86,10 +86,10 @@ internal sealed class ToolOutput(TextWriter output, TextWriter errors)
             output.WriteLine(Line(name => Cell(row, name)));
     }
 
-    /// <summary>The option by which scripts answer <see cref="Confirm"/>.</summary>
+    /// <summary>Creates the <c>--yes</c> option, with which scripts skip <see cref="Confirm"/>.</summary>
     public static Option<bool> Yes() => new("--yes", "-y") { Description = "do not ask for confirmation" };
 
-    /// <summary>Asks whoever sits at the terminal; false where nobody does.</summary>
+    /// <summary>Prompts the user for confirmation. Returns false if there is no interactive terminal.</summary>
     public bool Confirms(string warning)
     {
         if (!_isWatched || Console.IsInputRedirected)
@@ -98,21 +98,21 @@ internal sealed class ToolOutput(TextWriter output, TextWriter errors)
         return Console.ReadLine()?.Trim() is "y" or "Y" or "yes";
     }
 
-    /// <summary>Ends a command that destroys something, unless it was told not to ask or somebody agrees.</summary>
+    /// <summary>Aborts a destructive command, unless <c>--yes</c> was given or the user confirms.</summary>
     public void Confirm(bool isSure, string warning)
     {
         if (!isSure && !Confirms(warning))
             throw new IOException($"{warning} Add --yes to continue; nothing was changed.");
     }
 
-    /// <summary>Tells whoever watches what is being waited for, once for each reason.</summary>
+    /// <summary>Shows on a terminal what the command is waiting for, whenever the reason changes.</summary>
     public void Waiting(string reason)
     {
         if (_isWatched && reason != _awaited)
             errors.WriteLine($"waiting: {TerminalText.Escape(_awaited = reason)}");
     }
 
-    /// <summary>Tells how far something is.</summary>
+    /// <summary>Shows progress on a terminal.</summary>
     public void Progress(string what, long done, long total)
     {
         long percent = total <= 0 ? Percent : done * Percent / total;

@@ -1,9 +1,9 @@
 namespace RaftKv.Cli.Tools;
 
-/// <summary>Writes a large file that is there whole or not at all.</summary>
+/// <summary>Writes a large file atomically.</summary>
 internal static class WholeFile
 {
-    /// <summary>Writes it durably. After a failure a file that had the name before is still there, and nothing else.</summary>
+    /// <summary>Writes the file durably. A failure leaves any existing file unchanged, and leaves no partial file.</summary>
     public static async Task WriteAsync(string path, Func<FileStream, Task> fill)
     {
         string part = path + ".part";

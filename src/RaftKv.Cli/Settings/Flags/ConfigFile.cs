@@ -5,8 +5,8 @@ using YamlDotNet.Core.Events;
 namespace RaftKv.Cli.Settings;
 
 /// <summary>
-/// Reads etcd's configuration file: YAML 1.1, and so JSON too. As with etcd, the case of keys does not matter, the last of two equal keys counts,
-/// and unknown ones are skipped. In a security section an unknown key is an error.
+/// Reads etcd's configuration file, which is YAML 1.1 or JSON. As in etcd, keys are case-insensitive, the last duplicate wins, and unknown keys are
+/// skipped. An unknown key in a security section is an error.
 /// </summary>
 internal sealed class ConfigFile
 {
@@ -15,7 +15,7 @@ internal sealed class ConfigFile
     private const string SecurityKeys =
         "cert-file, key-file, client-cert-file, client-key-file, client-cert-auth, trusted-ca-file, auto-tls, allowed-cn, allowed-hostname, crl-file";
 
-    // Groups of settings, and what their keys lack of the flags' names.
+    // The file's sections, each with the prefix that turns its keys into flag names.
     private static readonly Dictionary<string, string> Prefixes = new()
     {
         [GuardedNames.ClientSection] = "",
@@ -45,7 +45,7 @@ internal sealed class ConfigFile
 
     private ConfigFile(string path) => (_path, _values) = (path, new FlagValues { File = path });
 
-    /// <exception cref="SettingsException">It cannot be read, or a value is not of its setting's kind.</exception>
+    /// <exception cref="SettingsException">The file cannot be read, or a value has the wrong type.</exception>
     public static FlagValues Read(string path)
     {
         ConfigFile file = new(path);
@@ -57,7 +57,7 @@ internal sealed class ConfigFile
     {
         try
         {
-            // Reading drops a byte-order mark. Tabs are no indentation in YAML, but people save them.
+            // ReadAllText drops a byte-order mark. YAML forbids indenting with tabs, but real files contain them.
             Parser parser = new(new StringReader(File.ReadAllText(_path).Replace("\t", "  ", StringComparison.Ordinal)));
             parser.Consume<StreamStart>();
             Dictionary<string, object>? settings = null;
@@ -88,12 +88,12 @@ internal sealed class ConfigFile
         }
         catch (InvalidOperationException)
         {
-            // The scanner's way to fail at a bracket that is not closed.
+            // YamlDotNet's scanner throws this for an unclosed bracket.
             throw new SettingsException($"{_path} is neither YAML nor JSON; look for a bracket that is not closed");
         }
     }
 
-    // YamlDotNet's own model refuses a key that stands twice, and knows no merges.
+    // Parses by hand, because YamlDotNet's document model rejects duplicate keys and does not support merge keys.
     private object Parse(IParser parser, int depth)
     {
         if (parser.TryConsume<AnchorAlias>(out AnchorAlias? alias))
@@ -149,7 +149,7 @@ internal sealed class ConfigFile
         string prefix = section is null ? "" : Prefixes[section];
         foreach ((string key, object value) in settings)
         {
-            // Old sample files of etcd have peer-client-cert-auth within the section for peers.
+            // Old etcd sample files repeat the prefix inside the peer section, as in peer-client-cert-auth.
             string full = section == GuardedNames.PeerSection && key.StartsWith(prefix, StringComparison.Ordinal) ? key : prefix + key;
             string name = Renamed.GetValueOrDefault(full, full);
             if (value is Scalar nothing && IsNull(nothing))
@@ -163,7 +163,7 @@ internal sealed class ConfigFile
             }
             else if (FlagTable.All.TryGetValue(name, out Flag? flag))
             {
-                // Such a key had no effect in etcd, so it must not undo the one that has.
+                // etcd ignored keys with a repeated prefix, so such a key must not override the one without it.
                 if (section != GuardedNames.PeerSection || full != key || !settings.ContainsKey(key[prefix.Length..]))
                     Set(flag, name, value);
             }
@@ -194,7 +194,7 @@ internal sealed class ConfigFile
             throw new SettingsException($"{_path}: {name} has an entry that is empty or contains a comma; write one name in each entry");
         }
         string text = string.Join(',', items.Cast<Scalar>().Where(item => !IsNull(item)).Select(item => AsFlag(flag, item.Value)));
-        // An empty list of members is a template's mistake, and not the wish for a cluster of one.
+        // An empty value means the default, except for initial-cluster. There it is a template error, and must not create a one-member cluster.
         if (text.Length == 0 && name != "initial-cluster")
             return;
         if (_values.Set(flag, text) is { } mistake)
@@ -203,7 +203,7 @@ internal sealed class ConfigFile
 
     private static bool IsNull(Scalar value) => value is { Style: ScalarStyle.Plain, Value: "" or "~" or "null" or "Null" or "NULL" };
 
-    // As the command line would have it. Durations are nanoseconds in the file.
+    // Converts a value to command-line syntax. In the file, a duration without a unit is in nanoseconds.
     private static string AsFlag(Flag flag, string text) => (flag.Kind, text.ToUpperInvariant()) switch
     {
         (FlagKind.Switch, "Y" or "YES" or "ON") => "true",

@@ -1,12 +1,12 @@
 namespace RaftKv.Cli.Settings;
 
-/// <summary>What a flag's value must be.</summary>
+/// <summary>The type of a flag's value.</summary>
 internal enum FlagKind
 {
     /// <summary>Any text.</summary>
     Text,
 
-    /// <summary>On or off; alone on the command line it means on.</summary>
+    /// <summary>A Boolean. On the command line, the flag without a value means true.</summary>
     Switch,
 
     /// <summary>A whole number.</summary>
@@ -15,12 +15,12 @@ internal enum FlagKind
     /// <summary>A duration as Go writes it, such as 1h30m.</summary>
     Duration,
 
-    /// <summary>Addresses, separated by commas.</summary>
+    /// <summary>URLs, separated by commas.</summary>
     Urls,
 
     /// <summary>One of a few words.</summary>
     Choice,
 
-    /// <summary>Anything after an equals sign, or nothing.</summary>
+    /// <summary>An ignored flag, with or without a value after an equals sign.</summary>
     Ignored,
 }

@@ -6,10 +6,10 @@ internal static class FlagTable
     public const string DefaultClientUrls = "http://localhost:2379";
     public const string DefaultPeerUrls = "http://localhost:2380";
 
-    /// <summary>The flags that do something.</summary>
+    /// <summary>The flags that have an effect.</summary>
     public static IReadOnlyList<Flag> Effective { get; } = [.. Member(), .. Clustering(), .. Security(), .. Watching(), .. Tracing(), .. Own()];
 
-    /// <summary>Flags for parts that RaftKv has not got, or that it settles by itself. <see cref="Flag.Help"/> is the reason.</summary>
+    /// <summary>The flags for features that RaftKv lacks or manages automatically. <see cref="Flag.Help"/> gives the reason.</summary>
     public static IReadOnlyList<Flag> WithoutEffect { get; } = [.. ForStorage(), .. ForProtocols()];
 
     /// <summary>All flags, by each of their names.</summary>
@@ -17,7 +17,7 @@ internal static class FlagTable
         .Append(new Flag("proxy", FlagKind.Text, "off"))
         .SelectMany(flag => flag.Names.Select(name => (name, flag))).ToDictionary();
 
-    /// <summary>Flags that ask others who the founders are. To pass over them would found a cluster for each member.</summary>
+    /// <summary>The discovery flags, which are unsupported. Ignoring them would make each member bootstrap its own cluster.</summary>
     public static IEnumerable<Flag> Discovery() => Of(FlagKind.Text, "", "discovery", "discovery-srv", "discovery-token", "discovery-endpoints");
 
     private static IEnumerable<Flag> Member() =>

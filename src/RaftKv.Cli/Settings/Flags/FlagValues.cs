@@ -1,6 +1,6 @@
 namespace RaftKv.Cli.Settings;
 
-/// <summary>What was set, by command line, environment or file, and the defaults for the rest.</summary>
+/// <summary>The flag values from the command line, the environment or the file, with defaults for the rest.</summary>
 internal sealed class FlagValues
 {
     private readonly Dictionary<string, string> _set = [];
@@ -8,10 +8,10 @@ internal sealed class FlagValues
     /// <summary>The configuration file; null when the values come from the command line and the environment.</summary>
     public string? File { get; init; }
 
-    /// <summary>Variables and keys of the file that were passed over, with the reason.</summary>
+    /// <summary>The variables and file keys that were ignored, each with the reason.</summary>
     public List<(string Name, string Reason)> PassedOver { get; } = [];
 
-    /// <summary>Keys of the file whose value is YAML's null, with the way in which it was written.</summary>
+    /// <summary>The file's keys whose value is YAML's null, each with the spelling that was used.</summary>
     public Dictionary<string, string> Nulls { get; } = [];
 
     public bool IsSet(string name) => _set.ContainsKey(FlagTable.All[name].Name);
@@ -28,13 +28,13 @@ internal sealed class FlagValues
 
     public string[] List(string name) => Text(name).Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
 
-    /// <summary>A list of what is allowed; empty when everything is.</summary>
+    /// <summary>Reads an allow list. An empty result means that everything is allowed.</summary>
     public string[] Allowed(string name) => List(name).Contains("*") ? [] : List(name);
 
     public string[] Urls(string name) => UrlList.Split(Text(name));
 
     /// <summary>Sets a flag.</summary>
-    /// <returns>What is wrong with the value, in etcd's words; null when nothing is.</returns>
+    /// <returns>The error message in etcd's wording, or null if the value is valid.</returns>
     public string? Set(Flag flag, string value)
     {
         string? mistake = flag.Kind switch

@@ -3,7 +3,7 @@ using System.Text.RegularExpressions;
 
 namespace RaftKv.Cli.Settings;
 
-/// <summary>Values as people write them for Go programs.</summary>
+/// <summary>Parses values in the syntax of Go's flags.</summary>
 internal static class GoValues
 {
     private static readonly Dictionary<string, double> Units = new()
@@ -20,7 +20,7 @@ internal static class GoValues
         _ => null,
     };
 
-    /// <summary>A whole number, also as 0x1f or 1_000. Unsigned ones beyond the largest signed one count as that.</summary>
+    /// <summary>Parses an integer, including forms such as 0x1f and 1_000. Unsigned values are clamped to <c>long.MaxValue</c>.</summary>
     public static long? Number(string text)
     {
         string digits = text.StartsWith('_') || text.EndsWith('_') ? text : text.Replace("_", "", StringComparison.Ordinal);

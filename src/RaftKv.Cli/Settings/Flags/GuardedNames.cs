@@ -1,8 +1,8 @@
 namespace RaftKv.Cli.Settings;
 
 /// <summary>
-/// Recognizes misspelled settings that must not be skipped. Without one, the server would be more open than its operator believes, save no
-/// backups, or restore another state.
+/// Detects misspelled security, backup and restore settings. Ignoring one would leave the server more open than intended, save no backups, or restore
+/// the wrong state.
 /// </summary>
 internal static class GuardedNames
 {
@@ -12,7 +12,7 @@ internal static class GuardedNames
     // Shorter names, such as cors, are one letter away from unrelated words.
     private const int LettersMin = 7;
 
-    /// <exception cref="SettingsException">A key or variable that was skipped is a near miss of such a setting that is not set.</exception>
+    /// <exception cref="SettingsException">An ignored key or variable closely resembles such a setting, and that setting is not set.</exception>
     public static void RequireNoneSkipped(FlagValues values)
     {
         IEnumerable<string> flags = FlagTable.Security().Select(flag => flag.Name).Concat(FlagTable.All.Keys.Where(IsOfBackups));
@@ -35,7 +35,7 @@ internal static class GuardedNames
 
     private static string Letters(string name) => string.Concat(name.Where(char.IsLetterOrDigit)).ToUpperInvariant();
 
-    // Equal but for one letter that is added, missing or wrong, or two that are swapped.
+    // Whether the names differ by at most one added, missing or wrong letter, or by two swapped letters.
     private static bool IsNear(string given, string name)
     {
         int start = given.AsSpan().CommonPrefixLength(name);

@@ -2,7 +2,9 @@ using System.Collections;
 
 namespace RaftKv.Cli.Settings;
 
-/// <summary>Reads settings as etcd does: a file alone, or else the command line and the environment.</summary>
+/// <summary>
+/// Reads settings as etcd does: only from the configuration file if there is one, otherwise from the command line and the environment.
+/// </summary>
 internal static class SettingsReader
 {
     /// <exception cref="UsageException">The command line cannot be read.</exception>
@@ -47,7 +49,7 @@ internal static class SettingsReader
             if (!FlagTable.All.TryGetValue(parts[0], out Flag? flag))
                 throw new UsageException($"flag provided but not defined: -{parts[0]}");
             string? value = parts.Length > 1 ? parts[1] : flag.Kind is FlagKind.Switch or FlagKind.Ignored ? "true" : null;
-            // After an empty shell variable the next flag would become this one's value, and be lost.
+            // Never take a known flag as the value. That would silently swallow the next flag after an empty shell variable.
             if (value is null && ++at < args.Length && !IsFlag(args[at]))
                 value = args[at];
             if (value is null)
@@ -91,7 +93,8 @@ internal static class SettingsReader
         }
     }
 
-    // The other commands read RAFTKV_ variables, and applications RaftKv__ ones, so people try those for the server too.
+    // Reports server settings with the wrong prefix. The other commands read RAFTKV_ variables and applications read RaftKv__, so users try both
+    // here.
     private static void PassOverMisprefixed(IDictionary environment, FlagValues values)
     {
         HashSet<string> variables = [.. FlagTable.All.Keys.Select(Flag.Variable)];
@@ -105,10 +108,10 @@ internal static class SettingsReader
         }
     }
 
-    // An empty one counts as absent. Files that were saved on Windows leave a carriage return behind.
+    // An empty variable counts as unset. Trim removes the carriage return of an environment file that was saved on Windows.
     private static string Variable(IDictionary environment, string name) => Unquote((environment[name] as string ?? "").Trim());
 
-    // docker's --env-file, for one, leaves quotes where a shell would take them away.
+    // Some tools, such as docker's --env-file, keep the quotes that a shell would remove.
     private static string Unquote(string value) =>
         value.Length > 1 && value[0] is '"' or '\'' && value[^1] == value[0] ? value[1..^1] : value;
 }

@@ -30,7 +30,7 @@ internal static class PointerQuery
         }
         catch (Exception e) when (e is SocketException or IOException or OperationCanceledException or ArgumentOutOfRangeException)
         {
-            // Without a name the caller refuses the certificate, and logs that.
+            // Without a name, the caller rejects the certificate and logs the reason.
             return [];
         }
     }

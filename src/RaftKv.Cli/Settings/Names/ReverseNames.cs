@@ -9,20 +9,20 @@ internal static class ReverseNames
     private const string Resolvers = "/etc/resolv.conf";
     private const int DnsPort = 53;
 
-    // As many as the C library uses.
+    // The same limit as in the C library.
     private const int ServersMax = 3;
 
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(1);
 
     private static string Hosts => OperatingSystem.IsWindows() ? Path.Combine(Environment.SystemDirectory, @"drivers\etc\hosts") : "/etc/hosts";
 
-    /// <summary>The names, without a trailing dot. Each source is consulted only when the caller has used up the one before.</summary>
+    /// <summary>Returns the names without a trailing dot. The enumeration is lazy, so later sources are queried only if needed.</summary>
     public static IEnumerable<string> Of(IPAddress address)
     {
         string[] listed = [.. Entries(Hosts).Where(entry => address.Equals(Parse(entry[0]))).SelectMany(entry => entry[1..])];
         foreach (string name in listed)
             yield return name.TrimEnd('.');
-        // As in Go's resolver, an entry in the hosts file hides what DNS says.
+        // As in Go's resolver, an entry in the hosts file overrides DNS.
         if (listed.Length > 0)
             yield break;
         if (FromPlatform(address) is { } first)

@@ -7,20 +7,20 @@ using RaftKv.Node.Transport;
 
 namespace RaftKv.Cli.Settings;
 
-/// <summary>What etcd asks of a certificate beside its root: that it is not revoked, has an allowed name, and is used at its own address.</summary>
+/// <summary>etcd's certificate checks beyond the chain of trust: revocation, allowed names, and a match with the peer's address.</summary>
 internal sealed class CertificateRules
 {
     private readonly string? _revocationsFile;
 
     /// <param name="revocationsFile">A revocation list in PEM or DER, read for each connection; null for none.</param>
-    /// <exception cref="IOException">It cannot be read.</exception>
+    /// <exception cref="IOException">The revocation list cannot be read.</exception>
     public CertificateRules(string? revocationsFile)
     {
         _revocationsFile = revocationsFile;
         _ = ReadRevocations();
     }
 
-    /// <summary>A caller's certificate must have one of them; empty for any.</summary>
+    /// <summary>The allowed names. A caller's certificate must have one of them. An empty list allows any.</summary>
     public string[] CommonNames { get; init; } = [];
 
     /// <inheritdoc cref="CommonNames"/>
@@ -62,7 +62,7 @@ internal sealed class CertificateRules
         }
     }
 
-    // Removing an entry is the platform's only way to ask for it. The root's number is not of its own list.
+    // RemoveEntry is .NET's only way to test for an entry. The root is skipped, because a CA's list covers only the certificates that it issued.
     private string? Revoked(TlsPeer peer) =>
         ReadRevocations() is { } list
         && peer.Certificates.Take(Math.Max(1, peer.Certificates.Count - 1))
@@ -100,7 +100,7 @@ internal sealed class CertificateRules
         return fits ? null : $"its certificate is for {string.Join(", ", all)}, not for {place}";
     }
 
-    // The names of the address are looked up last: only they can match a wildcard.
+    // The reverse lookup comes last. It is the only way to match a wildcard name.
     private static bool IsAt(X509Certificate2 shown, string[] hosts, IPAddress address) =>
         Names(shown, address.ToString())
         || hosts.Any(host => !host.StartsWith('*') && DnsSays(() => Dns.GetHostAddresses(host).Contains(address)))
@@ -121,7 +121,7 @@ internal sealed class CertificateRules
         }
         catch (SocketException)
         {
-            // Certificates often have names that only some networks know.
+            // Certificates often contain names that resolve only in some networks.
             return false;
         }
     }

@@ -32,7 +32,7 @@ internal static class SelfSignedCertificate
         DateTimeOffset now = TimeProvider.System.GetUtcNow();
         using X509Certificate2 certificate = request.CreateSelfSigned(now.AddHours(-1), now.AddYears((int)years));
         PrivateFiles.CreateDirectory(folder);
-        // The certificate comes last, so that a crash leaves none beside another one's key.
+        // Write the certificate last, so that a crash never leaves a certificate next to the wrong key.
         BusyFiles.Delete(files.Certificate);
         Write(files.Key, key.ExportECPrivateKeyPem());
         Write(files.Certificate, certificate.ExportCertificatePem());

@@ -7,18 +7,18 @@ namespace RaftKv.Cli.Settings;
 /// <summary>The versions of TLS and the cipher suites that the flags allow.</summary>
 internal sealed record TlsAlgorithms(SslProtocols Protocols, CipherSuitesPolicy? Suites)
 {
-    // With etcd the list is about TLS 1.2 alone. Here one without these would turn TLS 1.3 off.
+    // In etcd, the flag affects only TLS 1.2. In .NET, a policy without these suites would disable TLS 1.3.
     private static readonly TlsCipherSuite[] OfTls13 =
         [TlsCipherSuite.TLS_AES_128_GCM_SHA256, TlsCipherSuite.TLS_AES_256_GCM_SHA384, TlsCipherSuite.TLS_CHACHA20_POLY1305_SHA256];
 
-    /// <exception cref="SettingsException">They name something unknown, or leave nothing.</exception>
+    /// <exception cref="SettingsException">A version or cipher suite is unknown, or the flags contradict each other.</exception>
     public static TlsAlgorithms Read(FlagValues values)
     {
         (string minText, string maxText) = (values.Text("tls-min-version"), values.Text("tls-max-version"));
         (SslProtocols min, SslProtocols max) = (Version(minText) ?? SslProtocols.Tls12, Version(maxText) ?? SslProtocols.Tls13);
         if (min > max)
             throw new SettingsException($"min version ({minText}) is greater than max version ({maxText})");
-        // Where a platform lacks TLS 1.3, naming it fails every connection.
+        // On a platform without TLS 1.3, requesting it fails every connection. None lets the system choose.
         SslProtocols protocols = min == max || OperatingSystem.IsLinux() ? min | max : SslProtocols.None;
         TlsCipherSuite[] suites = [.. values.List("cipher-suites").Select(Suite)];
         if (suites.Length == 0)
@@ -40,7 +40,7 @@ internal sealed record TlsAlgorithms(SslProtocols Protocols, CipherSuitesPolicy?
         _ => throw new SettingsException($"unexpected TLS version \"{text}\" (must be one of: TLS1.2, TLS1.3)"),
     };
 
-    // Go has a second name for two suites, without their hash.
+    // Go has aliases without the hash suffix for the two POLY1305 suites.
     private static TlsCipherSuite Suite(string name) =>
         name.StartsWith("TLS_", StringComparison.Ordinal)
         && Enum.TryParse(name.EndsWith("_POLY1305", StringComparison.Ordinal) ? $"{name}_SHA256" : name, out TlsCipherSuite suite)

@@ -5,7 +5,7 @@ using RaftKv.Node.Transport;
 
 namespace RaftKv.Cli.Settings;
 
-/// <summary>What the flags mean for TLS with clients and with members.</summary>
+/// <summary>Translates the TLS flags for client and peer connections.</summary>
 internal sealed class TlsSettings
 {
     private const string Client = "";
@@ -48,15 +48,17 @@ internal sealed class TlsSettings
             Hosts = _values.List("client-cert-allowed-hostname"),
             CommonNames = _values.List("client-cert-allowed-cn"),
         };
-        // Naming roots is enough to require certificates, as with etcd.
+        // As in etcd, a trusted CA file alone makes client certificates mandatory.
         return new EtcdTls { CertificateFile = certificate, KeyFile = key, TrustedRootsFile = Roots(Client), Policy = _algorithms.With(rules) };
     }
 
-    /// <summary>The certificates for other members; null when there are none. A member without TLS of its own dials others with them.</summary>
+    /// <summary>
+    /// The certificates for peer connections, or null if there are none. A member that listens without TLS still uses them to dial members with TLS.
+    /// </summary>
     /// <exception cref="RaftKvException">The files cannot be used.</exception>
     public ICertificateSource? ForPeers(PeerUrls urls, ILogger logger)
     {
-        // Templates name files that exist only where TLS is on.
+        // Check that the files exist, because configuration templates often name them even when TLS is off.
         bool canDial = Files(Peer) is var (certificate, key)
             ? File.Exists(certificate) && File.Exists(key) && File.Exists(Roots(Peer))
             : _values.Switch("peer-auto-tls");
@@ -85,7 +87,7 @@ internal sealed class TlsSettings
             return;
         if (Files(side) is null && !_values.Switch($"{side}auto-tls"))
             throw new SettingsException($"cannot listen on TLS for {new Uri(first).Authority}: KeyFile and CertFile are not presented");
-        // Or everybody would be let in by a server that was told to check.
+        // Without a CA, the server would admit every client although it was configured to verify them.
         if (Roots(side) is null && needRoots.FirstOrDefault(IsAskedFor) is { } flag)
             throw new SettingsException($"--{flag} needs --{side}trusted-ca-file, with the CA certificates to verify against");
     }
