@@ -5,20 +5,20 @@ using RaftKv.EtcdFiles.Bolt;
 
 namespace RaftKv.EtcdFiles;
 
-/// <summary>What the names of etcd's buckets are, and how the entries in them are written.</summary>
+/// <summary>The names of etcd's buckets, and the encoding of their entries.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public static class EtcdDatabase
 {
     /// <summary>The versions of keys, by revision.</summary>
     public const string Keys = "key";
 
-    /// <summary>The leases, by id.</summary>
+    /// <summary>The leases, by ID.</summary>
     public const string Leases = "lease";
 
-    /// <summary>The alarms that are on.</summary>
+    /// <summary>The active alarms.</summary>
     public const string Alarms = "alarm";
 
-    /// <summary>Whether users count, and how often they were changed.</summary>
+    /// <summary>Whether authentication is enabled, and the auth revision.</summary>
     public const string Auth = "auth";
 
     /// <summary>The users, by name.</summary>
@@ -27,30 +27,30 @@ public static class EtcdDatabase
     /// <summary>The roles, by name.</summary>
     public const string Roles = "authRoles";
 
-    /// <summary>The version that the cluster speaks.</summary>
+    /// <summary>The cluster version.</summary>
     public const string Cluster = "cluster";
 
-    /// <summary>The members, by number.</summary>
+    /// <summary>The members, by ID.</summary>
     public const string Members = "members";
 
-    /// <summary>Members that were removed, by number.</summary>
+    /// <summary>The removed members, by ID.</summary>
     public const string MembersRemoved = "members_removed";
 
-    /// <summary>What the database includes.</summary>
+    /// <summary>Metadata, such as the last applied entry and the compacted revision.</summary>
     public const string Meta = "meta";
 
-    /// <summary>All of them, in the order in which they stand in the file.</summary>
+    /// <summary>All buckets, in file order.</summary>
     public static IReadOnlyList<string> Buckets { get; } =
         [Alarms, Auth, Roles, Users, Cluster, Keys, Leases, Members, MembersRemoved, Meta];
 
-    /// <summary>Most bytes that <see cref="WritePlace"/> writes.</summary>
+    /// <summary>The maximum number of bytes that <see cref="WritePlace"/> writes.</summary>
     internal const int PlaceBytesMax = PlaceBytes + 1;
 
     private const int PlaceBytes = 17;
     private const byte Separator = (byte)'_';
     private const byte DeletionMark = (byte)'t';
 
-    /// <summary>Reads where a version stands among the changes; false when the key is no such place.</summary>
+    /// <summary>Decodes a revision key: the revision, the order within it, and the deletion mark. Returns false if the key is malformed.</summary>
     public static bool TryReadPlace(ReadOnlySpan<byte> key, out long revision, out long order, out bool isDeletion)
     {
         (revision, order, isDeletion) = (0, 0, key.Length == PlaceBytes + 1 && key[PlaceBytes] == DeletionMark);
@@ -61,7 +61,7 @@ public static class EtcdDatabase
         return revision >= 0 && order >= 0;
     }
 
-    /// <summary>Writes where a version stands among the changes, and returns the length.</summary>
+    /// <summary>Encodes a revision key, and returns its length.</summary>
     public static int WritePlace(Span<byte> destination, long revision, long order, bool isDeletion)
     {
         BinaryPrimitives.WriteInt64BigEndian(destination, revision);
@@ -73,7 +73,7 @@ public static class EtcdDatabase
         return PlaceBytes + 1;
     }
 
-    /// <summary>The entries of a small bucket, by their keys as text.</summary>
+    /// <summary>Reads a whole small bucket into a dictionary with text keys.</summary>
     public static Dictionary<string, byte[]> ReadSmall(BoltFile database, string bucket)
     {
         ArgumentNullException.ThrowIfNull(database);
@@ -84,18 +84,18 @@ public static class EtcdDatabase
         return entries;
     }
 
-    /// <summary>The revision up to which history was compacted, or is about to be; 0 for none.</summary>
+    /// <summary>Returns the revision of the last finished or scheduled compaction, or 0 if there is none.</summary>
     public static long CompactedRevision(IReadOnlyDictionary<string, byte[]> meta) =>
         Math.Max(RevisionIn(meta, "scheduledCompactRev"), RevisionIn(meta, "finishedCompactRev"));
 
-    /// <summary>A number that the database notes about itself; 0 when it does not.</summary>
+    /// <summary>Reads a 64-bit number from a bucket's entries. Returns 0 if it is missing.</summary>
     public static ulong NumberIn(IReadOnlyDictionary<string, byte[]> meta, string name)
     {
         ArgumentNullException.ThrowIfNull(meta);
         return meta.TryGetValue(name, out byte[]? value) && value.Length == sizeof(ulong) ? BinaryPrimitives.ReadUInt64BigEndian(value) : 0;
     }
 
-    /// <summary>The version that all members speak; null when none was settled.</summary>
+    /// <summary>Returns the cluster version, or null if none was agreed yet.</summary>
     internal static string? ClusterVersion(BoltFile database) =>
         ReadSmall(database, Cluster).TryGetValue("clusterVersion", out byte[]? version) ? Encoding.UTF8.GetString(version) : null;
 

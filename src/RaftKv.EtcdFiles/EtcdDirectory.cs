@@ -7,8 +7,8 @@ using RaftKv.EtcdFiles.Members;
 namespace RaftKv.EtcdFiles;
 
 /// <summary>
-/// The data directory of an etcd member that does not run: its database, and what its log holds beyond that. Nothing in it is changed, and as long
-/// as it is open no etcd can start on it.
+/// The data directory of a stopped etcd member: its database, and the log entries that the database lacks. The directory is only read. While it is
+/// open, etcd cannot start on it.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class EtcdDirectory : IDisposable
@@ -28,13 +28,13 @@ public sealed class EtcdDirectory : IDisposable
     /// <summary>The database.</summary>
     public BoltFile Database { get; }
 
-    /// <summary>What the database notes about itself.</summary>
+    /// <summary>The entries of the database's <c>meta</c> bucket.</summary>
     public IReadOnlyDictionary<string, byte[]> Meta { get; }
 
     /// <summary>The log.</summary>
     public EtcdLog Log { get; }
 
-    /// <summary>The entries behind <see cref="Included"/>, in order.</summary>
+    /// <summary>The entries after <see cref="Included"/>, in order.</summary>
     public IEnumerable<EtcdLogEntry> Entries => Log.Entries.Where(entry => entry.Index > Included);
 
     /// <summary>The members as of <see cref="Known"/>.</summary>
@@ -44,7 +44,7 @@ public sealed class EtcdDirectory : IDisposable
     public ulong Included { get; }
 
     /// <summary>
-    /// The last entry that is known to be committed. Those behind it may have been acknowledged all the same: what a majority of the members has is.
+    /// The last entry that is known to be committed. Later entries may have been acknowledged too, if a quorum of the members has them.
     /// </summary>
     public ulong Known { get; private set; }
 
@@ -61,10 +61,9 @@ public sealed class EtcdDirectory : IDisposable
     /// <summary>Opens a data directory.</summary>
     /// <param name="dataDirectory">The directory: etcd's <c>--data-dir</c>.</param>
     /// <param name="logDirectory">
-    /// Where the log is if it has a place of its own: etcd's <c>--wal-dir</c>; else null. If it holds none, the one that a restore left in the data
-    /// directory is read.
+    /// etcd's <c>--wal-dir</c>, or null. If that directory holds no log, the log that a restore left in the data directory is read.
     /// </param>
-    /// <exception cref="EtcdFileException">It cannot be used; the message says why, and what to do.</exception>
+    /// <exception cref="EtcdFileException">The directory cannot be used. The message says why, and what to do.</exception>
     public static EtcdDirectory Open(string dataDirectory, string? logDirectory = null)
     {
         string member = Path.Combine(dataDirectory, MemberFolder);
@@ -86,7 +85,7 @@ public sealed class EtcdDirectory : IDisposable
         }
     }
 
-    /// <summary>Closes it.</summary>
+    /// <summary>Closes the database.</summary>
     public void Dispose() => Database.Dispose();
 
     private static EtcdDirectory Read(BoltFile database, string files, string logFolder)
@@ -103,7 +102,7 @@ public sealed class EtcdDirectory : IDisposable
             : MembershipFile.ReadNewest(files, [.. log.Snapshots.Where(made => made.Index <= counted)]);
         if (cut is { } later && later.Index > included)
         {
-            // The leader had sent a database of its own, which was not put in place yet.
+            // The leader sent a snapshot that etcd had not installed yet. Read that database instead.
             string received = Path.Combine(files, later.Index.ToString("x16", CultureInfo.InvariantCulture) + ".snap.db");
             if (!File.Exists(received) || received == database.Path)
                 throw new EtcdFileException(database.Path, $"ends at entry {included}, and {received} with what follows is missing. {Advice}");
@@ -124,7 +123,7 @@ public sealed class EtcdDirectory : IDisposable
             throw new EtcdFileException(
                 logFolder, $"ends at entry {log.LastIndex}, but the database includes entry {included}: the last files are missing. {Advice}");
         }
-        // Who the members are follows from there on.
+        // The membership is rebuilt by replaying the log from this point, so the log must have no gap.
         if (log.FirstIndex > (cut?.Index ?? 0) + 1)
             throw new EtcdFileException(logFolder, $"begins with entry {log.FirstIndex}: files before that are missing. {Advice}");
         EtcdDirectory directory = new(database, meta, log, cut?.Members ?? new EtcdMembership());
@@ -138,15 +137,15 @@ public sealed class EtcdDirectory : IDisposable
         return directory;
     }
 
-    // What the sole voter itself has is committed; a learner may have been sent what the voter lost when it was killed. Of a change of members
-    // that is not committed it is open who has a say about it.
+    // Replays the membership changes and advances Known. A sole voter's entries are all committed. That does not hold for a learner, which may have
+    // entries that the voter lost in a crash. An uncommitted membership change is rejected, because it leaves the quorum unclear.
     private void Settle(ulong cut, EtcdMembership stored, bool isLearnersMaxAFlag, string logFolder)
     {
         foreach (EtcdLogEntry entry in Log.Entries.Where(entry => entry.Index > cut))
         {
             if (entry.Index > Known && IsSoleVoter)
                 Known = entry.Index;
-            // A learner too many is committed, and refused when it is applied. The log does not show that; the database does, as far as it goes.
+            // etcd commits a learner beyond its limit, but rejects it when applying it. Only the database shows the outcome, and only up to Included.
             bool isLearnerUnknown = Members.FurtherLearner(entry) is { } learner && !stored.Knows(learner);
             if ((entry.IsConfiguration && entry.Index > Known) || (isLearnerUnknown && isLearnersMaxAFlag && entry.Index > Included))
             {

@@ -6,22 +6,22 @@ using RaftKv.EtcdFiles.Snapshots;
 
 namespace RaftKv.EtcdFiles;
 
-/// <summary>Writes the data directory of an etcd member that has never run: a database, and a log that begins with who the members are.</summary>
+/// <summary>Writes the data directory of a new etcd member: a database, and a log whose first entries add the members.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public static class EtcdDirectoryWriter
 {
-    // Conf changes of etcd: a voter, and a member without a vote.
+    // etcd's ConfChange types.
     private const ulong AddVoter = 0;
     private const ulong AddLearner = 3;
 
-    /// <summary>Writes it. What is there is complete once the folder <c>member</c> has its name.</summary>
+    /// <summary>Writes the directory. The <c>member</c> folder is renamed into place last, so it is complete if it exists.</summary>
     /// <param name="dataDirectory">The directory; it must not exist, or be empty.</param>
-    /// <param name="clusterId">The cluster's number.</param>
-    /// <param name="self">The number of the member whose directory it is.</param>
-    /// <param name="members">All members, this one among them.</param>
-    /// <param name="content">What its database holds.</param>
-    /// <param name="progress">Hears how many bytes of how many are written; null for none.</param>
-    /// <exception cref="EtcdFileException">Something is there already.</exception>
+    /// <param name="clusterId">The cluster ID.</param>
+    /// <param name="self">The ID of the member that owns the directory.</param>
+    /// <param name="members">All members, including this one.</param>
+    /// <param name="content">The content of the database.</param>
+    /// <param name="progress">Receives the number of bytes written and the total size. May be null.</param>
+    /// <exception cref="EtcdFileException">The directory is not empty.</exception>
     public static void Write(
         string dataDirectory, ulong clusterId, ulong self, IReadOnlyList<EtcdMemberInfo> members, EtcdContent content,
         Action<long, long>? progress = null)

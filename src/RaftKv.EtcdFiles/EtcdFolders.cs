@@ -5,18 +5,20 @@ using RaftKv.EtcdFiles.Snapshots;
 
 namespace RaftKv.EtcdFiles;
 
-/// <summary>Data directories for all members of a cluster at once.</summary>
+/// <summary>Writes etcd data directories for all members of a cluster.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public static class EtcdFolders
 {
-    /// <summary>Writes them.</summary>
-    /// <param name="folder">A sole member's directory; else where each member gets one of its name.</param>
-    /// <param name="clusterId">The cluster's number.</param>
+    /// <summary>Writes the directories.</summary>
+    /// <param name="folder">
+    /// The output folder. It gets one subfolder per member, named after the member. A single member is written to the folder itself.
+    /// </param>
+    /// <param name="clusterId">The cluster ID.</param>
     /// <param name="members">The members.</param>
-    /// <param name="content">What all of them begin with.</param>
-    /// <param name="progress">Hears how many bytes of how many are written of a directory; null for none.</param>
+    /// <param name="content">The content of every member's database.</param>
+    /// <param name="progress">Receives the number of bytes written to a directory and its total size. May be null.</param>
     /// <returns>The directories.</returns>
-    /// <exception cref="EtcdFileException">Something is there already.</exception>
+    /// <exception cref="EtcdFileException">A directory is not empty.</exception>
     public static IReadOnlyList<string> Write(
         string folder, ulong clusterId, IReadOnlyList<EtcdMemberInfo> members, EtcdContent content, Action<long, long>? progress = null)
     {
@@ -24,7 +26,7 @@ public static class EtcdFolders
         List<string> directories = [];
         foreach (EtcdMemberInfo member in members)
         {
-            // Any text may be a name.
+            // A member's name can be any text, so fall back to its ID if it is not a valid folder name.
             bool isFolder = member.Name.Length > 0 && member.Name[0] != '.' && member.Name.IndexOfAny(Path.GetInvalidFileNameChars()) < 0;
             string name = isFolder ? member.Name : member.Id.ToString("x", CultureInfo.InvariantCulture);
             string directory = members.Count == 1 ? folder : Path.Combine(folder, name);

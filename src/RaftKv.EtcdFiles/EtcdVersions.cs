@@ -5,15 +5,15 @@ using RaftKv.EtcdFiles.Bolt;
 
 namespace RaftKv.EtcdFiles;
 
-/// <summary>The versions of etcd whose files are known here.</summary>
+/// <summary>The etcd versions whose files are supported.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public static class EtcdVersions
 {
-    /// <summary>A version whose files are read. Programs have it compiled in, so it cannot follow: see <see cref="NewestKnown"/>.</summary>
+    /// <summary>A supported version. The constant is compiled into programs, so it is never updated. Use <see cref="NewestKnown"/> instead.</summary>
     [EditorBrowsable(EditorBrowsableState.Never)]
     public const string Newest = "3.6";
 
-    /// <summary>The newest one: its files are read, those of later ones are refused.</summary>
+    /// <summary>The newest supported version. Files of later versions are rejected.</summary>
     public static string NewestKnown => "3.7";
 
     /// <summary>Whether a version, such as 3.5.0, is later than <see cref="NewestKnown"/>.</summary>
@@ -23,8 +23,8 @@ public static class EtcdVersions
         return Parse(version).CompareTo(Parse(NewestKnown)) > 0;
     }
 
-    /// <summary>Refuses a database of a later etcd than <see cref="NewestKnown"/>.</summary>
-    /// <exception cref="EtcdFileException">It is one.</exception>
+    /// <summary>Rejects a database from an etcd later than <see cref="NewestKnown"/>.</summary>
+    /// <exception cref="EtcdFileException">The database is from a later version.</exception>
     public static void RequireKnown(BoltFile database)
     {
         ArgumentNullException.ThrowIfNull(database);
@@ -33,7 +33,9 @@ public static class EtcdVersions
                 $"is from etcd {later}, but this release supports files up to {NewestKnown}; use a newer release of RaftKv.");
     }
 
-    /// <summary>Whether etcd takes its members from this database, and has their number of learners as a flag: from 3.6 on.</summary>
+    /// <summary>
+    /// Whether the database is from etcd 3.6 or later. Those versions read the members from it, and have a configurable learner limit.
+    /// </summary>
     internal static bool HasMembersInDatabase(BoltFile database) =>
         StatedIn(database) is [_, ..] versions && Array.TrueForAll(versions, version => Parse(version).CompareTo((3, 6)) >= 0);
 

@@ -3,7 +3,7 @@ using RaftKv.EtcdFiles.Messages;
 
 namespace RaftKv.EtcdFiles.Bolt;
 
-/// <summary>Goes through the versions of keys in a database of etcd, in the order of revisions.</summary>
+/// <summary>Iterates over the key versions in an etcd database, in revision order.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class KeyCursor
 {
@@ -12,23 +12,23 @@ public sealed class KeyCursor
     private (int Start, int Length) _key;
     private (int Start, int Length) _value;
 
-    /// <summary>Begins before the first one.</summary>
+    /// <summary>Creates a cursor that is positioned before the first version.</summary>
     public KeyCursor(BoltFile database)
     {
         ArgumentNullException.ThrowIfNull(database);
         (_database, _entries) = (database, database.Read(EtcdDatabase.Keys));
     }
 
-    /// <summary>The revision that made the version.</summary>
+    /// <summary>The revision that wrote this version.</summary>
     public long Revision { get; private set; }
 
-    /// <summary>Its order among the changes of that revision.</summary>
+    /// <summary>The version's position among the changes of its revision.</summary>
     public int Order { get; private set; }
 
-    /// <summary>Whether it says that the key is gone.</summary>
+    /// <summary>Whether this version is a deletion.</summary>
     public bool IsDeletion { get; private set; }
 
-    /// <summary>The key; empty where a revision was only skipped.</summary>
+    /// <summary>The key. It is empty for an entry that only marks a skipped revision.</summary>
     public ReadOnlySpan<byte> Key => _entries.Value.Slice(_key.Start, _key.Length);
 
     /// <summary>The value.</summary>
@@ -37,14 +37,14 @@ public sealed class KeyCursor
     /// <summary>The revision in which the key was created.</summary>
     public long CreateRevision { get; private set; }
 
-    /// <summary>The number of puts since then.</summary>
+    /// <summary>The number of puts since the key was created.</summary>
     public long Version { get; private set; }
 
-    /// <summary>The lease that the key hangs on; 0 for none.</summary>
+    /// <summary>The lease that the key is attached to, or 0.</summary>
     public long Lease { get; private set; }
 
-    /// <summary>Moves to the next version; false when there is none.</summary>
-    /// <exception cref="EtcdFileException">The database is damaged there.</exception>
+    /// <summary>Moves to the next version. Returns false at the end.</summary>
+    /// <exception cref="EtcdFileException">The database is damaged.</exception>
     public bool MoveNext()
     {
         if (!_entries.MoveNext())

@@ -3,11 +3,11 @@ using RaftKv.EtcdFiles.Sorting;
 
 namespace RaftKv.EtcdFiles.Bolt;
 
-/// <summary>Writes versions of keys as a database of etcd has them.</summary>
+/// <summary>Encodes key versions in the format of etcd's database.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class KeyWriter
 {
-    // Tags of the fields and the numbers in them.
+    // Room for the field tags and the varints.
     private const int HeadBytesMax = 64;
 
     private readonly IEntryTarget _target;
@@ -15,21 +15,21 @@ public sealed class KeyWriter
     private byte[] _record = new byte[4096];
     private int _length;
 
-    /// <summary>Writes into a database, in the order of revisions.</summary>
-    /// <param name="writer">The database, in its bucket of keys.</param>
+    /// <summary>Creates a writer for versions that arrive in revision order.</summary>
+    /// <param name="writer">The database writer, with the <c>key</c> bucket open.</param>
     public KeyWriter(BoltWriter writer) => _target = writer;
 
-    /// <summary>Writes in any order.</summary>
-    /// <param name="sorter">Takes them.</param>
+    /// <summary>Creates a writer for versions that arrive in any order.</summary>
+    /// <param name="sorter">The sorter that receives the versions.</param>
     public KeyWriter(VersionSorter sorter) => _target = sorter;
 
     /// <summary>Adds a version.</summary>
-    /// <param name="place">Its revision, and its order there.</param>
+    /// <param name="place">The revision, and the position within that revision.</param>
     /// <param name="key">The key.</param>
     /// <param name="value">The value.</param>
     /// <param name="createRevision">The revision in which the key was created.</param>
-    /// <param name="version">The number of puts since then.</param>
-    /// <param name="lease">The lease that the key hangs on; 0 for none.</param>
+    /// <param name="version">The number of puts since the key was created.</param>
+    /// <param name="lease">The lease that the key is attached to, or 0.</param>
     public void Put((long Revision, int Order) place, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long createRevision, long version, long lease)
     {
         Begin(key.Length + value.Length);
@@ -43,7 +43,7 @@ public sealed class KeyWriter
     }
 
     /// <summary>Adds a deletion.</summary>
-    /// <param name="place">Its revision, and its order there.</param>
+    /// <param name="place">The revision, and the position within that revision.</param>
     /// <param name="key">The key.</param>
     public void Delete((long Revision, int Order) place, ReadOnlySpan<byte> key)
     {
@@ -62,7 +62,7 @@ public sealed class KeyWriter
     private void End((long Revision, int Order) place, bool isDeletion) =>
         _target.Add(_place.AsSpan(0, EtcdDatabase.WritePlace(_place, place.Revision, place.Order, isDeletion)), _record.AsSpan(0, _length));
 
-    // What is empty or zero is left out.
+    // As in proto3, empty and zero fields are omitted.
     private void Bytes(int field, ReadOnlySpan<byte> bytes)
     {
         if (bytes.IsEmpty)

@@ -4,21 +4,21 @@ using RaftKv.EtcdFiles.Log;
 
 namespace RaftKv.EtcdFiles;
 
-/// <summary>Tells which log belongs to a database: the one in <c>member/wal</c>, or the one in <c>--wal-dir</c>.</summary>
+/// <summary>Determines which log belongs to a database: the one in <c>member/wal</c>, or the one in <c>--wal-dir</c>.</summary>
 /// <remarks>
-/// A restore replaces <c>member</c> and leaves <c>--wal-dir</c> as it was. The numbers of member and cluster follow from the flags and the entries
-/// count from 1 again, so the old log fits the restored database, and would bring back what was written before.
+/// A restore replaces <c>member</c> but leaves <c>--wal-dir</c> unchanged. The IDs are derived from the flags and the indexes restart at 1, so the
+/// old log appears to match the restored database. Replaying it would bring back writes from before the restore.
 /// </remarks>
 internal static class LogPlace
 {
-    /// <exception cref="EtcdFileException">The log in <paramref name="named"/> may be of an earlier database.</exception>
+    /// <exception cref="EtcdFileException">The log in <paramref name="named"/> may belong to an earlier database.</exception>
     public static string Choose(BoltFile database, string member, string? named)
     {
         string inner = Path.Combine(member, "wal");
         if (string.IsNullOrEmpty(named) || Path.GetRelativePath(inner, named) == ".")
             return inner;
         ulong included = EtcdDatabase.NumberIn(EtcdDatabase.ReadSmall(database, EtcdDatabase.Meta), "consistent_index");
-        // A log that the database has outrun was left behind by an etcd that went on in the other place.
+        // If the inner log ends before the database does, etcd has continued in --wal-dir.
         if (Read(inner) is not { } own || own.LastIndex < included)
         {
             RequireSameRestore(member, named, included);
@@ -32,7 +32,7 @@ internal static class LogPlace
                 + $"move {inner} away instead.");
     }
 
-    // A restore writes a snapshot of term 1 at the database's last entry, and notes it in its log.
+    // A restore writes a snapshot with term 1 at the database's last index, and records it in the log.
     private static void RequireSameRestore(string member, string named, ulong included)
     {
         string snapshot = Path.Combine(member, "snap", string.Create(CultureInfo.InvariantCulture, $"{1:x16}-{included:x16}.snap"));

@@ -1,9 +1,9 @@
 namespace RaftKv.EtcdFiles;
 
-/// <summary>Passes on what is written, and tells how much it was.</summary>
-/// <param name="inner">Takes it; stays open.</param>
-/// <param name="total">How much there will be.</param>
-/// <param name="progress">Hears of it; null for none.</param>
+/// <summary>Wraps a stream, and reports the number of bytes written.</summary>
+/// <param name="inner">The stream to write to. It is left open.</param>
+/// <param name="total">The expected total size.</param>
+/// <param name="progress">Receives the number of bytes written and the total size. May be null.</param>
 internal sealed class ProgressStream(Stream inner, long total, Action<long, long>? progress) : Stream
 {
     private long _done;

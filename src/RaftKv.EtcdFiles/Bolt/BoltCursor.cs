@@ -3,11 +3,11 @@ using System.ComponentModel;
 
 namespace RaftKv.EtcdFiles.Bolt;
 
-/// <summary>Goes through the entries of a bucket in the order of their keys.</summary>
+/// <summary>Iterates over the entries of a bucket in key order.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class BoltCursor
 {
-    // A tree of 2^63 pages with two children each is no deeper.
+    // A tree of 2^63 pages with two children per branch has this depth, so a deeper one is corrupt.
     private const int DepthMax = 64;
 
     private readonly BoltFile _file;
@@ -17,7 +17,7 @@ public sealed class BoltCursor
     private int _lastLength = -1;
     private long _pagesLeft;
 
-    // A page of the way, or a leaf within another one's value.
+    // A page on the cursor's path, or the inline leaf of a small bucket.
     private sealed class Node(byte[] bytes, int start, int length, long page, bool isLeaf, int count)
     {
         public int At { get; set; } = -1;
@@ -36,10 +36,10 @@ public sealed class BoltCursor
     internal BoltCursor(BoltFile file, long root)
         : this(file) => Descend(root);
 
-    /// <summary>The present key.</summary>
+    /// <summary>The current key.</summary>
     public ReadOnlySpan<byte> Key => _lastKey.AsSpan(0, _lastLength);
 
-    /// <summary>The present value; good until the cursor moves.</summary>
+    /// <summary>The current value. It is valid until the cursor moves.</summary>
     public ReadOnlySpan<byte> Value
     {
         get
@@ -49,8 +49,8 @@ public sealed class BoltCursor
         }
     }
 
-    /// <summary>Moves to the next entry; false when there is none.</summary>
-    /// <exception cref="EtcdFileException">The database is damaged there.</exception>
+    /// <summary>Moves to the next entry. Returns false at the end.</summary>
+    /// <exception cref="EtcdFileException">The database is damaged.</exception>
     public bool MoveNext()
     {
         while (_path.Count > 0)
@@ -72,7 +72,7 @@ public sealed class BoltCursor
         return false;
     }
 
-    /// <summary>Goes through the bucket that is the present value.</summary>
+    /// <summary>Opens a cursor on the bucket that the current entry refers to.</summary>
     internal BoltCursor Enter()
     {
         Node node = _path[^1];
@@ -82,7 +82,7 @@ public sealed class BoltCursor
         long root = BinaryPrimitives.ReadInt64LittleEndian(value);
         if (root != 0)
             return new BoltCursor(_file, root);
-        // A small bucket is a page within the value.
+        // A small bucket is stored inline: its page is part of the value.
         BoltCursor inline = new(_file);
         byte[] page = value[BoltFormat.BucketBytes..].ToArray();
         inline._path.Add(inline.Open(page, page.Length, node.Page));
@@ -128,7 +128,7 @@ public sealed class BoltCursor
     private static ReadOnlySpan<byte> Element(Node node) =>
         node.Bytes.Slice(BoltFormat.HeaderBytes + (node.At * BoltFormat.ElementBytes), BoltFormat.ElementBytes);
 
-    // Where an entry's key is in its page, and how long it and its value are.
+    // Returns the offset of the current key in its page, and the lengths of the key and the value.
     private (int Start, int KeyLength, int ValueLength) Leaf(Node node)
     {
         ReadOnlySpan<byte> element = Element(node);

@@ -5,16 +5,17 @@ using Microsoft.Win32.SafeHandles;
 
 namespace RaftKv.EtcdFiles.Bolt;
 
-/// <summary>A database of etcd (bbolt), opened to be read. As long as it is open no etcd can start on it.</summary>
-/// <remarks>Pages are read as they are needed, so memory does not grow with the file. What a damaged page says is checked before it is
-/// followed.</remarks>
+/// <summary>An etcd database (bbolt), opened for reading. While it is open, etcd cannot start on it.</summary>
+/// <remarks>
+/// Pages are read on demand, so memory use does not depend on the file size. Page references are validated before they are followed.
+/// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class BoltFile : IDisposable
 {
     private const int PageBytesMin = 1024;
     private const int PageBytesMax = 64 * 1024;
 
-    // What the system answers when another process holds the file: EAGAIN on Linux and on macOS, a sharing violation on Windows.
+    // The error codes for a file that another process has locked: EAGAIN on Linux and on macOS, and a sharing violation on Windows.
     private static readonly int[] LockedResults = [11, 35, unchecked((int)0x80070020)];
 
     private readonly SafeFileHandle _handle;
@@ -22,20 +23,20 @@ public sealed class BoltFile : IDisposable
 
     private BoltFile(string path, SafeFileHandle handle) => (Path, _handle) = (path, handle);
 
-    /// <summary>Where it is.</summary>
+    /// <summary>The file's path.</summary>
     public string Path { get; }
 
     /// <summary>The size of its pages, in bytes.</summary>
     public int PageBytes { get; private set; }
 
-    /// <summary>How many pages it uses, free ones among them.</summary>
+    /// <summary>The number of allocated pages, including free ones.</summary>
     public long PageCount { get; private set; }
 
-    /// <summary>Bytes up to the last page that it uses: the file may be longer.</summary>
+    /// <summary>The size of the allocated pages, in bytes. The file may be longer.</summary>
     public long UsedBytes => PageCount * PageBytes;
 
     /// <summary>Opens a database.</summary>
-    /// <exception cref="EtcdFileException">It is in use, or it is none.</exception>
+    /// <exception cref="EtcdFileException">The file is in use, is unreadable, or is not a bbolt database.</exception>
     public static BoltFile Open(string path)
     {
         BoltFile? file = null;
@@ -68,7 +69,7 @@ public sealed class BoltFile : IDisposable
         return names;
     }
 
-    /// <summary>Goes through a bucket, in the order of keys; one that is not there is empty.</summary>
+    /// <summary>Opens a cursor on a bucket. A missing bucket is treated as empty.</summary>
     public BoltCursor Read(string bucket)
     {
         byte[] name = Encoding.UTF8.GetBytes(bucket);
@@ -81,10 +82,10 @@ public sealed class BoltFile : IDisposable
         return new BoltCursor(this);
     }
 
-    /// <summary>Closes it.</summary>
+    /// <summary>Closes the file.</summary>
     public void Dispose() => _handle.Dispose();
 
-    /// <summary>Reads a page with all that belongs to it into a buffer that grows when it must; its length.</summary>
+    /// <summary>Reads a page and its overflow pages into a buffer, which grows as needed. Returns their total length.</summary>
     internal int ReadPage(long number, ref byte[] buffer)
     {
         if (number < 2 || number >= PageCount)
@@ -122,7 +123,7 @@ public sealed class BoltFile : IDisposable
         }
     }
 
-    // The second meta is found without the first one by trying all sizes that a page can have.
+    // The first meta page may be damaged, so the second is located by trying every possible page size.
     private void ReadMetas()
     {
         (long Transaction, long Root, long Pages, int PageBytes)? newest = null;

@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 
 namespace RaftKv.EtcdFiles.Bolt;
 
-/// <summary>What bbolt's pages begin with. Numbers are little endian.</summary>
+/// <summary>The constants and the page header of bbolt's format. Numbers are little-endian.</summary>
 internal static class BoltFormat
 {
     public const int HeaderBytes = 16;
@@ -26,7 +26,7 @@ internal static class BoltFormat
         BinaryPrimitives.WriteInt32LittleEndian(page[12..], overflow);
     }
 
-    /// <summary>FNV-1a over a meta up to its checksum.</summary>
+    /// <summary>Computes the FNV-1a checksum of a meta record, excluding the checksum field.</summary>
     public static ulong Checksum(ReadOnlySpan<byte> meta)
     {
         ulong hash = 0xCBF29CE484222325;

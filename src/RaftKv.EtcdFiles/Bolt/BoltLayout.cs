@@ -2,12 +2,12 @@ using System.ComponentModel;
 
 namespace RaftKv.EtcdFiles.Bolt;
 
-/// <summary>What the beginning of a database says of the rest: it is known once all of it was gone through.</summary>
-/// <param name="Root">The page that leads to the buckets.</param>
-/// <param name="Pages">How many pages there are.</param>
+/// <summary>The values for a database's meta pages. They are known only after a pass over the whole content.</summary>
+/// <param name="Root">The root page of the tree of buckets.</param>
+/// <param name="Pages">The total number of pages.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct BoltLayout(long Root, long Pages)
 {
-    /// <summary>Bytes of the database.</summary>
+    /// <summary>The size of the database, in bytes.</summary>
     public long Length => Pages * BoltWriter.PageBytes;
 }

@@ -6,12 +6,10 @@ using System.Text;
 
 namespace RaftKv.EtcdFiles.Bolt;
 
-/// <summary>
-/// Writes a database of etcd (bbolt) from its beginning to its end: buckets of sorted entries, each a B+tree that is built from its leaves up.
-/// </summary>
+/// <summary>Writes an etcd database (bbolt) sequentially. Each bucket is a B+tree that is built bottom-up from sorted entries.</summary>
 /// <remarks>
-/// The beginning names pages that come at the end. So the content is gone through twice: <see cref="Measure"/> finds out where everything will be,
-/// then <see cref="Write"/> writes it, and both are given the same entries.
+/// The meta pages come first, but refer to pages at the end. So writing takes two passes over the same entries: <see cref="Measure"/> computes the
+/// layout, and <see cref="Write"/> writes the file.
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class BoltWriter : IEntryTarget, IDisposable
@@ -32,7 +30,7 @@ public sealed class BoltWriter : IEntryTarget, IDisposable
     private readonly byte[] _head = new byte[PageBytes];
     private byte[] _data = new byte[PageBytes];
 
-    // The first key of each leaf, one behind the other: as arrays of their own they would be millions of objects.
+    // The first key of each leaf, concatenated. Separate arrays would mean millions of objects.
     private byte[] _firstKeys = new byte[PageBytes];
     private int _firstKeysLength;
     private int _firstKey;
@@ -41,7 +39,7 @@ public sealed class BoltWriter : IEntryTarget, IDisposable
     private int _buffered;
     private long _nextPage = 2;
 
-    // A page, and where its first key stands.
+    // A page, and the location of its first key in _firstKeys.
     private readonly record struct Child(int Key, int KeyLength, long Page);
 
     private BoltWriter(Stream? output, BoltLayout layout)
@@ -55,10 +53,10 @@ public sealed class BoltWriter : IEntryTarget, IDisposable
         WriteMeta(1, 1, layout);
     }
 
-    /// <summary>Whether only lengths count: then <see cref="AddLength"/> does for <see cref="Add"/>.</summary>
+    /// <summary>Whether this is the measuring pass, in which <see cref="AddLength"/> can replace <see cref="Add"/>.</summary>
     internal bool IsMeasuring => _output is null;
 
-    /// <summary>Goes through what is to be written.</summary>
+    /// <summary>Computes the layout of a database without writing it.</summary>
     /// <param name="fill">Adds all buckets.</param>
     public static BoltLayout Measure(Action<BoltWriter> fill)
     {
@@ -69,11 +67,11 @@ public sealed class BoltWriter : IEntryTarget, IDisposable
     }
 
     /// <summary>Writes a database.</summary>
-    /// <param name="output">Takes it; it need not be one that can seek.</param>
+    /// <param name="output">The stream to write to. It need not be seekable.</param>
     /// <param name="layout">What <see cref="Measure"/> returned.</param>
-    /// <param name="fill">Adds all buckets, as it did then.</param>
-    /// <returns>The SHA-256 of all that was written: behind a database it makes a snapshot of it.</returns>
-    /// <exception cref="InvalidOperationException">It was not what was measured; what was written is of no use.</exception>
+    /// <param name="fill">Adds all buckets, with the same entries as in the measuring pass.</param>
+    /// <returns>The SHA-256 of the database. Appending it to the database makes a snapshot.</returns>
+    /// <exception cref="InvalidOperationException">The content differs from the measured one, so the output is invalid.</exception>
     public static byte[] Write(Stream output, BoltLayout layout, Action<BoltWriter> fill)
     {
         ArgumentNullException.ThrowIfNull(output);
@@ -86,10 +84,10 @@ public sealed class BoltWriter : IEntryTarget, IDisposable
         return writer._digest!.GetHashAndReset();
     }
 
-    /// <summary>Begins a bucket; buckets come in the order of their names.</summary>
+    /// <summary>Begins a bucket. Add buckets in name order.</summary>
     public void BeginBucket(string name) => _name = Encoding.ASCII.GetBytes(name);
 
-    /// <summary>Adds an entry to the bucket; entries come in the order of their keys.</summary>
+    /// <summary>Adds an entry to the current bucket. Add entries in key order.</summary>
     public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         BeginEntry(key, value.Length);
@@ -103,7 +101,7 @@ public sealed class BoltWriter : IEntryTarget, IDisposable
         _dataLength += key.Length + value.Length;
     }
 
-    /// <summary>Adds an entry whose value is not at hand, while only lengths count.</summary>
+    /// <summary>Adds an entry given only its value's length. Use it only in the measuring pass.</summary>
     internal void AddLength(ReadOnlySpan<byte> key, int valueLength)
     {
         BeginEntry(key, valueLength);
@@ -125,7 +123,7 @@ public sealed class BoltWriter : IEntryTarget, IDisposable
         EndBucket();
     }
 
-    /// <summary>Lets go of what it holds.</summary>
+    /// <summary>Releases the writer's resources.</summary>
     public void Dispose() => _digest?.Dispose();
 
     private BoltLayout Complete()
@@ -134,7 +132,7 @@ public sealed class BoltWriter : IEntryTarget, IDisposable
         value.Clear();
         foreach ((byte[] name, long root) in _buckets)
         {
-            // A bucket is its root and a sequence that nobody uses.
+            // A bucket's value is its root page, followed by a sequence number that etcd does not use.
             BinaryPrimitives.WriteInt64LittleEndian(value, root);
             Add(name, value);
         }
@@ -164,7 +162,7 @@ public sealed class BoltWriter : IEntryTarget, IDisposable
         }
         else
         {
-            // Several entries fit a page, so their heads do.
+            // _head is large enough: a leaf with several entries never exceeds one page.
             Span<byte> head = _head.AsSpan(0, length - _dataLength);
             int pages = Pages(length);
             BoltFormat.WriteHeader(head, _nextPage, BoltFormat.LeafPage, _entries.Count, pages - 1);
@@ -197,7 +195,7 @@ public sealed class BoltWriter : IEntryTarget, IDisposable
         _firstKeysLength += key.Length;
     }
 
-    // Levels of branches until one page is left.
+    // Adds levels of branch pages until only the root remains.
     private long EndTree()
     {
         List<Child> level = [.. _leaves];
@@ -217,7 +215,7 @@ public sealed class BoltWriter : IEntryTarget, IDisposable
         return level[0].Page;
     }
 
-    // At least two, and never one alone for the last page.
+    // Returns the number of children for the next branch page. Every page gets at least two, including the last.
     private static int BranchLength(List<Child> level, int from)
     {
         int bytes = BoltFormat.HeaderBytes;
@@ -276,7 +274,7 @@ public sealed class BoltWriter : IEntryTarget, IDisposable
         BinaryPrimitives.WriteUInt32LittleEndian(meta[4..], BoltFormat.Version);
         BinaryPrimitives.WriteUInt32LittleEndian(meta[8..], PageBytes);
         BinaryPrimitives.WriteInt64LittleEndian(meta[16..], layout.Root);
-        // No list of free pages: there are none.
+        // The database has no free pages, so it has no freelist.
         BinaryPrimitives.WriteInt64LittleEndian(meta[32..], -1);
         BinaryPrimitives.WriteInt64LittleEndian(meta[40..], layout.Pages);
         BinaryPrimitives.WriteInt64LittleEndian(meta[48..], transaction);

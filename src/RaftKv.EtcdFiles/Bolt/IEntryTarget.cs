@@ -1,8 +1,8 @@
 namespace RaftKv.EtcdFiles.Bolt;
 
-/// <summary>Takes entries of a database.</summary>
+/// <summary>Receives database entries.</summary>
 internal interface IEntryTarget
 {
-    /// <summary>Takes one; its bytes are copied.</summary>
+    /// <summary>Adds an entry. Its bytes are copied.</summary>
     void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value);
 }

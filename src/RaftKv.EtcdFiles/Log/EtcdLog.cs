@@ -5,8 +5,8 @@ using RaftKv.EtcdFiles.Messages;
 
 namespace RaftKv.EtcdFiles.Log;
 
-/// <summary>The write-ahead log of an etcd member, read whole.</summary>
-/// <remarks>A member that is sent a snapshot goes on behind it in the same file. The log is then what follows that snapshot.</remarks>
+/// <summary>The write-ahead log of an etcd member, read from start to end.</summary>
+/// <remarks>A member that receives a snapshot continues in the same file. Only the entries after that snapshot are then valid.</remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class EtcdLog
 {
@@ -19,35 +19,37 @@ public sealed class EtcdLog
 
     private EtcdLog(string folder) => _folder = folder;
 
-    /// <summary>The member's number.</summary>
+    /// <summary>The member's ID.</summary>
     public ulong NodeId { get; private set; }
 
-    /// <summary>The cluster's number.</summary>
+    /// <summary>The cluster ID.</summary>
     public ulong ClusterId { get; private set; }
 
-    /// <summary>What the member has promised last.</summary>
+    /// <summary>The last hard state that was recorded.</summary>
     public HardState State { get; private set; }
 
-    /// <summary>The first entry that the log holds, or that would follow the snapshot which it ends with; 0 when it holds nothing.</summary>
+    /// <summary>
+    /// The index of the first entry. If the log ends with a snapshot, it is the index after that snapshot. It is 0 for an empty log.
+    /// </summary>
     public ulong FirstIndex { get; private set; }
 
-    /// <summary>The last entry that the log holds, committed or not, or that its snapshot includes; 0 when it holds nothing.</summary>
+    /// <summary>The index of the last entry, committed or not, or of the snapshot that the log ends with. It is 0 for an empty log.</summary>
     public ulong LastIndex { get; private set; }
 
     /// <summary>The term of the last entry.</summary>
     public ulong LastTerm { get; private set; }
 
-    /// <summary>The entries that were to be kept, in order.</summary>
+    /// <summary>The entries that the caller chose to keep, in order.</summary>
     public IReadOnlyList<EtcdLogEntry> Entries => _entries;
 
-    /// <summary>The positions at which the log says that a snapshot was made.</summary>
+    /// <summary>The positions of the snapshots that the log records.</summary>
     public IReadOnlyList<(ulong Index, ulong Term)> Snapshots => _snapshots;
 
-    /// <summary>The newest snapshot that counts; zeros for none. A crash can leave the record of one without the commit that follows it.</summary>
+    /// <summary>The newest committed snapshot, or zeros. A crash can leave a snapshot record without the commit that follows it.</summary>
     internal (ulong Index, ulong Term) NewestSnapshot => _snapshots.Where(made => made.Index <= Math.Max(State.Commit, _resumedAfter))
         .DefaultIfEmpty().Max();
 
-    /// <summary>The term of an entry; 0 when the log does not know it any more.</summary>
+    /// <summary>Returns the term of an entry, or 0 if the log no longer has it.</summary>
     public ulong TermOf(ulong index)
     {
         if (index >= FirstIndex && index <= LastIndex && FirstIndex != 0)
@@ -56,8 +58,8 @@ public sealed class EtcdLog
     }
 
     /// <summary>Reads a log.</summary>
-    /// <param name="folder">Where its files are.</param>
-    /// <param name="keeps">Whether an entry is to be kept in memory; its data is good until the call returns.</param>
+    /// <param name="folder">The folder of the log's files.</param>
+    /// <param name="keeps">Decides whether to keep an entry in memory. The entry's data is valid only during the call.</param>
     /// <exception cref="EtcdFileException">Files are missing or damaged.</exception>
     public static EtcdLog Read(string folder, Func<EtcdLogEntry, bool> keeps)
     {
@@ -90,7 +92,7 @@ public sealed class EtcdLog
     internal static bool Exists(string folder) =>
         Directory.Exists(folder) && Directory.EnumerateFiles(folder, "????????????????-????????????????.wal").Any();
 
-    // What the log had before a leader sent this snapshot is void. Entries that came after it are of its term at least.
+    // A snapshot from the leader invalidates the entries written before it. Entries written after it have at least the snapshot's term.
     private void ResumeAfter((ulong Index, ulong Term) snapshot)
     {
         if (LastIndex <= snapshot.Index || TermOf(snapshot.Index + 1) < snapshot.Term)
@@ -102,7 +104,7 @@ public sealed class EtcdLog
         (FirstIndex, _resumedAfter) = (snapshot.Index + 1, snapshot.Index);
     }
 
-    // In the order of their numbers, which have no gap.
+    // Returns the segment files in sequence order, and checks that none is missing.
     private static string[] Segments(string folder)
     {
         SortedList<ulong, string> files = [];
@@ -155,7 +157,7 @@ public sealed class EtcdLog
         (NodeId, ClusterId, _hasMetadata) = (numbers[1], numbers[2], true);
     }
 
-    // Numbers by their fields; others are passed over.
+    // Stores each numeric field at its field number, and skips fields beyond the span.
     private static void Take(SegmentReader segment, ProtoReader fields, Span<ulong> numbers)
     {
         while (fields.MoveNext())
@@ -197,7 +199,7 @@ public sealed class EtcdLog
                 ? $"is an entry of kind {kind}, which no etcd up to {EtcdVersions.NewestKnown} writes"
                 : $"is no entry that can follow entry {LastIndex}");
         }
-        // A leader that followed has overwritten what was there.
+        // A later leader has overwritten the log from this index on.
         if (index <= LastIndex)
         {
             _entries.RemoveAll(entry => entry.Index >= index);

@@ -7,7 +7,7 @@ namespace RaftKv.EtcdFiles.Log;
 /// <param name="file">An empty file.</param>
 internal sealed class EtcdLogWriter(Stream file)
 {
-    /// <summary>What the first file of every log is called.</summary>
+    /// <summary>The name of every log's first file.</summary>
     public const string FirstName = "0000000000000000-0000000000000000.wal";
 
     private uint _checksum;

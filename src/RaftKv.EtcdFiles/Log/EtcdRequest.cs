@@ -3,7 +3,9 @@ using RaftKv.EtcdFiles.Messages;
 
 namespace RaftKv.EtcdFiles.Log;
 
-/// <summary>Tells the requests of the log apart. Up to 3.5 there are two forms of them, and the older one carries its fields always.</summary>
+/// <summary>
+/// Classifies the requests in etcd's log. Up to 3.5, there are two formats: v3, and the older v2, which always encodes all its fields.
+/// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public static class EtcdRequest
 {
@@ -12,7 +14,7 @@ public static class EtcdRequest
 
     private const int OldFormField = 2;
 
-    /// <summary>What an entry's data asks for.</summary>
+    /// <summary>Classifies an entry's data.</summary>
     public static EtcdRequestKind KindOf(ReadOnlySpan<byte> data)
     {
         if (data.IsEmpty)
@@ -28,8 +30,8 @@ public static class EtcdRequest
         return EtcdRequestKind.Request;
     }
 
-    /// <summary>The request in the older form; null when the data is none.</summary>
-    /// <remarks>Field 5 is a number in this form and never one in the other.</remarks>
+    /// <summary>Parses a v2 request. Returns null if the data is not one.</summary>
+    /// <remarks>Field 5 distinguishes the formats: it is a number only in v2.</remarks>
     internal static OldStoreRequest? ReadOld(ReadOnlySpan<byte> data)
     {
         OldStoreRequest request = new("", "", "");
@@ -56,7 +58,7 @@ public static class EtcdRequest
                 case 5:
                     (isOld, request) = (true, request with { IsDirectory = fields.Number != 0 });
                     break;
-                // The value or the index that the key must have, or that it must be there at all.
+                // The preconditions on the key's value, index and existence.
                 case 6 when !fields.Bytes.IsEmpty:
                 case 7 or 8 when fields.Number != 0:
                     request = request with { RequiresKey = true };

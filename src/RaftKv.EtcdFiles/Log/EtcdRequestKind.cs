@@ -2,19 +2,19 @@ using System.ComponentModel;
 
 namespace RaftKv.EtcdFiles.Log;
 
-/// <summary>What an entry's data asks for, as far as it takes to know who has to read it.</summary>
+/// <summary>The kind of request in an entry, which determines the code that handles it.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public enum EtcdRequestKind
 {
-    /// <summary>Nothing that changes anything: a leader's first entry, a question.</summary>
+    /// <summary>An entry that changes nothing, such as a new leader's first entry or a read.</summary>
     None,
 
-    /// <summary>Members' names and addresses, and the version that they speak.</summary>
+    /// <summary>A change to a member's name and client URLs, or to the cluster version.</summary>
     Membership,
 
-    /// <summary>A change of the old v2 store, which is another one than that of the keys, or the expiry of what is in it.</summary>
+    /// <summary>A change or an expiry in the v2 store, which is separate from the v3 keys.</summary>
     OldStore,
 
-    /// <summary>An <c>InternalRaftRequest</c> of etcd's interface between its members.</summary>
+    /// <summary>A v3 request (etcd's <c>InternalRaftRequest</c>).</summary>
     Request,
 }

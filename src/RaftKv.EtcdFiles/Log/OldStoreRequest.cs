@@ -1,23 +1,23 @@
 namespace RaftKv.EtcdFiles.Log;
 
-/// <summary>A request of the form that etcd had for its old v2 store. Up to 3.5 it names members and versions by it too.</summary>
-/// <param name="Method">What is done, such as PUT.</param>
-/// <param name="Path">To what.</param>
-/// <param name="Value">What is put there.</param>
+/// <summary>A request to etcd's v2 store. Up to 3.5, etcd also uses these for member attributes and the cluster version.</summary>
+/// <param name="Method">The operation, such as PUT.</param>
+/// <param name="Path">The key's path.</param>
+/// <param name="Value">The value to store.</param>
 internal readonly record struct OldStoreRequest(string Method, string Path, string Value)
 {
-    /// <summary>Whether it is about a directory.</summary>
+    /// <summary>Whether the path is a directory.</summary>
     public bool IsDirectory { get; init; }
 
-    /// <summary>Whether it does nothing unless the key is there, as it is expected to be.</summary>
+    /// <summary>Whether the request is conditional on the key's existence, value or index.</summary>
     public bool RequiresKey { get; init; }
 
-    /// <summary>Whether it takes all that is below the path.</summary>
+    /// <summary>Whether the request also applies to everything below the path.</summary>
     public bool IsRecursive { get; init; }
 
-    /// <summary>When the key ends by itself, in nanoseconds since 1970; 0 for never.</summary>
+    /// <summary>When the key expires, in nanoseconds since 1970, or 0 for never.</summary>
     public long Ends { get; init; }
 
-    /// <summary>The time up to which SYNC ends keys, in nanoseconds since 1970.</summary>
+    /// <summary>For SYNC, the time up to which keys expire, in nanoseconds since 1970.</summary>
     public long Time { get; init; }
 }

@@ -1,6 +1,6 @@
 namespace RaftKv.EtcdFiles.Log;
 
-/// <summary>What a record of the log holds.</summary>
+/// <summary>The type of a log record.</summary>
 internal enum RecordKind
 {
     Metadata = 1,

@@ -3,10 +3,10 @@ using RaftKv.EtcdFiles.Messages;
 
 namespace RaftKv.EtcdFiles.Log;
 
-/// <summary>Reads the records of one file of the log and checks them against the checksum that runs through all files.</summary>
+/// <summary>Reads the records of one log file, and verifies the running checksum that spans all files.</summary>
 /// <remarks>
-/// A record that a crash tore off is dropped, as etcd does, but only at the end of the last file. Everything else that does not fit is refused:
-/// what follows it may have been acknowledged.
+/// As in etcd, a torn record at the end of the last file is dropped. Any other damage is an error, because the records after it may have been
+/// acknowledged.
 /// </remarks>
 internal sealed class SegmentReader : IDisposable
 {
@@ -18,11 +18,11 @@ internal sealed class SegmentReader : IDisposable
     private readonly bool _isLast;
     private byte[] _record = new byte[4096];
     private long _offset;
-    private int _padding;       // behind the record
+    private int _padding;       // The number of padding bytes after the current record.
 
     /// <param name="path">The file.</param>
-    /// <param name="isLast">Whether it is the log's last one.</param>
-    /// <param name="checksum">The running checksum at the end of the file before; null for the first one.</param>
+    /// <param name="isLast">Whether this is the log's last file.</param>
+    /// <param name="checksum">The running checksum at the end of the previous file, or null for the first file.</param>
     public SegmentReader(string path, bool isLast, uint? checksum)
     {
         _file = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite, BufferBytes);
@@ -34,10 +34,10 @@ internal sealed class SegmentReader : IDisposable
 
     public RecordKind Kind { get; private set; }
 
-    /// <summary>What the record holds; good until the next one is read.</summary>
+    /// <summary>The record's payload. It is valid until the next record is read.</summary>
     public ReadOnlyMemory<byte> Data { get; private set; }
 
-    /// <summary>Reads the next record; false at the end.</summary>
+    /// <summary>Reads the next record. Returns false at the end.</summary>
     /// <exception cref="EtcdFileException">The file is damaged.</exception>
     public bool MoveNext()
     {
@@ -49,7 +49,7 @@ internal sealed class SegmentReader : IDisposable
                 return EndsHere(start, length, "cannot be read");
             if (Kind == RecordKind.Checksum)
             {
-                // Files before the first one that is left are gone: it goes on from what it says.
+                // The first remaining file has no predecessor to compare with, so its checksum record seeds the running checksum.
                 if (Checksum is { } running && running != checksum)
                     throw Damaged(start, "does not continue where the file before it ended");
                 Checksum = checksum;
@@ -72,7 +72,7 @@ internal sealed class SegmentReader : IDisposable
 
     public void Dispose() => _file.Dispose();
 
-    // The length's lowest 56 bits are the record's; the top byte tells the padding that follows.
+    // In the length field, the low 56 bits are the record's length, and the top byte encodes the padding.
     private bool TryReadFrame(out int length)
     {
         length = 0;
@@ -123,7 +123,7 @@ internal sealed class SegmentReader : IDisposable
         return !fields.IsMalformed && Kind is >= RecordKind.Metadata and <= RecordKind.Snapshot;
     }
 
-    // A write that a crash tore leaves whole sectors of zeros.
+    // A torn write leaves at least one sector of zeros. Without one, the record is corrupt.
     private bool EndsHere(long start, int length, string what)
     {
         for (int at = 0; _isLast && at < length;)

@@ -6,18 +6,18 @@ namespace RaftKv.EtcdFiles.Members;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record EtcdMemberInfo
 {
-    /// <summary>Its number.</summary>
+    /// <summary>The member's ID.</summary>
     public required ulong Id { get; init; }
 
-    /// <summary>Where the other members reach it.</summary>
+    /// <summary>The URLs at which the other members reach this member.</summary>
     public IReadOnlyList<string> PeerUrls { get; init; } = [];
 
-    /// <summary>Its name; empty until it has started once.</summary>
+    /// <summary>The member's name. It is empty until the member has started.</summary>
     public string Name { get; init; } = "";
 
-    /// <summary>Where clients reach it; empty until it has started once.</summary>
+    /// <summary>The URLs at which clients reach this member. The list is empty until the member has started.</summary>
     public IReadOnlyList<string> ClientUrls { get; init; } = [];
 
-    /// <summary>Whether it has no vote.</summary>
+    /// <summary>Whether the member is a learner, which does not vote.</summary>
     public bool IsLearner { get; init; }
 }

@@ -6,7 +6,7 @@ using RaftKv.EtcdFiles.Messages;
 
 namespace RaftKv.EtcdFiles.Members;
 
-/// <summary>Who belongs to an etcd cluster, as the entries of its log change it.</summary>
+/// <summary>The membership of an etcd cluster, updated by applying its log entries.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class EtcdMembership
 {
@@ -25,16 +25,16 @@ public sealed class EtcdMembership
     private readonly SortedDictionary<ulong, EtcdMemberInfo> _members = [];
     private readonly HashSet<ulong> _removed = [];
 
-    /// <summary>The members, ascending by number.</summary>
+    /// <summary>The members, in ascending order of ID.</summary>
     public IReadOnlyList<EtcdMemberInfo> Members => [.. _members.Values];
 
-    /// <summary>Those that were removed and never come back under their numbers.</summary>
+    /// <summary>The IDs of removed members. They are never reused.</summary>
     public IReadOnlyCollection<ulong> Removed => _removed;
 
-    /// <summary>The version that all members speak, such as 3.5.0; null when none was settled yet.</summary>
+    /// <summary>The cluster version, such as 3.5.0, or null if none was agreed yet.</summary>
     public string? Version { get; internal set; }
 
-    /// <summary>What clients have in the old store, which etcd changes by the same entries.</summary>
+    /// <summary>The clients' keys in the v2 store. They are tracked here, because etcd stores the members in the v2 store too.</summary>
     internal OldStoreKeys OldKeys { get; } = new();
 
     internal void Add(EtcdMemberInfo member) => _members[member.Id] = member;
@@ -45,17 +45,17 @@ public sealed class EtcdMembership
         _removed.Add(id);
     }
 
-    /// <summary>Whether a number is, or was, a member's.</summary>
+    /// <summary>Whether an ID belongs to a current or removed member.</summary>
     internal bool Knows(ulong id) => _members.ContainsKey(id) || _removed.Contains(id);
 
-    /// <summary>Whether an entry may change this: a cheap look.</summary>
+    /// <summary>Checks cheaply whether an entry may change the membership or the v2 keys.</summary>
     public static bool Concerns(EtcdLogEntry entry)
     {
         ArgumentNullException.ThrowIfNull(entry);
         return entry.IsConfiguration || EtcdRequest.KindOf(entry.Data.Span) is EtcdRequestKind.Membership or EtcdRequestKind.OldStore;
     }
 
-    /// <summary>Applies an entry; one that is about something else, or that etcd refused, changes nothing.</summary>
+    /// <summary>Applies an entry. Unrelated entries, and those that etcd rejected, change nothing.</summary>
     /// <returns>Whether anything changed.</returns>
     public bool Apply(EtcdLogEntry entry)
     {
@@ -68,7 +68,7 @@ public sealed class EtcdMembership
         return kind == EtcdRequestKind.Membership && ApplyRequest(entry.Data.Span);
     }
 
-    /// <summary>The learner that an entry would add while there is one already; null for every other entry.</summary>
+    /// <summary>If an entry adds a learner while one already exists, returns the new learner's ID. Otherwise returns null.</summary>
     internal ulong? FurtherLearner(EtcdLogEntry entry)
     {
         if (!entry.IsConfiguration || !_members.Values.Any(member => member.IsLearner))
@@ -121,7 +121,7 @@ public sealed class EtcdMembership
             _members[id] = known with { IsLearner = false };
             return true;
         }
-        // An update tells the addresses alone; the learner's mark, the name and the clients' addresses stay.
+        // An update changes only the peer URLs. The learner flag, the name and the client URLs are kept.
         EtcdMemberInfo next = kind == ChangeKind.Update && known is not null
             ? known with { PeerUrls = MemberJson.Read(known, about.RootElement).PeerUrls }
             : MemberJson.Read(new EtcdMemberInfo { Id = id, IsLearner = kind == ChangeKind.AddLearner }, about.RootElement);

@@ -3,10 +3,10 @@ using System.Text.Json;
 
 namespace RaftKv.EtcdFiles.Members;
 
-/// <summary>Members as etcd writes them in JSON. What is absent is empty.</summary>
+/// <summary>Reads and writes members in etcd's JSON format, which omits empty fields.</summary>
 internal static class MemberJson
 {
-    /// <summary>Reads a text; null when it is no JSON object.</summary>
+    /// <summary>Parses a JSON object. Returns null if the text is not one.</summary>
     public static JsonDocument? TryParse(ReadOnlyMemory<byte> text)
     {
         try
@@ -23,7 +23,7 @@ internal static class MemberJson
         }
     }
 
-    /// <summary>Takes over what an object says of a member, and leaves the rest as it is.</summary>
+    /// <summary>Returns the member, updated with the fields that the object contains.</summary>
     public static EtcdMemberInfo Read(EtcdMemberInfo member, JsonElement json) => member with
     {
         PeerUrls = Urls(json, "peerURLs") ?? member.PeerUrls,

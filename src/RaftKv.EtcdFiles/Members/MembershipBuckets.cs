@@ -5,8 +5,8 @@ using RaftKv.EtcdFiles.Bolt;
 namespace RaftKv.EtcdFiles.Members;
 
 /// <summary>
-/// The members as etcd's database has them. From 3.6 on that is its list. Before, the list can be stale or of another cluster, and tells only
-/// that a change in the log was applied.
+/// Reads the members from etcd's database. Since 3.6, this list is authoritative. In earlier versions it can be stale or belong to another cluster,
+/// so it shows only whether a change in the log was applied.
 /// </summary>
 internal static class MembershipBuckets
 {
@@ -18,7 +18,7 @@ internal static class MembershipBuckets
             using JsonDocument about = MemberJson.TryParse(json) ?? throw Unreadable(database);
             members.Add(MemberJson.Read(new EtcdMemberInfo { Id = Id(database, name) }, about.RootElement));
         }
-        // A restored cluster may have the numbers of members that the one before it removed.
+        // A restored cluster can reuse IDs that the original cluster removed, so current members take precedence.
         foreach (string name in EtcdDatabase.ReadSmall(database, EtcdDatabase.MembersRemoved).Keys)
         {
             if (Id(database, name) is var id && !members.Knows(id))

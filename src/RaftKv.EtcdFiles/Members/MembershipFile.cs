@@ -6,20 +6,19 @@ using RaftKv.EtcdFiles.Messages;
 namespace RaftKv.EtcdFiles.Members;
 
 /// <summary>
-/// The file beside the database that says who the members were when the log was cut (<c>.snap</c>). It holds etcd's old store, in which the
-/// members stand.
+/// Reads the members from a <c>.snap</c> file. etcd writes one at each log snapshot. It contains the v2 store, which includes the members.
 /// </summary>
 internal static class MembershipFile
 {
     private const int LearnersField = 2;
 
-    // The history of events in there is longer than deep.
+    // v2 keys are nested directories, so allow more than the default depth.
     private static readonly JsonDocumentOptions Deep = new() { MaxDepth = 256 };
 
-    /// <summary>The newest one that the log knows of and whose checksum is right; null when there is none.</summary>
-    /// <param name="folder">Where they are.</param>
-    /// <param name="known">The positions that count by the log. A crash leaves files of others.</param>
-    /// <returns>Its position, and who the members were.</returns>
+    /// <summary>Reads the newest file that the log refers to and whose checksum is valid. Returns null if there is none.</summary>
+    /// <param name="folder">The folder of the <c>.snap</c> files.</param>
+    /// <param name="known">The snapshot positions that are valid according to the log. A crash can leave files for other positions.</param>
+    /// <returns>The snapshot's index, and the members at that index.</returns>
     public static (ulong Index, EtcdMembership Members)? ReadNewest(string folder, IReadOnlyList<(ulong Index, ulong Term)> known)
     {
         foreach (string path in Directory.GetFiles(folder, "*.snap").OrderDescending(StringComparer.Ordinal))
@@ -49,7 +48,7 @@ internal static class MembershipFile
         if (file.IsMalformed || snapshot.Length == 0 || checksum != Crc32C.Compute(snapshot))
             return null;
         EtcdMembership? members = Parse(Field(snapshot, 1).ToArray());
-        // etcd forgets in its list that a member is a learner when its addresses change. Raft's own list, beside it, says who votes.
+        // etcd's member list loses the learner flag when a member's URLs change. So take the flag from the snapshot's Raft configuration.
         ProtoReader votes = new(Field(Field(snapshot, 2), 1));
         while (members is not null && votes.MoveNext())
         {
@@ -95,7 +94,7 @@ internal static class MembershipFile
         }
     }
 
-    // Only directories have children, be it none.
+    // Only directories have a Children object, which may be empty.
     private static void AddKeys(OldStoreKeys keys, string path, JsonElement node)
     {
         if (Child(node, "Children").ValueKind == JsonValueKind.Object)

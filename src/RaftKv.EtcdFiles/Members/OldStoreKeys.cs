@@ -3,33 +3,33 @@ using RaftKv.EtcdFiles.Log;
 namespace RaftKv.EtcdFiles.Members;
 
 /// <summary>
-/// Which keys clients have in etcd's old v2 store, which have no place here. Where the log does not tell whether a request did anything, the key
-/// counts as there, so that none is lost unseen; deleting it once more without a condition settles it.
+/// Tracks the clients' keys in etcd's v2 store, which RaftKv does not support. If the log does not show whether a request succeeded, the key is
+/// assumed to exist, so that no key is lost unnoticed. An unconditional delete resolves the doubt.
 /// </summary>
 internal sealed class OldStoreKeys
 {
-    /// <summary>Below it are the keys of clients.</summary>
+    /// <summary>The path prefix of the clients' keys.</summary>
     public const string Root = "/1/";
 
-    // With the time at which they end; 0 for never.
+    // Maps each key to its expiry time, or to 0 if it never expires.
     private readonly SortedDictionary<string, long> _keys = new(StringComparer.Ordinal);
 
-    /// <summary>A key as clients name it; null when there is none.</summary>
+    /// <summary>The first key, as clients name it, or null if there are no keys.</summary>
     public string? First => _keys.Count == 0 ? null : _keys.Keys.First()[(Root.Length - 1)..];
 
     /// <summary>Adds a key.</summary>
-    /// <param name="path">Its path, with the root.</param>
-    /// <param name="ends">When it ends by itself, in nanoseconds since 1970; 0 for never.</param>
+    /// <param name="path">The key's path, including the root.</param>
+    /// <param name="ends">When the key expires, in nanoseconds since 1970, or 0 for never.</param>
     public void Add(string path, long ends) => _keys[path] = ends;
 
-    /// <summary>Does what an entry of the log asks for.</summary>
+    /// <summary>Applies a v2 request from the log.</summary>
     public void Apply(OldStoreRequest request, ulong index)
     {
         string path = request.Path;
         if (request.Method == "SYNC")
             Remove((_, ends) => ends != 0 && ends <= request.Time);
         else if (request.Method == "POST" && !request.IsDirectory && $"{path}/".StartsWith(Root, StringComparison.Ordinal))
-            Add($"{path}/{index}", request.Ends);       // etcd gives it a number of its own
+            Add($"{path}/{index}", request.Ends);       // etcd generates the real key name.
         else if (!path.StartsWith(Root, StringComparison.Ordinal))
             return;
         else if (request.Method == "PUT" && !request.IsDirectory)

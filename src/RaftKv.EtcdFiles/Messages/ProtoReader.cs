@@ -2,20 +2,20 @@ using System.Buffers.Binary;
 
 namespace RaftKv.EtcdFiles.Messages;
 
-/// <summary>Goes through the fields of a protobuf message. It never throws: bytes that are no message end it.</summary>
+/// <summary>Iterates over the fields of a protobuf message. It never throws: malformed input ends the iteration.</summary>
 internal ref struct ProtoReader(ReadOnlySpan<byte> message)
 {
     private const int VarintBytesMax = 10;
 
     private ReadOnlySpan<byte> _rest = message;
 
-    /// <summary>Whether the bytes were no message.</summary>
+    /// <summary>Whether the input was malformed.</summary>
     public bool IsMalformed { get; private set; }
 
-    /// <summary>The number of the present field.</summary>
+    /// <summary>The number of the current field.</summary>
     public int Field { get; private set; }
 
-    /// <summary>Whether it holds bytes; else it is a number.</summary>
+    /// <summary>Whether the current field is length-delimited instead of numeric.</summary>
     public bool IsBytes { get; private set; }
 
     public ulong Number { get; private set; }

@@ -2,7 +2,7 @@ using System.Buffers;
 
 namespace RaftKv.EtcdFiles.Messages;
 
-/// <summary>Writes the fields of a protobuf message, each as it is told, zeros too: etcd's older messages have them all.</summary>
+/// <summary>Writes the fields of a protobuf message. Zero values are written too, as in etcd's older messages.</summary>
 internal sealed class ProtoWriter
 {
     private readonly ArrayBufferWriter<byte> _bytes = new();

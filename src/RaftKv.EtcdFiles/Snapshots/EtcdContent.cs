@@ -3,15 +3,15 @@ using RaftKv.EtcdFiles.Bolt;
 
 namespace RaftKv.EtcdFiles.Snapshots;
 
-/// <summary>What a database of etcd is to hold. It is gone through twice, and is the same both times.</summary>
+/// <summary>The content of an etcd database to write. It is read twice, and must be identical both times.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public abstract class EtcdContent
 {
-    /// <summary>What it notes about itself, such as how far its history is compacted.</summary>
+    /// <summary>The entries of the <c>meta</c> bucket, such as the compacted revision.</summary>
     public abstract IReadOnlyDictionary<string, byte[]> Meta { get; }
 
-    /// <summary>Adds the entries of a bucket, in the order of their keys.</summary>
-    /// <param name="bucket">One of <see cref="EtcdDatabase.Buckets"/>, but for <see cref="EtcdDatabase.Meta"/> and those of the members.</param>
-    /// <param name="writer">Takes them.</param>
+    /// <summary>Adds the entries of a bucket, in key order.</summary>
+    /// <param name="bucket">One of <see cref="EtcdDatabase.Buckets"/>, except <see cref="EtcdDatabase.Meta"/> and the member buckets.</param>
+    /// <param name="writer">The writer that receives the entries.</param>
     public abstract void Write(string bucket, BoltWriter writer);
 }

@@ -38,8 +38,8 @@ public sealed class EtcdSnapshotFile : EtcdContent, IDisposable
     /// <param name="path">The file.</param>
     /// <param name="requiresDigest">Whether the digest must be present and correct.</param>
     /// <param name="revisionsSkipped">
-    /// How far the revision is raised, with all history compacted, so that clients never see a revision twice: <c>--bump-revision</c> with
-    /// <c>--mark-compacted</c>. 0 for not at all.
+    /// How far to raise the revision, so that clients never see a revision twice. A value above 0 also compacts all history, like
+    /// <c>--bump-revision</c> with <c>--mark-compacted</c>.
     /// </param>
     /// <param name="progress">Receives the number of bytes verified and the total size. May be null.</param>
     /// <exception cref="EtcdFileException">The file is not a snapshot, or is damaged.</exception>
@@ -89,12 +89,12 @@ public sealed class EtcdSnapshotFile : EtcdContent, IDisposable
         BoltCursor cursor = _database.Read(bucket);
         while (cursor.MoveNext())
             writer.Add(cursor.Key, cursor.Value);
-        // An entry without a key only says that its revision was used.
+        // An entry with an empty value marks its revision as used.
         if (bucket == EtcdDatabase.Keys && _revisionsSkipped > 0)
             writer.Add(_meta["scheduledCompactRev"], default);
     }
 
-    /// <summary>Closes it.</summary>
+    /// <summary>Closes the file.</summary>
     public void Dispose() => _database.Dispose();
 
     private long NewestRevision()

@@ -14,10 +14,10 @@ public sealed class EtcdSnapshotWriter
     private readonly EtcdContent _content;
     private readonly IReadOnlyList<EtcdMemberInfo> _members;
 
-    /// <summary>Looks through what is to be written, so that the length is known.</summary>
-    /// <param name="content">What the database holds.</param>
+    /// <summary>Creates a writer, and measures the content to determine its length.</summary>
+    /// <param name="content">The content of the database.</param>
     /// <param name="members">
-    /// Who the members are, in a database for a data directory whose log begins with them. Empty for a snapshot: who restores it names others.
+    /// The members, if the database is for a new data directory. Pass none for a snapshot, because a restore defines its own members.
     /// </param>
     public EtcdSnapshotWriter(EtcdContent content, IReadOnlyList<EtcdMemberInfo> members)
     {
@@ -27,13 +27,13 @@ public sealed class EtcdSnapshotWriter
         Layout = BoltWriter.Measure(Fill);
     }
 
-    /// <summary>How long the database is, without a digest.</summary>
+    /// <summary>The size of the database in bytes, without the digest.</summary>
     public long Length => Layout.Length;
 
     private BoltLayout Layout { get; }
 
     /// <summary>Writes the database.</summary>
-    /// <returns>Its SHA-256: written behind it, it makes a snapshot.</returns>
+    /// <returns>The SHA-256 of the database. Appending it to the database makes a snapshot.</returns>
     public byte[] Write(Stream output) => BoltWriter.Write(output, Layout, Fill);
 
     private void Fill(BoltWriter writer)

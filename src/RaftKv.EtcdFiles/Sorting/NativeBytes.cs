@@ -2,10 +2,10 @@ using System.Runtime.InteropServices;
 
 namespace RaftKv.EtcdFiles.Sorting;
 
-/// <summary>Memory that the system has back as soon as it is let go, where the garbage collector would keep it for long.</summary>
+/// <summary>Native memory, which returns to the system as soon as it is disposed of. The garbage collector would keep it much longer.</summary>
 internal sealed unsafe partial class NativeBytes : SafeHandle
 {
-    private const int MadvisePopulateWrite = 23;    // from Linux 5.14 on
+    private const int MadvisePopulateWrite = 23;    // Since Linux 5.14.
 
     public NativeBytes(int length)
         : base(0, ownsHandle: true)
@@ -18,7 +18,7 @@ internal sealed unsafe partial class NativeBytes : SafeHandle
 
     public override bool IsInvalid => handle == 0;
 
-    /// <summary>All of it; nobody may use it once this is disposed of.</summary>
+    /// <summary>The whole block. Do not use it after disposal.</summary>
     public Span<byte> Span
     {
         get
@@ -28,8 +28,8 @@ internal sealed unsafe partial class NativeBytes : SafeHandle
         }
     }
 
-    /// <summary>Has the system provide all of it with one call, where filling it would take a fault for each of its pages.</summary>
-    /// <remarks>Advice only: where it is refused the faults come one by one.</remarks>
+    /// <summary>Prefaults the block with one system call, instead of one page fault per page.</summary>
+    /// <remarks>This is only a hint. If the system ignores it, the pages are faulted in on first use.</remarks>
     public void Provide()
     {
         if (OperatingSystem.IsLinux())

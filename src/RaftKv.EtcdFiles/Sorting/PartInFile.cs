@@ -3,10 +3,10 @@ using System.Runtime.InteropServices;
 
 namespace RaftKv.EtcdFiles.Sorting;
 
-/// <summary>A part in a temporary file: first the heads, then the records in the same order.</summary>
+/// <summary>A sorted run in the temporary file. Its heads come first, followed by the records in the same order.</summary>
 /// <param name="heads">Reads the heads.</param>
-/// <param name="records">Reads the records; null when only lengths count.</param>
-/// <param name="count">How many versions there are.</param>
+/// <param name="records">Reads the records. Null in the measuring pass.</param>
+/// <param name="count">The number of versions.</param>
 internal sealed class PartInFile(StretchReader heads, StretchReader? records, int count) : SortedPart
 {
     private int _left = count;

@@ -1,6 +1,6 @@
 namespace RaftKv.EtcdFiles.Sorting;
 
-/// <summary>A part that stayed in memory.</summary>
+/// <summary>A sorted run that stayed in memory.</summary>
 internal sealed class PartInMemory(PartMemory memory) : SortedPart
 {
     private int _next;

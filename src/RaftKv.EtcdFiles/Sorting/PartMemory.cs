@@ -3,20 +3,20 @@ using System.Runtime.InteropServices;
 
 namespace RaftKv.EtcdFiles.Sorting;
 
-/// <summary>Versions that are sorted together once there is no room for more: records from the beginning on, heads from the end down.</summary>
-/// <param name="bytes">How many bytes there is room for; a longer version is alone.</param>
+/// <summary>The buffer of one sort run. Records grow from the start and heads grow from the end, until they meet.</summary>
+/// <param name="bytes">The capacity. A version that exceeds it gets a run of its own.</param>
 internal sealed class PartMemory(int bytes) : IDisposable
 {
     private NativeBytes _memory = new(RoundUp(bytes));
     private int _length;
 
-    /// <summary>How many there are.</summary>
+    /// <summary>The number of versions.</summary>
     public int Count { get; private set; }
 
-    /// <summary>How much memory it takes.</summary>
+    /// <summary>The size of the buffer.</summary>
     public int Bytes => _memory.Length;
 
-    /// <summary>The heads; in order once they were sorted.</summary>
+    /// <summary>The heads. They are in order after <see cref="Sort"/>.</summary>
     public Span<VersionHead> Heads =>
         MemoryMarshal.Cast<byte, VersionHead>(_memory.Span[(_memory.Length - (Count * Unsafe.SizeOf<VersionHead>()))..]);
 
@@ -33,7 +33,7 @@ internal sealed class PartMemory(int bytes) : IDisposable
         }
         record.CopyTo(_memory.Span[_length..]);
         Count++;
-        // The newest is the first from here.
+        // Heads grow downwards, so the newest is at index 0.
         Heads[0] = new VersionHead(revision, order, isDeletion, _length, record.Length);
         _length += record.Length;
         return true;
@@ -41,16 +41,16 @@ internal sealed class PartMemory(int bytes) : IDisposable
 
     public ReadOnlySpan<byte> RecordOf(VersionHead head) => _memory.Span.Slice(head.Start, head.Length);
 
-    /// <summary>Has the system provide the memory now.</summary>
+    /// <summary>Prefaults the buffer.</summary>
     public void Provide() => _memory.Provide();
 
     public void Sort() => Heads.Sort();
 
-    /// <summary>Has room again.</summary>
+    /// <summary>Empties the buffer for reuse.</summary>
     public void Clear() => (Count, _length) = (0, 0);
 
     public void Dispose() => _memory.Dispose();
 
-    // So that the heads are aligned.
+    // Keeps the heads at the end of the buffer aligned.
     private static int RoundUp(int bytes) => checked(bytes + sizeof(long) - 1) & -sizeof(long);
 }

@@ -1,14 +1,14 @@
 namespace RaftKv.EtcdFiles.Sorting;
 
-/// <summary>Goes through versions that were sorted together.</summary>
+/// <summary>A cursor over one sorted run of versions.</summary>
 internal abstract class SortedPart
 {
-    /// <summary>The present version.</summary>
+    /// <summary>The current version.</summary>
     public VersionHead Head { get; protected set; }
 
-    /// <summary>Moves to the next version; false at the end.</summary>
+    /// <summary>Moves to the next version. Returns false at the end.</summary>
     public abstract bool MoveNext();
 
-    /// <summary>The record of the present version; good until it moves on.</summary>
+    /// <summary>Reads the current version's record. It is valid until the cursor moves.</summary>
     public abstract ReadOnlySpan<byte> ReadRecord();
 }

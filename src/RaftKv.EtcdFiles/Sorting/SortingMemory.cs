@@ -1,17 +1,17 @@
 namespace RaftKv.EtcdFiles.Sorting;
 
-/// <summary>How much memory sorted versions may keep, all who sort at the same time together. It may be used from many threads.</summary>
-/// <param name="bytesMax">Most bytes.</param>
+/// <summary>The memory budget that concurrent sorters share for their sorted runs. Thread-safe.</summary>
+/// <param name="bytesMax">The size of the budget.</param>
 internal sealed class SortingMemory(long bytesMax)
 {
     private const int ShareOfMachine = 4;
 
     private long _taken;
 
-    /// <summary>What this process may use: a quarter of the machine's memory, or of what its container has.</summary>
+    /// <summary>The budget of this process: a quarter of the machine's or the container's memory.</summary>
     public static SortingMemory OfProcess { get; } = new(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / ShareOfMachine);
 
-    /// <summary>Takes some, if it is there.</summary>
+    /// <summary>Takes memory from the budget, if enough is left.</summary>
     public bool TryTake(long bytes)
     {
         if (Interlocked.Add(ref _taken, bytes) <= bytesMax)
@@ -20,6 +20,6 @@ internal sealed class SortingMemory(long bytesMax)
         return false;
     }
 
-    /// <summary>Gives back what was taken.</summary>
+    /// <summary>Returns memory to the budget.</summary>
     public void Return(long bytes) => Interlocked.Add(ref _taken, -bytes);
 }

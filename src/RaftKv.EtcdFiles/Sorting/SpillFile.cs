@@ -3,8 +3,8 @@ using Microsoft.Win32.SafeHandles;
 
 namespace RaftKv.EtcdFiles.Sorting;
 
-/// <summary>A temporary file for parts that memory has no room for. Nothing of it is left, whatever becomes of the process.</summary>
-/// <param name="folder">Where it is to be.</param>
+/// <summary>A temporary file for the runs that do not fit in memory. It is deleted even if the process crashes.</summary>
+/// <param name="folder">The folder for the file.</param>
 internal sealed class SpillFile(string folder) : IDisposable
 {
     private const int WriteBytes = 1 << 20;
@@ -16,10 +16,10 @@ internal sealed class SpillFile(string folder) : IDisposable
 
     private SafeFileHandle Handle => (_file ??= Create()).SafeFileHandle;
 
-    /// <summary>Adds a part, which is sorted.</summary>
-    /// <returns>Where its heads are, where its records are, and where these end.</returns>
-    /// <exception cref="IOException">The file takes no more.</exception>
-    /// <exception cref="UnauthorizedAccessException">There may be no file in the folder.</exception>
+    /// <summary>Appends a sorted run.</summary>
+    /// <returns>The offsets of its heads, its records and its end.</returns>
+    /// <exception cref="IOException">The file cannot be written, for example because the disk is full.</exception>
+    /// <exception cref="UnauthorizedAccessException">The file cannot be created in the folder.</exception>
     public (long Heads, long Records, long End) Append(PartMemory part)
     {
         long heads = _length;
@@ -31,7 +31,7 @@ internal sealed class SpillFile(string folder) : IDisposable
         return (heads, records, _length);
     }
 
-    /// <summary>Reads bytes that must be there.</summary>
+    /// <summary>Reads exactly enough bytes to fill the destination.</summary>
     public void Read(long from, Span<byte> destination)
     {
         while (!destination.IsEmpty)
@@ -44,7 +44,7 @@ internal sealed class SpillFile(string folder) : IDisposable
         }
     }
 
-    /// <summary>Reads bytes that must be there, into memory that is good until the next call.</summary>
+    /// <summary>Reads an exact number of bytes into a shared buffer, which is valid until the next call.</summary>
     public ReadOnlySpan<byte> Read(long from, int count)
     {
         if (_gathered.Length < count)
@@ -87,7 +87,7 @@ internal sealed class SpillFile(string folder) : IDisposable
             Options = OperatingSystem.IsWindows() ? FileOptions.DeleteOnClose : FileOptions.None,
         };
         FileStream file = PrivateFiles.Open(path, options);
-        // An open file needs no name there.
+        // On Unix, an open file can be unlinked, and then disappears when it is closed.
         if (!OperatingSystem.IsWindows())
             BusyFiles.Delete(path);
         return file;

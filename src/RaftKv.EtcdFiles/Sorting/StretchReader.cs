@@ -1,9 +1,9 @@
 namespace RaftKv.EtcdFiles.Sorting;
 
-/// <summary>Reads a stretch of a file from its beginning to its end.</summary>
+/// <summary>Reads a range of the temporary file sequentially, with a buffer.</summary>
 /// <param name="file">The file.</param>
-/// <param name="from">Where the stretch begins.</param>
-/// <param name="to">Where it ends.</param>
+/// <param name="from">The start offset.</param>
+/// <param name="to">The end offset.</param>
 /// <param name="bufferBytes">How much to read at a time.</param>
 internal sealed class StretchReader(SpillFile file, long from, long to, int bufferBytes)
 {
@@ -11,7 +11,7 @@ internal sealed class StretchReader(SpillFile file, long from, long to, int buff
     private int _start;
     private int _end;
 
-    /// <summary>The next bytes, which must be there; good until the next call, of this or another reader of the file.</summary>
+    /// <summary>Reads an exact number of bytes. They are valid until the next call to any reader of the same file.</summary>
     public ReadOnlySpan<byte> Take(int count)
     {
         if (count > _buffer.Length)
@@ -22,7 +22,7 @@ internal sealed class StretchReader(SpillFile file, long from, long to, int buff
         return _buffer.AsSpan(_start - count, count);
     }
 
-    // There may be thousands of readers, and each would keep memory for the longest record that it has met.
+    // Long records use the file's shared buffer. Otherwise each of thousands of readers would keep a buffer for its longest record.
     private ReadOnlySpan<byte> TakeLong(int count)
     {
         long at = from - (_end - _start);

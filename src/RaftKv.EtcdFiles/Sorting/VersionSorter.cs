@@ -4,15 +4,15 @@ using RaftKv.EtcdFiles.Bolt;
 namespace RaftKv.EtcdFiles.Sorting;
 
 /// <summary>
-/// Takes versions in any order, by a <see cref="KeyWriter"/>, and gives them back in that of their revisions, each once. They are sorted part by
-/// part. Parts stay in memory while all who sort together use no more than a quarter of it; a temporary file has the others.
+/// An external merge sort for key versions. It receives them from a <see cref="KeyWriter"/> in any order, and returns them in revision order without
+/// duplicates. Sorted runs stay in memory while all sorters together use at most a quarter of it. Further runs go to a temporary file.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class VersionSorter : IEntryTarget, IDisposable
 {
     private const int PartBytes = 16 << 20;
 
-    // What all parts in the file may read ahead together.
+    // The total read-ahead for all runs in the file.
     private const int AheadBytes = 48 << 20;
     private const int AheadBytesMax = 512 << 10;
     private const int HeadsAheadBytesMax = 16 << 10;
@@ -26,15 +26,15 @@ public sealed class VersionSorter : IEntryTarget, IDisposable
     private PartMemory? _free;
     private Task _sorting = Task.CompletedTask;
 
-    /// <summary>Takes none yet.</summary>
-    /// <param name="folder">Where a temporary file may be.</param>
-    /// <param name="partBytes">How many bytes are sorted at once, while the next ones come; default 16 MiB.</param>
+    /// <summary>Creates an empty sorter.</summary>
+    /// <param name="folder">The folder for a temporary file.</param>
+    /// <param name="partBytes">The size of a run, which is sorted while the next one fills. Default 16 MiB.</param>
     public VersionSorter(string folder, int partBytes = PartBytes)
         : this(folder, partBytes, SortingMemory.OfProcess)
     {
     }
 
-    /// <summary>A sorter that keeps no part in memory, and so needs that of four parts at most.</summary>
+    /// <summary>Creates a sorter that writes all full runs to the file, and so needs the memory of at most four runs.</summary>
     /// <inheritdoc cref="VersionSorter(string, int)"/>
     public static VersionSorter OnDisk(string folder, int partBytes) => new(folder, partBytes, new SortingMemory(0));
 
@@ -55,7 +55,7 @@ public sealed class VersionSorter : IEntryTarget, IDisposable
         _filling.TryAdd(revision, (int)order, isDeletion, value);
     }
 
-    /// <summary>Ends the taking: what was needed for it is let go.</summary>
+    /// <summary>Finishes adding versions, and frees the spare buffer.</summary>
     public void Complete()
     {
         _sorting.GetAwaiter().GetResult();
@@ -64,7 +64,7 @@ public sealed class VersionSorter : IEntryTarget, IDisposable
         _filling.Sort();
     }
 
-    /// <summary>Adds all versions to a database, in its bucket of keys. It may be done again.</summary>
+    /// <summary>Writes all versions to a database's <c>key</c> bucket. You can call it more than once.</summary>
     /// <param name="writer">The database.</param>
     public void WriteTo(BoltWriter writer)
     {
@@ -90,10 +90,10 @@ public sealed class VersionSorter : IEntryTarget, IDisposable
         }
     }
 
-    /// <summary>Removes what it has.</summary>
+    /// <summary>Frees the memory and deletes the temporary file.</summary>
     public void Dispose()
     {
-        // Whoever added versions was told of a failure, or gave up.
+        // Wait without rethrowing. The caller has already seen any failure, or has abandoned the sort.
         Task.WaitAny(_sorting);
         _file.Dispose();
         _filling.Dispose();
@@ -121,7 +121,7 @@ public sealed class VersionSorter : IEntryTarget, IDisposable
         return new PriorityQueue<SortedPart, VersionHead>(parts.Where(part => part.MoveNext()).Select(part => (part, part.Head)));
     }
 
-    // The thread that sorts has the priority of the one that begins it.
+    // A new thread inherits the caller's priority, which a thread pool thread would not.
     private void EndPart()
     {
         _sorting.GetAwaiter().GetResult();
