@@ -94,7 +94,7 @@ public sealed class RaftKvClientOptions
             yield return $"WatchBufferBytes is {WatchBufferBytes}, but must be above 0.";
     }
 
-    /// <summary>The endpoints' addresses.</summary>
+    /// <summary>Validates the options, and returns the endpoints' addresses.</summary>
     /// <exception cref="RaftKvException">The options are wrong; the message has one sentence for each mistake.</exception>
     internal IReadOnlyList<Uri> Check()
     {
@@ -119,11 +119,11 @@ public sealed class RaftKvClientOptions
             : throw new RaftKvException(string.Join(' ', mistakes), WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
     }
 
-    // Uri takes a port that stands alone, such as 2379, for the IP address 0.0.9.75.
+    // Uri parses a bare port, such as 2379, as the IP address 0.0.9.75.
     private static bool IsMisread(string whole, Uri address) =>
         address.HostNameType == UriHostNameType.IPv4 && !AddressText.IsHost(whole[(address.Scheme.Length + 3)..].Split(':', '/')[0]);
 
-    // An address says 80 for none and for 80.
+    // Inspects the text, because Uri.Port is 80 both for port 80 and for no port.
     private static bool HasPort(string whole)
     {
         string address = whole.TrimEnd('/');

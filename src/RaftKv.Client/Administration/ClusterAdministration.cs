@@ -99,10 +99,10 @@ public sealed class ClusterAdministration
     public async Task<IReadOnlyList<EndPointStatus>> GetStatusAsync(bool waits, CancellationToken cancellationToken = default) =>
         await Task.WhenAll(_connections.All.Select(at => AskAsync(at, waits, cancellationToken))).ConfigureAwait(false);
 
-    /// <summary>Has a member collect facts about all members, as JSON, for <c>raftkv doctor</c>. An etcd has none.</summary>
-    /// <param name="withHashes">Whether each hashes its store, which takes time.</param>
+    /// <summary>Asks a member to collect diagnostic facts about all members, as JSON, for <c>raftkv doctor</c>. etcd does not support this.</summary>
+    /// <param name="withHashes">Whether each member also hashes its store, which is slow.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
-    /// <exception cref="RaftKvException"><see cref="RaftKvError.FormatNotSpoken"/>: it is an etcd, or runs an older release.</exception>
+    /// <exception cref="RaftKvException"><see cref="RaftKvError.FormatNotSpoken"/>: the server is etcd or an older release.</exception>
     [EditorBrowsable(EditorBrowsableState.Never)]
     public async Task<string> CollectFactsAsync(bool withHashes, CancellationToken cancellationToken = default)
     {
@@ -164,7 +164,7 @@ public sealed class ClusterAdministration
         }
     }
 
-    // The last bytes are the checksum of all before.
+    // The last message is the SHA-256 of all earlier ones.
     private static async Task<long> CopyAsync(
         IAsyncStreamReader<SnapshotResponse> parts, Stream destination, Action<long, long>? progress, CancellationToken cancellationToken)
     {

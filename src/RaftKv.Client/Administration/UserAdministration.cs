@@ -71,7 +71,7 @@ public sealed class UserAdministration
     public Task GrantKeysAsync(string role, KeyRange keys, KeyAccess access, CancellationToken cancellationToken = default)
     {
         Interval interval = Interval.Of(keys);
-        // Both have the same members in the same order.
+        // The two enums have the same values.
         Permission allowed = new() { PermType = (Permission.Types.Type)access, Key = interval.Key, RangeEnd = interval.End };
         AuthRoleGrantPermissionRequest request = new() { Name = role, Perm = allowed };
         return AskAsync(ask => ask.At.Users.RoleGrantPermissionAsync(request, ask.Options), cancellationToken);

@@ -3,24 +3,24 @@ using RaftKv.Client.Connections;
 
 namespace RaftKv.Client.Calls;
 
-/// <summary>What kind of request is sent: it decides what may be sent twice.</summary>
+/// <summary>The kind of a request, which determines whether it may be retried.</summary>
 internal enum CallKind : byte
 {
-    /// <summary>Changes nothing, and is answered by any member from what it has.</summary>
+    /// <summary>A read that any member serves from its local state.</summary>
     LocalRead,
 
-    /// <summary>Changes nothing.</summary>
+    /// <summary>A read that needs a leader.</summary>
     Read,
 
-    /// <summary>Changes something, and may be sent again although it may have happened: who sends it knows what the second answer means.</summary>
+    /// <summary>A write that may be retried even if its outcome is unknown. The caller knows how to interpret the response to a retry.</summary>
     Repeatable,
 
-    /// <summary>Changes something, and is sent again only if it has surely not happened.</summary>
+    /// <summary>A write that is retried only if it was definitely not applied.</summary>
     Write,
 }
 
-/// <summary>One attempt to have a request answered.</summary>
-/// <param name="At">Who is asked.</param>
-/// <param name="Options">What the call is made with.</param>
-/// <param name="IsRepeated">Whether an earlier attempt may have happened.</param>
+/// <summary>One attempt of a request.</summary>
+/// <param name="At">The endpoint to call.</param>
+/// <param name="Options">The call's headers and cancellation token.</param>
+/// <param name="IsRepeated">Whether an earlier attempt may have been applied.</param>
 internal readonly record struct Attempt(Connection At, CallOptions Options, bool IsRepeated);

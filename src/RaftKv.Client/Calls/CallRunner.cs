@@ -4,13 +4,15 @@ using RaftKv.Client.Telemetry;
 
 namespace RaftKv.Client.Calls;
 
-/// <summary>Has requests answered: asks other members within the deadline where that is safe, and says what is known when it was not.</summary>
+/// <summary>
+/// Runs requests, with retries and failover until the deadline where that is safe. A failure reports whether the request may have been applied.
+/// </summary>
 /// <param name="connections">The endpoints.</param>
-/// <param name="login">Who asks.</param>
+/// <param name="login">The client's credentials.</param>
 /// <param name="timeout">How long a request may take.</param>
 /// <param name="time">The client's clock.</param>
-/// <param name="metrics">Where it is counted.</param>
-/// <param name="stopping">Cancelled when the client is closed, which ends all connections.</param>
+/// <param name="metrics">The client's metrics.</param>
+/// <param name="stopping">Canceled when the client is closed, which closes all connections.</param>
 internal sealed class CallRunner(
     ConnectionSet connections, Login login, TimeSpan timeout, TimeProvider time, ClientMetrics metrics, CancellationToken stopping)
 {
@@ -18,30 +20,32 @@ internal sealed class CallRunner(
 
     private readonly Deadlines _deadlines = new(time);
 
-    // An attempt that begins later would be cut off, and nobody would know whether the request was sent.
+    // No attempt starts after this time. The deadline would interrupt it, and leave its outcome unknown.
     private readonly TimeSpan _lastStart = timeout * 0.95;
 
-    /// <summary>Sends a request until it is answered.</summary>
-    /// <param name="kind">What may be sent twice.</param>
+    /// <summary>Sends a request, and retries it as its kind allows.</summary>
+    /// <param name="kind">Determines whether the request may be retried.</param>
     /// <param name="send">Makes one attempt.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
-    /// <exception cref="RpcException">A revision is not there: <see cref="Failures.IsCompacted"/> or <see cref="Failures.IsFuture"/>.</exception>
+    /// <exception cref="RpcException">
+    /// The requested revision is unavailable: <see cref="Failures.IsCompacted"/> or <see cref="Failures.IsFuture"/>.
+    /// </exception>
     public ValueTask<T> RunAsync<T>(CallKind kind, Func<Attempt, Task<T>> send, CancellationToken cancellationToken) =>
         RunAsync(kind, send, only: null, cancellationToken);
 
     /// <inheritdoc cref="RunAsync{T}(CallKind, Func{Attempt, Task{T}}, CancellationToken)"/>
-    /// <param name="kind">What may be sent twice.</param>
+    /// <param name="kind">Determines whether the request may be retried.</param>
     /// <param name="send">Makes one attempt.</param>
-    /// <param name="only">The only one to ask; null for all.</param>
+    /// <param name="only">The only endpoint to use, or null for any.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     public ValueTask<T> RunAsync<T>(CallKind kind, Func<Attempt, Task<T>> send, Connection? only, CancellationToken cancellationToken) =>
         RunAsync(kind, send, only, time.GetTimestamp(), cancellationToken);
 
     /// <inheritdoc cref="RunAsync{T}(CallKind, Func{Attempt, Task{T}}, CancellationToken)"/>
-    /// <param name="kind">What may be sent twice.</param>
+    /// <param name="kind">Determines whether the request may be retried.</param>
     /// <param name="send">Makes one attempt.</param>
-    /// <param name="only">The only one to ask; null for all.</param>
-    /// <param name="since">When the caller began to wait.</param>
+    /// <param name="only">The only endpoint to use, or null for any.</param>
+    /// <param name="since">The timestamp from which the timeout runs.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     public async ValueTask<T> RunAsync<T>(
         CallKind kind, Func<Attempt, Task<T>> send, Connection? only, long since, CancellationToken cancellationToken)
@@ -111,7 +115,7 @@ internal sealed class CallRunner(
         }
     }
 
-    /// <summary>Whether it is too late to ask again for somebody who began to wait then.</summary>
+    /// <summary>Whether it is too late to retry a request that began at the given timestamp.</summary>
     public bool IsOver(long since) => time.GetElapsedTime(since) >= _lastStart;
 
     private async Task PauseAsync(TimeSpan pause, CancellationToken cancellationToken)
@@ -122,7 +126,7 @@ internal sealed class CallRunner(
         await Task.Delay(pause, time, ending.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
-    // A read leaves time to ask somebody else, if the one who was asked says nothing at all.
+    // A retryable request gets half of the remaining time, so that it can fail over if the endpoint hangs.
     private TimeSpan TimeFor(CallKind kind, long since)
     {
         TimeSpan left = timeout - time.GetElapsedTime(since);
@@ -133,7 +137,7 @@ internal sealed class CallRunner(
     private bool MayRepeat(CallKind kind, Verdict verdict, int count, bool mayHaveHappened) => (kind != CallKind.Write || !mayHaveHappened)
         && (verdict.Retry == Retry.Later || (verdict.Retry == Retry.Elsewhere && count < connections.Count));
 
-    // Who cannot be authenticated fails with the reason for that.
+    // If logging in fails permanently, the request fails with that error.
     private async Task<bool> TryRenewAsync(Login.Headers refused, Connection at, bool mayHaveHappened, CancellationToken cancellationToken)
     {
         try
@@ -155,7 +159,7 @@ internal sealed class CallRunner(
         }
     }
 
-    /// <summary>What callers get, with the endpoint and its reason.</summary>
+    /// <summary>Creates the exception for the caller, which includes the endpoint and the reason.</summary>
     public static RaftKvException Failure(Connection at, RpcException failed, Verdict verdict, bool mayHaveHappened)
     {
         WriteOutcome outcome = verdict.OutcomeFor(mayHaveHappened);
@@ -167,7 +171,7 @@ internal sealed class CallRunner(
         return new RaftKvException($"{at.Address}: {reason}{fullStop}{fate}{advice}", outcome, inner: failed) { Error = verdict.Error };
     }
 
-    /// <summary>Why an attempt failed, in the server's words if it said any.</summary>
+    /// <summary>Describes why an attempt failed, using the server's message if there is one.</summary>
     public static string Reason(RpcException failed) => failed.StatusCode == StatusCode.Cancelled ? "There was no response in time."
         : failed.Status.DebugException is { } cause ? Innermost(cause).Message
         : failed.Status.Detail;

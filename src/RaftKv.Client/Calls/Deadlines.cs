@@ -2,15 +2,15 @@ using System.Collections.Concurrent;
 
 namespace RaftKv.Client.Calls;
 
-/// <summary>Ends attempts that take too long. The sources behind it are used again and again, for each has a timer.</summary>
+/// <summary>Cancels attempts that time out. The token sources are pooled, because each owns a timer.</summary>
 internal sealed class Deadlines(TimeProvider clock)
 {
-    // As many as there were attempts at a time.
+    // The pool grows to the peak number of concurrent attempts.
     private readonly ConcurrentQueue<CancellationTokenSource> _spare = [];
 
     /// <summary>Begins an attempt.</summary>
-    /// <param name="time">How long it may take.</param>
-    /// <param name="cancellationToken">Ends it sooner.</param>
+    /// <param name="time">The attempt's timeout.</param>
+    /// <param name="cancellationToken">Cancels the attempt early.</param>
     public Deadline Begin(TimeSpan time, CancellationToken cancellationToken)
     {
         if (!_spare.TryDequeue(out CancellationTokenSource? source))
@@ -27,7 +27,7 @@ internal sealed class Deadlines(TimeProvider clock)
             source.Dispose();
     }
 
-    /// <summary>One attempt's.</summary>
+    /// <summary>The deadline of one attempt.</summary>
     internal readonly struct Deadline(Deadlines owner, CancellationTokenSource source, CancellationTokenRegistration sooner) : IDisposable
     {
         public CancellationToken Token => source.Token;

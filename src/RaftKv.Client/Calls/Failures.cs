@@ -5,7 +5,7 @@ using static RaftKv.Verdicts;
 
 namespace RaftKv.Client.Calls;
 
-/// <summary>Reads what went wrong. etcd's texts are its contract: the codes differ between versions.</summary>
+/// <summary>Classifies failed calls. It goes mainly by etcd's error texts, because the status codes differ between versions.</summary>
 internal static class Failures
 {
     private const string Compacted = "etcdserver: mvcc: required revision has been compacted";
@@ -22,13 +22,13 @@ internal static class Failures
         ["etcdserver: too large lease TTL"] = RequestError.TimeToLiveOutOfRange,
     };
 
-    /// <summary>Whether a revision was asked for that is no longer there.</summary>
+    /// <summary>Whether the requested revision was compacted.</summary>
     public static bool IsCompacted(RpcException failed) => failed.Status.Detail == Compacted;
 
-    /// <summary>Whether a revision was asked for that is not there yet.</summary>
+    /// <summary>Whether the requested revision does not exist yet.</summary>
     public static bool IsFuture(RpcException failed) => failed.Status.Detail == Future;
 
-    /// <summary>What is wrong with a request that can never succeed; null when that is not why it failed.</summary>
+    /// <summary>Returns an exception if the call failed because the request is invalid, otherwise null.</summary>
     public static InvalidRequestException? InvalidRequest(RpcException failed)
     {
         string text = failed.Status.Detail;
@@ -52,24 +52,24 @@ internal static class Failures
             StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Cancelled => NoResponse,
             StatusCode.ResourceExhausted when IsAboutAnswer(failed.Status.Detail) =>
                 new Verdict(RaftKvError.AnswerTooLarge, Retry.Never, WriteOutcome.Applied),
-            // A limit of a proxy, mostly, which does not say whether it has passed the request on.
+            // Usually a proxy's limit. The proxy may already have forwarded the request.
             StatusCode.ResourceExhausted => new Verdict(RaftKvError.Busy, Retry.Later, WriteOutcome.Unknown),
             StatusCode.InvalidArgument or StatusCode.NotFound or StatusCode.FailedPrecondition or StatusCode.OutOfRange =>
                 Refusal(RaftKvError.Unspecified),
             StatusCode.Unauthenticated when failed.Status.Detail.StartsWith("tls: ", StringComparison.Ordinal) =>
                 Refusal(RaftKvError.AccessDenied, Retry.Elsewhere),
             StatusCode.PermissionDenied or StatusCode.Unauthenticated => Refusal(RaftKvError.AccessDenied),
-            // An older server, or no server of this kind.
+            // The server is older, or does not serve this API.
             StatusCode.Unimplemented => Refusal(RaftKvError.Unspecified, Retry.Elsewhere),
             _ => new Verdict(RaftKvError.Unspecified, Retry.Never, WriteOutcome.Unknown),
         };
     }
 
-    // The client refuses what is larger than it accepts, or the server what is larger than it sends.
+    // Whether the response exceeded the client's receive limit or the server's send limit.
     private static bool IsAboutAnswer(string text) => text is SizeRefusals.OfDotNet or "Sending message exceeds the maximum configured message size."
         || text.Contains("trying to send message larger than max", StringComparison.Ordinal);
 
-    // What could not be connected was never sent. The only time-out below gRPC is that for connecting.
+    // If connecting failed, the request was never sent. The only timeout below gRPC is the connect timeout.
     private static Verdict JudgeConnection(Exception cause) => cause switch
     {
         HttpRequestException { HttpRequestError: HttpRequestError.ConnectionError, InnerException: AuthenticationException } =>

@@ -5,7 +5,9 @@ using RaftKv.Node.Threads;
 
 namespace RaftKv.Client.Calls;
 
-/// <summary>What each request carries: the user's token, fetched when a server first asks for one and whenever it has run out.</summary>
+/// <summary>
+/// Provides the request headers, including the user's token. The token is fetched when a server first requires one, and again when it expires.
+/// </summary>
 internal sealed class Login(string? user, string? password, bool showsCertificate, Scheduler scheduler)
 {
     private readonly AsyncMutex _renewing = new(scheduler);
@@ -14,13 +16,15 @@ internal sealed class Login(string? user, string? password, bool showsCertificat
 
     public bool HasUser => user is not null;
 
-    /// <summary>Whether the token must come before the first request: a server that sees a certificate asks for none, and goes by that.</summary>
+    /// <summary>
+    /// Whether to log in before the first request. A server that sees a certificate uses that identity, and never asks for a token.
+    /// </summary>
     public bool IsDue => showsCertificate && HasUser && !Present.HaveToken && !_wasNotNeeded;
 
-    /// <summary>What requests carry at present.</summary>
+    /// <summary>The current request headers.</summary>
     public Headers Present => Volatile.Read(ref _headers);
 
-    /// <summary>What a request carries that cannot be made twice: with a token, if there is a user.</summary>
+    /// <summary>Returns the headers for a request that cannot be retried. It logs in first if there is a user but no token.</summary>
     public async Task<Headers> GetAsync(Connection at, CancellationToken cancellationToken)
     {
         if (HasUser && !Present.HaveToken)
@@ -37,9 +41,9 @@ internal sealed class Login(string? user, string? password, bool showsCertificat
         return Present;
     }
 
-    /// <summary>Fetches another token, unless somebody has since.</summary>
-    /// <param name="refused">What was refused.</param>
-    /// <param name="at">Whom to ask.</param>
+    /// <summary>Fetches a new token, unless another request has already done so.</summary>
+    /// <param name="refused">The headers whose token was rejected.</param>
+    /// <param name="at">The endpoint to log in at.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     public async Task RenewAsync(Headers refused, Connection at, CancellationToken cancellationToken)
     {
@@ -51,15 +55,15 @@ internal sealed class Login(string? user, string? password, bool showsCertificat
         Volatile.Write(ref _headers, new Headers(answer.Token));
     }
 
-    /// <summary>The headers with one token. Nobody changes them.</summary>
+    /// <summary>The headers for one token. They are shared, and must not be modified.</summary>
     internal sealed class Headers(string? token)
     {
         public bool HaveToken => token is not null;
 
-        /// <summary>For requests that a member without a leader refuses at once, so that another one is asked.</summary>
+        /// <summary>Headers that make a member without a leader reject the request immediately, so that the client can fail over.</summary>
         public Metadata WithLeader { get; } = Make(token, needsLeader: true);
 
-        /// <summary>For requests that any member answers.</summary>
+        /// <summary>Headers for requests that need no leader.</summary>
         public Metadata Anywhere { get; } = Make(token, needsLeader: false);
 
         private static Metadata Make(string? token, bool needsLeader)

@@ -3,27 +3,27 @@ using RaftKv.Node.Threads;
 
 namespace RaftKv.Client.Calls;
 
-/// <summary>Linearizable reads of one key each. Those that are under way at the same time share requests.</summary>
+/// <summary>Batches concurrent linearizable single-key reads into shared requests.</summary>
 /// <remarks>
-/// There is no timer. A read goes alone and at once while few requests are under way; those that come meanwhile go together with the next one. So
-/// whatever answers a read was sent after the read began. What a shared request is refused for may concern only one of its reads: then each asks
-/// alone.
+/// There is no timer. While few requests are in flight, a read is sent alone and immediately. Otherwise it waits for the next batch. A batch is
+/// always sent after its reads began, so they stay linearizable. If a batch is rejected, each read is retried alone, because the error may concern
+/// only one of them.
 /// </remarks>
 /// <param name="calls">Sends the requests.</param>
 /// <param name="time">The client's clock.</param>
 internal sealed class SharedReads(CallRunner calls, TimeProvider time)
 {
-    /// <summary>How many requests are under way before reads wait for each other.</summary>
-    /// <remarks>With one, a hundred callers are served a third slower; a thousand notice no difference.</remarks>
+    /// <summary>The number of requests in flight at which reads begin to be batched.</summary>
+    /// <remarks>With a value of 1, a hundred concurrent callers are served a third slower. With a thousand callers, it makes no difference.</remarks>
     public const int RequestsMax = 4;
 
-    // What servers take unless they are told otherwise.
+    // The servers' default limit for the operations in a transaction.
     private const int TogetherMax = 128;
 
-    // Large values gain nothing by waiting for each other.
+    // The target size of a batch's response. Large values gain nothing from batching.
     private const int AnswerBytes = 1024 * 1024;
 
-    // An endpoint that says nothing does not hold up what others could answer.
+    // After this time without progress, another request starts, so that a hung endpoint does not block all reads.
     private static readonly TimeSpan Patience = TimeSpan.FromMilliseconds(100);
 
     private readonly Scheduler _scheduler = Scheduler.Of(time);
@@ -34,12 +34,12 @@ internal sealed class SharedReads(CallRunner calls, TimeProvider time)
     private int _togetherMax = TogetherMax;
     private int _valueBytes;
 
-    /// <summary>Whether a read may share. Others can be answered by a member without a leader, or fail for their revision.</summary>
+    /// <summary>Whether a read may be batched. Serializable reads need no leader, and reads at a revision can fail, so those go alone.</summary>
     public static bool MayShare(RangeRequest request) => request is { Serializable: false, Revision: 0, RangeEnd.IsEmpty: true };
 
     /// <summary>Reads one key.</summary>
-    /// <param name="request">What to read; <see cref="MayShare"/>.</param>
-    /// <param name="cancellationToken">Ends the wait of this read alone.</param>
+    /// <param name="request">The request, which must satisfy <see cref="MayShare"/>.</param>
+    /// <param name="cancellationToken">Cancels only this read, not its batch.</param>
     public async ValueTask<RangeResponse> ReadAsync(RangeRequest request, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
@@ -61,7 +61,7 @@ internal sealed class SharedReads(CallRunner calls, TimeProvider time)
         }
     }
 
-    // Null if the read is to go at once; it then counts as under way.
+    // Queues the read. Returns null instead if the read should be sent immediately, and counts it as in flight.
     private WaitingRead? Wait(RangeRequest request, long since)
     {
         WaitingRead waiting;
@@ -91,7 +91,7 @@ internal sealed class SharedReads(CallRunner calls, TimeProvider time)
             Begin();
     }
 
-    // Neither on the time of the caller who happens to come by, nor in his name.
+    // Post the batch, so that it uses neither the time nor the execution context of whichever caller triggered it.
     private void Begin() => _scheduler.Post(() => _ = AskAsync());
 
     private async Task AskAsync()
@@ -104,13 +104,13 @@ internal sealed class SharedReads(CallRunner calls, TimeProvider time)
         while (!IsLast());
     }
 
-    // Whether a request that has ended is not to be followed by another one; it then no longer counts as under way.
+    // Called when a request ends. Returns true, and releases the request's slot, if no batch should follow it.
     private bool IsLast()
     {
         lock (_lock)
         {
             long now = time.GetTimestamp();
-            // While it was late, another took its place.
+            // If this request stalled, an extra one has already replaced it.
             bool isReplaced = _underWay > RequestsMax && !IsStuck(now);
             _lastMove = now;
             if (_waiting.Count > 0 && !isReplaced)
@@ -188,7 +188,7 @@ internal sealed class SharedReads(CallRunner calls, TimeProvider time)
     private ValueTask<RangeResponse> AskAloneAsync(RangeRequest request, long since, CancellationToken cancellationToken) => calls.RunAsync(
         CallKind.Read, attempt => attempt.At.Keys.RangeAsync(request, attempt.Options).ResponseAsync, only: null, since, cancellationToken);
 
-    /// <summary>A read that goes with others; its result is null if it is to ask alone.</summary>
+    /// <summary>A read that waits for a batch. A null result means that it must be retried alone.</summary>
     private sealed class WaitingRead(RangeRequest request, long since, Scheduler scheduler) : TaskCompletionSource<RangeResponse?>
     {
         public RangeRequest Request => request;

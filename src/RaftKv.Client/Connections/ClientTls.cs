@@ -4,12 +4,12 @@ using System.Security.Cryptography;
 
 namespace RaftKv.Client.Connections;
 
-/// <summary>How servers are recognised, and what they are shown. Files are read for each connection, so that renewed ones count.</summary>
+/// <summary>The client's TLS settings. The files are read for each connection, so that renewed certificates take effect.</summary>
 internal sealed class ClientTls(RaftKvClientOptions options)
 {
     private readonly (string? Trusted, string? Certificate, string? Key) _files = (options.TrustedCaFile, options.CertificateFile, options.KeyFile);
 
-    /// <summary>Secures a connection, which the result owns. It is closed when that fails.</summary>
+    /// <summary>Runs the TLS handshake. The result owns the connection. If the handshake fails, the connection is closed.</summary>
     /// <exception cref="AuthenticationException">The server is not trusted, or a file cannot be used; the message says why.</exception>
     public async Task<Stream> SecureAsync(Stream plain, string host, CancellationToken cancellationToken)
     {

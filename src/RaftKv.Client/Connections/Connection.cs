@@ -6,10 +6,10 @@ using RaftKv.Node.Threads;
 
 namespace RaftKv.Client.Connections;
 
-/// <summary>One endpoint, and whether it is worth asking.</summary>
+/// <summary>One endpoint, with its reachability and backoff state.</summary>
 /// <remarks>
-/// A new connection carries a question that changes nothing before it carries a request. So a server that cannot be reached, stands still, or
-/// refuses the certificate leaves no write in doubt.
+/// The client probes a new connection with a read before it sends requests. So a server that is unreachable, hangs or rejects the certificate never
+/// leaves a write's outcome unknown.
 /// </remarks>
 internal sealed class Connection : IDisposable
 {
@@ -22,7 +22,7 @@ internal sealed class Connection : IDisposable
     private readonly TimeSpan _probeTime;
     private readonly Lock _lock = new();
 
-    // Ends with why the server did not answer, or null. Forgotten when a connection closes or a request finds no answer.
+    // The probe's failure, or null if it succeeded. The probe is discarded when a connection closes or a request gets no response.
     private volatile Task<Exception?>? _probe;
     private volatile bool _isDisposed;
     private long _restsSince;
@@ -64,18 +64,18 @@ internal sealed class Connection : IDisposable
 
     public Facts.FactsClient Facts { get; }
 
-    /// <summary>Whether it failed a short while ago: others are asked first.</summary>
+    /// <summary>Whether the endpoint is in backoff after a failure. Other endpoints are then preferred.</summary>
     public bool IsResting => Volatile.Read(ref _restTicks) is > 0 and var ticks
         && _time.GetElapsedTime(Volatile.Read(ref _restsSince)).Ticks < ticks;
 
-    /// <summary>Whether the server has answered on the connection that stands.</summary>
+    /// <summary>Whether the server has responded on the current connection.</summary>
     public bool IsReached => _probe is { IsCompletedSuccessfully: true, Result: null };
 
-    /// <summary>Finds out whether the server is there, while nobody waits for that.</summary>
+    /// <summary>Starts a probe in the background.</summary>
     public void ProbeAside() => _ = Probe();
 
-    /// <summary>Returns once the server has answered.</summary>
-    /// <exception cref="RpcException">It has not, in this time.</exception>
+    /// <summary>Waits until the server has responded to a probe.</summary>
+    /// <exception cref="RpcException">The probe failed or timed out.</exception>
     public async Task ReachAsync(TimeSpan patience, CancellationToken cancellationToken)
     {
         Exception? failure;
@@ -91,18 +91,18 @@ internal sealed class Connection : IDisposable
             throw new RpcException(new Status(StatusCode.Unavailable, failure.Message, failure));
     }
 
-    /// <summary>It has answered.</summary>
+    /// <summary>Ends the backoff after a response.</summary>
     public void Wake()
     {
         if (Volatile.Read(ref _restTicks) != 0 && Interlocked.Exchange(ref _restTicks, 0) != 0)
             ClientLog.Answers(_log, Address);
     }
 
-    /// <summary>It did not answer; each time it rests longer.</summary>
+    /// <summary>Starts a backoff after a failure. Each consecutive backoff is twice as long.</summary>
     public void Rest(string reason)
     {
         Doubt();
-        // Many requests meet one failure.
+        // Concurrent requests see the same failure, which must extend the backoff only once.
         if (IsResting)
             return;
         long before = Volatile.Read(ref _restTicks);
@@ -136,7 +136,7 @@ internal sealed class Connection : IDisposable
 
     private async Task<Exception?> ProbeAsync()
     {
-        // The caller holds the lock.
+        // Yield first, because the caller holds the lock.
         await new SchedulerYield(Scheduler.Of(_time));
         using CancellationTokenSource patience = new(_probeTime, _time);
         try

@@ -3,25 +3,25 @@ using RaftKv.Node.Threads;
 
 namespace RaftKv.Client.Connections;
 
-/// <summary>All endpoints. They are asked in turn; those that failed lately only when all have.</summary>
+/// <summary>All endpoints, used round-robin. Endpoints in backoff are used only if all are in backoff.</summary>
 internal sealed class ConnectionSet(
     IReadOnlyList<Uri> addresses, RaftKvClientOptions options, ChannelFactory channels, TimeProvider time, ILogger log) : IDisposable
 {
     private readonly Connection[] _all = [.. addresses.Select(address => new Connection(address, options, channels, time, log))];
 
-    // Many clients that start together begin at different members.
+    // A random start spreads clients that start together over the members.
     private uint _turn = (uint)Scheduler.Of(time).NextRandom();
 
     public int Count => _all.Length;
 
     public IReadOnlyList<Connection> All => _all;
 
-    /// <summary>How long to wait for an endpoint's first answer; with others to turn to, a part of a request's time at most.</summary>
+    /// <summary>How long to wait for an endpoint's probe. With several endpoints, it is only a fraction of the request timeout.</summary>
     public TimeSpan Patience { get; } = addresses.Count == 1
         ? options.RequestTimeout
         : TimeSpan.FromTicks(Math.Min(options.ConnectTimeout.Ticks, options.RequestTimeout.Ticks / (addresses.Count + 1)));
 
-    /// <summary>Whom to ask. An endpoint that is not reached yet is passed over while another one is, and connected meanwhile.</summary>
+    /// <summary>Chooses the next endpoint. It prefers connected endpoints, and connects the others in the background.</summary>
     public Connection Next()
     {
         uint turn = Interlocked.Increment(ref _turn);
@@ -39,7 +39,7 @@ internal sealed class ConnectionSet(
         return unreached ?? _all[turn % _all.Length];
     }
 
-    /// <summary>The pause after a number of failed attempts: only once all endpoints have failed, longer each round, and with jitter.</summary>
+    /// <summary>Returns the delay before a retry. It is zero until all endpoints have failed, and then grows exponentially, with jitter.</summary>
     /// <remarks>The first pause is about as long as the election after a leader's process has died.</remarks>
     public TimeSpan PauseAfter(int failures)
     {

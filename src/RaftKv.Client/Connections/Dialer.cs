@@ -3,12 +3,12 @@ using System.Net.Sockets;
 
 namespace RaftKv.Client.Connections;
 
-/// <summary>Connects to a server. An address that drops what it is sent holds up nothing: the next is tried beside it (RFC 8305).</summary>
+/// <summary>Connects to a server. If an address does not respond quickly, the next one is tried in parallel (RFC 8305).</summary>
 internal static class Dialer
 {
     private static readonly TimeSpan AttemptDelay = TimeSpan.FromSeconds(0.25);
 
-    /// <exception cref="SocketException">All addresses refuse, or there is none.</exception>
+    /// <exception cref="SocketException">All addresses failed, or there are none.</exception>
     public static async Task<Socket> DialAsync(IPAddress[] addresses, int port, CancellationToken cancellationToken)
     {
         using CancellationTokenSource ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);

@@ -3,8 +3,8 @@ using System.Net.Http.Headers;
 namespace RaftKv.Client.Connections;
 
 /// <summary>
-/// gRPC for .NET says the same when a server refuses a request for its size and when a client refuses an answer: one write has not happened, the
-/// other has. This gives the server's refusal etcd's words.
+/// Rewrites the server's "request too large" error to etcd's text. gRPC for .NET uses the same text when the client rejects a response as too large.
+/// The two must differ, because the write was applied only in the second case.
 /// </summary>
 internal sealed class SizeRefusals(HttpMessageHandler inner) : DelegatingHandler(inner)
 {
@@ -16,7 +16,7 @@ internal sealed class SizeRefusals(HttpMessageHandler inner) : DelegatingHandler
     protected override async Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
     {
         HttpResponseMessage response = await base.SendAsync(request, cancellationToken).ConfigureAwait(false);
-        // A refusal before any answer has its status among the headers.
+        // An error that precedes any response has its status in the headers instead of the trailers.
         if (response.Headers.NonValidated.TryGetValues(Header, out HeaderStringValues text) && Uri.UnescapeDataString(text.ToString()) == OfDotNet)
         {
             response.Headers.Remove(Header);

@@ -6,7 +6,7 @@ using RaftKv.Watch;
 
 namespace RaftKv.Client.Messages;
 
-/// <summary>Reads etcd's messages. Nobody changes the bytes of a message, so they are shared.</summary>
+/// <summary>Converts etcd's responses to the store's types. Message bytes are never modified, so they are shared instead of copied.</summary>
 internal static class Answers
 {
     public static KeyValue Pair(Etcd.Wire.KeyValue pair) => new()
@@ -29,8 +29,8 @@ internal static class Answers
         new() { Revision = revision, Items = Pairs(response.Kvs), Count = response.Count, More = response.More };
 
     /// <summary>
-    /// What a transaction did. The revision after each operation is found out here, because nested transactions do not carry it: it is the one of
-    /// the whole from the first change on, and the one before until then.
+    /// Converts a transaction's response. Nested transactions carry no revision, so each operation's revision is computed here. It is the previous
+    /// revision up to the first change, and the transaction's revision from then on.
     /// </summary>
     public static TransactionResult Transact(TxnResponse response)
     {

@@ -2,7 +2,7 @@ using Google.Protobuf;
 
 namespace RaftKv.Client.Messages;
 
-/// <summary>A range as etcd writes it: no end for one key, one zero byte for no end.</summary>
+/// <summary>A key range in etcd's encoding. An empty end means a single key, and a single zero byte means no upper bound.</summary>
 internal readonly record struct Interval(ByteString Key, ByteString End)
 {
     private static readonly ByteString Zero = ByteString.CopyFrom(0);
@@ -18,11 +18,11 @@ internal readonly record struct Interval(ByteString Key, ByteString End)
             return new Interval(key, Zero);
         if (!IsEmpty(range))
             return new Interval(key, ByteString.CopyFrom(end.Span));
-        // An end before the start could be read as one of the two special ones; the start itself selects nothing either.
+        // Encode an empty range with its start as its end, because the given end could be mistaken for one of the two special values.
         key = key.Equals(Zero) ? AfterZero : key;
         return new Interval(key, key);
     }
 
-    /// <summary>Whether there can be no key in a range.</summary>
+    /// <summary>Whether a range can contain no key.</summary>
     public static bool IsEmpty(KeyRange range) => range.End is { } end && range.Start.Span.SequenceCompareTo(end.Span) >= 0;
 }

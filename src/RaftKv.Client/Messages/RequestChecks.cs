@@ -1,6 +1,6 @@
 namespace RaftKv.Client.Messages;
 
-/// <summary>What is refused before it is sent, because servers would take it for something else. The rest the server refuses.</summary>
+/// <summary>Rejects invalid requests that a server would misinterpret. All other validation is left to the server.</summary>
 internal static class RequestChecks
 {
     public static void Check(RangeOptions options)
@@ -38,7 +38,7 @@ internal static class RequestChecks
             throw OutOfRange($"BatchBytesMax is {batchBytes}, but must be between 1 KiB and 64 MiB.");
     }
 
-    /// <summary>A lease's time to live in whole seconds, which is what servers take; never less than was asked for.</summary>
+    /// <summary>Converts a lease's time to live to whole seconds, as servers require. It rounds up.</summary>
     public static long Seconds(TimeSpan timeToLive)
     {
         if (timeToLive < TimeSpan.FromMilliseconds(1) || timeToLive > Leases.ILeases.TimeToLiveMax)

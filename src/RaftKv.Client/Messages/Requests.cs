@@ -6,7 +6,7 @@ using Compare = RaftKv.Transactions.Compare;
 
 namespace RaftKv.Client.Messages;
 
-/// <summary>Writes what is asked for as etcd's messages. Bytes are copied: callers may use theirs again at once.</summary>
+/// <summary>Converts requests to etcd's messages. Bytes are copied, so callers may reuse their buffers immediately.</summary>
 internal static class Requests
 {
     private static readonly RangeOptions Plain = new();
@@ -22,7 +22,7 @@ internal static class Requests
             RangeEnd = interval.End,
             Limit = read.Limit,
             Revision = read.Revision,
-            // Both have the same members in the same order.
+            // The two enums have the same values.
             SortTarget = (RangeRequest.Types.SortTarget)read.SortBy,
             SortOrder = read.Descending ? RangeRequest.Types.SortOrder.Descend
                 : read.SortBy != SortBy.Key ? RangeRequest.Types.SortOrder.Ascend

@@ -4,10 +4,10 @@ using RaftKv.Watch;
 
 namespace RaftKv.Etcd;
 
-/// <summary>Turns what clients send into what the store takes, and back. Bytes are shared: neither side changes them.</summary>
+/// <summary>Converts between etcd's messages and the store's types. Bytes are shared, because neither side modifies them.</summary>
 internal static class Conversions
 {
-    /// <summary>A range as etcd writes it: no end for one key, one zero byte for no end.</summary>
+    /// <summary>Decodes an etcd key range. An empty end means a single key, and a single zero byte means no upper bound.</summary>
     public static KeyRange Range(ByteString key, ByteString rangeEnd)
     {
         if (rangeEnd.IsEmpty)

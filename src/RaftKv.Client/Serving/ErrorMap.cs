@@ -3,12 +3,12 @@ using RaftKv.Node;
 
 namespace RaftKv.Etcd.Errors;
 
-/// <summary>Says in etcd's words what the store says with exceptions.</summary>
+/// <summary>Translates the store's exceptions to etcd's errors.</summary>
 internal static class ErrorMap
 {
-    /// <summary>The status for an exception; null for one that nobody expected.</summary>
+    /// <summary>Returns the status for an exception, or null if the exception is unexpected.</summary>
     /// <param name="exception">What was thrown.</param>
-    /// <param name="isRead">Whether the call only reads: etcd tells a read that found no leader apart from a write that did.</param>
+    /// <param name="isRead">Whether the call only reads. etcd reports a missing leader differently for reads and writes.</param>
     public static Status? Translate(Exception exception, bool isRead) => exception switch
     {
         RpcException known => known.Status,
@@ -18,7 +18,7 @@ internal static class ErrorMap
         RaftKvException failed => Translate(failed, isRead),
         ObjectDisposedException => EtcdStatus.Stopped,
         OperationCanceledException => EtcdStatus.Canceled,
-        // The client's connection has broken off; what the store meets with its files comes as an exception of its own.
+        // The client's connection broke. The store reports its own I/O errors with other exception types.
         IOException => EtcdStatus.Canceled,
         _ => null,
     };

@@ -2,7 +2,7 @@ using Grpc.Core;
 
 namespace RaftKv.Etcd.Errors;
 
-/// <summary>The answers of etcd that say why a request failed. Clients recognise them by their exact text.</summary>
+/// <summary>etcd's error statuses. Clients recognize them by their exact text.</summary>
 internal static class EtcdStatus
 {
     public static readonly Status KeyNotProvided = new(StatusCode.InvalidArgument, "etcdserver: key is not provided");
@@ -60,12 +60,12 @@ internal static class EtcdStatus
     public static readonly Status MemberNotFound = new(StatusCode.NotFound, "etcdserver: member not found");
     public static readonly Status BadTransferee = new(StatusCode.FailedPrecondition, "etcdserver: bad leader transferee");
 
-    // etcd means FailedPrecondition and ResourceExhausted, but sends Unknown for these two.
+    // etcd defines these two as FailedPrecondition and ResourceExhausted, but actually sends Unknown.
     public static readonly Status NotEnoughStarted =
         new(StatusCode.Unknown, "etcdserver: re-configuration failed due to not enough started members");
     public static readonly Status TooManyRequests = new(StatusCode.Unknown, "etcdserver: too many requests");
 
-    // In the words that clients know, and with the code that has them try again.
+    // Combines a text that clients know with a code that makes them retry.
     public static readonly Status NoMemory = new(StatusCode.ResourceExhausted, TooManyRequests.Detail);
 
     public static readonly Status RequestTooLarge = new(StatusCode.InvalidArgument, "etcdserver: request is too large");
@@ -84,7 +84,7 @@ internal static class EtcdStatus
     /// <summary>The exception that ends a call with a status.</summary>
     public static RpcException Error(this Status status) => new(status, status.Detail);
 
-    /// <summary>Refuses what this server does not offer yet, rather than do it wrongly.</summary>
+    /// <summary>Rejects a feature that this server does not implement.</summary>
     public static RpcException NotOffered(string what) =>
         new Status(StatusCode.Unimplemented, $"etcdserver: {what} is not implemented").Error();
 
@@ -92,12 +92,12 @@ internal static class EtcdStatus
     public static RpcException MessageTooLarge(long bytes, int bytesMax) =>
         new Status(StatusCode.ResourceExhausted, $"grpc: received message larger than max ({bytes} vs. {bytesMax})").Error();
 
-    /// <summary>For an answer that there can never be room for. It begins as gRPC's own does.</summary>
+    /// <summary>Rejects a response that can never fit in memory. The text begins like gRPC's own error.</summary>
     public static RpcException AnswerTooLarge(long bytesMax) => new Status(
         StatusCode.ResourceExhausted,
         $"grpc: trying to send message larger than max ({bytesMax} bytes); set a limit, or list in the order of keys outside a transaction").Error();
 
-    /// <summary>What etcd answers for a method that a server has not got.</summary>
+    /// <summary>Returns etcd's error for an unknown method.</summary>
     /// <param name="path">The method's path, such as <c>/etcdserverpb.KV/Range</c>.</param>
     public static RpcException Unimplemented(string path)
     {

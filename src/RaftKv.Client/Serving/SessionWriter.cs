@@ -17,14 +17,15 @@ internal static class SessionWriter
         }
         catch (RaftKvException failed) when (failed.Error == RaftKvError.AnswerTooLarge)
         {
-            // Clients of 0.1 know two of the texts. For the others they go by the code, and report an unknown outcome without a retry.
+            // Clients of release 0.1 know only two of the texts. For the others, the code Aborted makes them report an unknown outcome without
+            // retrying.
             string text = WriteStatuses.OfLostResponse(failed, operation);
             bool isOld = text is WriteStatuses.AnswerNotKept or WriteStatuses.AnswerTooLarge;
             throw new Status(isOld ? StatusCode.ResourceExhausted : StatusCode.Aborted, text).Error();
         }
         catch (RaftKvException failed) when (WriteStatuses.ErrorToReport(failed) == RaftKvError.Busy)
         {
-            // With this code, a client knows that the write is not in doubt.
+            // This code tells the client that the write was not applied.
             throw new Status(StatusCode.ResourceExhausted, WriteStatuses.TooManyRequests).Error();
         }
     }

@@ -5,7 +5,7 @@ using Compare = RaftKv.Transactions.Compare;
 
 namespace RaftKv.Etcd.Services;
 
-/// <summary>Makes transactions of the store from those that clients send.</summary>
+/// <summary>Converts etcd's transaction requests to the store's transactions.</summary>
 internal static class TransactionReader
 {
     private static readonly PutOptions Plain = new();
@@ -43,10 +43,10 @@ internal static class TransactionReader
             Serializable = range.Serializable,
             KeysOnly = range.KeysOnly,
             CountOnly = range.CountOnly,
-            // Both have the same members in the same order.
+            // The two enums have the same values.
             SortBy = (SortBy)range.SortTarget,
             Descending = range.SortOrder == RangeRequest.Types.SortOrder.Descend,
-            // Negative bounds keep all keys or none. No key has revision 1.
+            // A negative minimum matches all keys. A negative maximum matches none, like 1, because no key has revision 1.
             ModRevisionMin = Math.Max(0, range.MinModRevision),
             ModRevisionMax = range.MaxModRevision < 0 ? 1 : range.MaxModRevision,
             CreateRevisionMin = Math.Max(0, range.MinCreateRevision),

@@ -5,7 +5,7 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Etcd.Services;
 
-/// <summary>Tells clients what a transaction did. As in etcd the results inside it say nothing of the cluster but the revision.</summary>
+/// <summary>Converts a transaction's result to etcd's response. As in etcd, the headers of the inner results contain only the revision.</summary>
 internal static class TransactionWriter
 {
     public static TxnResponse Write(TxnRequest request, TransactionResult result, ResponseHeader header)

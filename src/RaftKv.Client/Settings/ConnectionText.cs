@@ -1,16 +1,18 @@
 namespace RaftKv.Client.Settings;
 
 /// <summary>
-/// Reads options from one line: <c>etcd://user:password@host1:2379,host2:2379?tls=true&amp;RequestTimeout=00:00:05</c>. Names and values are
-/// percent-encoded where they contain one of the characters that part them.
+/// Parses a connection string: <c>etcd://user:password@host1:2379,host2:2379?tls=true&amp;RequestTimeout=00:00:05</c>. Separator characters in names
+/// and values must be percent-encoded.
 /// </summary>
 internal static class ConnectionText
 {
     private const string Scheme = "etcd://";
     private const string Tls = "tls";
 
-    /// <summary>The options with what such a line says, if the endpoints are one; else as they are.</summary>
-    /// <exception cref="RaftKvException">It says something that there is not.</exception>
+    /// <summary>
+    /// If <c>EndPoints</c> is a connection string, returns a copy of the options with its settings. Otherwise returns the options unchanged.
+    /// </summary>
+    /// <exception cref="RaftKvException">The connection string has an unknown option or an invalid value.</exception>
     public static RaftKvClientOptions Resolve(RaftKvClientOptions options)
     {
         string text = options.EndPoints.Trim();
@@ -38,7 +40,7 @@ internal static class ConnectionText
         return read;
     }
 
-    // What follows the character at a place, and what comes before; all is before when there is none.
+    // Splits a text around the character at an index. With a negative index, the whole text is the first part.
     private static (string Before, string After) Part(string text, int at) => at < 0 ? (text, "") : (text[..at], text[(at + 1)..]);
 
     private static RaftKvException Mistake(string message) => new(message, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };

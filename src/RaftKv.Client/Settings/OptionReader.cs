@@ -5,7 +5,7 @@ namespace RaftKv.Client.Settings;
 /// <summary>Sets options by name. Names are case-insensitive.</summary>
 internal static class OptionReader
 {
-    // Each setter returns what to write if the value is invalid, and null otherwise.
+    // Each setter returns null on success, or a description of the expected value.
     private static readonly Dictionary<string, Func<RaftKvClientOptions, string, string?>> Setters = new(StringComparer.OrdinalIgnoreCase)
     {
         [nameof(RaftKvClientOptions.EndPoints)] = Text(static (options, value) => options.EndPoints = value),

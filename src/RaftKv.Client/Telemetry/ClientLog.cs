@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace RaftKv.Client.Telemetry;
 
-/// <summary>What a client writes to the log. Event ids are shared with all of the library and never reused.</summary>
+/// <summary>The client's log messages. Event IDs are unique across the library, and are never reused.</summary>
 internal static partial class ClientLog
 {
     [LoggerMessage(90, LogLevel.Warning, "{EndPoint} is unreachable, and is retried with backoff: {Reason}")]

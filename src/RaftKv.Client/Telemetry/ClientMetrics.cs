@@ -3,7 +3,7 @@ using System.Diagnostics.Metrics;
 
 namespace RaftKv.Client.Telemetry;
 
-/// <summary>The figures of one client, under the meter <c>RaftKv.Client</c>. docs/operating/metrics.md describes each.</summary>
+/// <summary>The metrics of one client, under the meter <c>RaftKv.Client</c>. docs/operating/metrics.md describes each.</summary>
 internal sealed class ClientMetrics : IDisposable
 {
     public const string Name = "RaftKv.Client";
@@ -22,10 +22,10 @@ internal sealed class ClientMetrics : IDisposable
         _meter.CreateObservableGauge("raftkv.client.watches", () => Volatile.Read(ref _watches), "{watch}");
     }
 
-    /// <summary>A request has ended.</summary>
+    /// <summary>Records a completed request.</summary>
     /// <param name="time">The client's clock.</param>
-    /// <param name="since">When it began.</param>
-    /// <param name="outcome">Whether it was applied where it failed; null for an answer.</param>
+    /// <param name="since">The timestamp at which the request began.</param>
+    /// <param name="outcome">The outcome of a failed request, or null if the request succeeded.</param>
     public void Ended(TimeProvider time, long since, WriteOutcome? outcome = null)
     {
         if (!_requests.Enabled)
@@ -40,14 +40,14 @@ internal sealed class ClientMetrics : IDisposable
         _requests.Record(time.GetElapsedTime(since).TotalSeconds, new KeyValuePair<string, object?>("raftkv.outcome", told));
     }
 
-    /// <summary>An endpoint did not do what it was asked for; others may have been asked since.</summary>
+    /// <summary>Counts a failed attempt. The request may still succeed at another endpoint.</summary>
     public void Failed(string endPoint, RaftKvError error) =>
         _failures.Add(1, new TagList { { "raftkv.endpoint", endPoint }, { "raftkv.error", error.ToString() } });
 
-    /// <summary>An endpoint was asked for all watches.</summary>
+    /// <summary>Counts a new watch stream.</summary>
     public void StreamBegun(string endPoint) => _streams.Add(1, new KeyValuePair<string, object?>("raftkv.endpoint", endPoint));
 
-    /// <summary>Watches have come or gone.</summary>
+    /// <summary>Adjusts the number of active watches.</summary>
     public void Watching(int change) => Interlocked.Add(ref _watches, change);
 
     public void Dispose() => _meter.Dispose();

@@ -1,8 +1,8 @@
 namespace RaftKv.Client.Watching;
 
 /// <summary>
-/// Tells watches that begin at present where that is. Writes that come later wait for it: so a watch sees what its own client writes after it
-/// asked for the watch.
+/// Looks up the start revision for watches that begin at the current revision. Later writes wait for the lookup, so that a watch sees every write
+/// that its client issues after it.
 /// </summary>
 internal sealed class PresentRevision(Func<KeyRange, Task<long>> ask)
 {
@@ -10,7 +10,7 @@ internal sealed class PresentRevision(Func<KeyRange, Task<long>> ask)
     private readonly HashSet<Task> _asked = [];
     private int _count;
 
-    /// <summary>The first revision after the present one.</summary>
+    /// <summary>Returns the revision after the current one.</summary>
     public Task<long> NextAsync(KeyRange range)
     {
         Task<long> asked = ask(range);
@@ -23,7 +23,7 @@ internal sealed class PresentRevision(Func<KeyRange, Task<long>> ask)
         return asked;
     }
 
-    /// <summary>Returns once all who asked before know.</summary>
+    /// <summary>Waits until all lookups that have started are complete.</summary>
     public ValueTask SettleAsync(CancellationToken cancellationToken)
     {
         if (Volatile.Read(ref _count) == 0)
@@ -34,7 +34,7 @@ internal sealed class PresentRevision(Func<KeyRange, Task<long>> ask)
 
     private void Answered(Task asked)
     {
-        // Whoever reads the watch is told why it failed.
+        // Mark the exception as observed. The watch's consumer receives it.
         _ = asked.Exception;
         lock (_lock)
         {

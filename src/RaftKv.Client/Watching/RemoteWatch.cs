@@ -6,37 +6,37 @@ using RaftKv.Watch;
 namespace RaftKv.Client.Watching;
 
 /// <summary>
-/// One watch, for as long as its consumer wants it. It knows the next revision that he lacks, and so outlives any stream. The hub's lock guards all
-/// but what the consumer reads.
+/// One watch. It tracks the next revision that its consumer needs, so it can resume on any stream. The hub's lock guards everything except the
+/// consumer's queue.
 /// </summary>
 internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long next, int bufferBytes)
 {
     private readonly Interval _interval = Interval.Of(range);
     private readonly List<WatchEvent> _part = [];
 
-    // Bounded by its bytes: the server is told to stop when there are too many.
+    // Bounded by _readyBytes: when the buffer is full, the watch is canceled at the server.
     private readonly Channel<(WatchBatch Batch, long Bytes)> _ready =
         Channel.CreateUnbounded<(WatchBatch, long)>(new UnboundedChannelOptions { SingleReader = true });
 
     private long _readyBytes;
     private int _isPaused;
 
-    /// <summary>The first revision that the consumer has not been given.</summary>
+    /// <summary>The first revision that has not been queued for the consumer.</summary>
     public long Next { get; private set; } = next;
 
-    /// <summary>What the present stream calls it; 0 when no server knows of it.</summary>
+    /// <summary>The watch's ID on the current stream, or 0 if no server has the watch.</summary>
     public long Id { get; set; }
 
-    /// <summary>Whether the consumer lags so far behind that no more is to come for now.</summary>
+    /// <summary>Whether the buffer is full, so that the watch must pause.</summary>
     public bool IsFull => Volatile.Read(ref _readyBytes) > bufferBytes;
 
-    /// <summary>Whether no server is asked until the consumer has caught up.</summary>
+    /// <summary>Whether the watch is paused until the consumer has caught up.</summary>
     public bool IsPaused => Volatile.Read(ref _isPaused) != 0;
 
-    /// <summary>What a server is asked for.</summary>
+    /// <summary>Creates the request that starts or resumes the watch.</summary>
     public WatchCreateRequest Request(long id)
     {
-        // What came of a revision that was not complete comes again.
+        // Drop the fragments of an incomplete revision, because the server sends them again.
         _part.Clear();
         WatchCreateRequest request = new()
         {
@@ -46,7 +46,7 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long nex
             WatchId = id,
             PrevKv = options.IncludePrevious,
             Fragment = true,
-            // So that a quiet watch, too, is resumed from where it is, and not from what may be compacted by then.
+            // Progress advances an idle watch's resume revision, which could otherwise be compacted.
             ProgressNotify = true,
         };
         if (options.ExcludePuts)
@@ -56,7 +56,7 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long nex
         return request;
     }
 
-    /// <summary>Takes what a server tells: changes, or without any how far it has come.</summary>
+    /// <summary>Handles a response. A response without events is a progress notification.</summary>
     public void Receive(WatchResponse response)
     {
         if (response.Events.Count == 0)
@@ -77,22 +77,22 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long nex
             DeliverWhole(isLastWhole: !response.Fragment);
     }
 
-    /// <summary>Ends it; the consumer gets what is ready first.</summary>
+    /// <summary>Ends the watch. The consumer first receives the batches that are already queued.</summary>
     public void End(Exception reason) => _ready.Writer.TryComplete(reason);
 
-    /// <summary>Notes that no server is asked until the consumer has caught up.</summary>
-    /// <returns>False if he has meanwhile, and may not have seen the note.</returns>
+    /// <summary>Marks the watch as paused until the consumer has caught up.</summary>
+    /// <returns>False if the consumer has already caught up and may have missed the flag. The caller must then resume the watch.</returns>
     public bool Pause()
     {
         Interlocked.Exchange(ref _isPaused, 1);
         return Interlocked.Read(ref _readyBytes) > 0 || !TryResume();
     }
 
-    /// <summary>Whether it was paused, and is not any more.</summary>
+    /// <summary>Clears the paused flag. Returns true if this call cleared it.</summary>
     public bool TryResume() => IsPaused && Interlocked.Exchange(ref _isPaused, 0) != 0;
 
-    /// <summary>The next batch. Called by the consumer alone.</summary>
-    /// <param name="resume">Asks a server to go on.</param>
+    /// <summary>Returns the next batch. Only the consumer calls it.</summary>
+    /// <param name="resume">Resumes a paused watch at a server.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     public async ValueTask<WatchBatch> ReadAsync(Action<RemoteWatch> resume, CancellationToken cancellationToken)
     {
@@ -110,7 +110,7 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long nex
         }
     }
 
-    // Revisions stay whole; of fragments the last one may be incomplete.
+    // Delivers only complete revisions. The last revision of a fragment may continue in the next response.
     private void DeliverWhole(bool isLastWhole)
     {
         int from = 0;
@@ -130,7 +130,7 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long nex
 
     private void Deliver(List<WatchEvent> events, long revision, long bytes)
     {
-        // So that a batch without changes counts too.
+        // Add one byte, so that progress batches without events also fill the buffer.
         bytes++;
         Interlocked.Add(ref _readyBytes, bytes);
         _ready.Writer.TryWrite((new WatchBatch { Revision = revision, Events = events }, bytes));

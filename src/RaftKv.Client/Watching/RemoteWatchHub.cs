@@ -8,15 +8,15 @@ using RaftKv.Watch;
 
 namespace RaftKv.Client.Watching;
 
-/// <summary>All watches of a client. They share one stream for as long as its token lasts.</summary>
+/// <summary>All watches of a client. They share one stream until its token expires.</summary>
 /// <remarks>
-/// Servers look at a stream's token when a watch is created. Watches that run stay on their stream after it has run out: on a new one a quiet watch
-/// would have to go on from its last change, which may be compacted by then. Later watches form a new group.
+/// Servers check a stream's token only when a watch is created. So running watches stay on their stream after the token expires, and new watches form
+/// a new group. Moving an idle watch would resume it from its last event, which may be compacted by then.
 /// </remarks>
 internal sealed class RemoteWatchHub(
     ConnectionSet connections, Login login, int bufferBytes, ClientMetrics metrics, ILogger log, CancellationToken stopping)
 {
-    // Guards the groups and their watches too.
+    // Also guards the groups and their watches.
     private readonly Lock _lock = new();
     private readonly Dictionary<RemoteWatch, WatchGroup> _groupOf = [];
     private readonly List<WatchGroup> _groups = [];
@@ -24,14 +24,14 @@ internal sealed class RemoteWatchHub(
 
     /// <summary>Delivers the changes of a range.</summary>
     /// <param name="range">The keys.</param>
-    /// <param name="options">What is delivered.</param>
+    /// <param name="options">The watch's options.</param>
     /// <param name="from">The first revision.</param>
-    /// <param name="cancellationToken">Ends it with <see cref="OperationCanceledException"/>.</param>
+    /// <param name="cancellationToken">Ends the watch with <see cref="OperationCanceledException"/>.</param>
     public async IAsyncEnumerable<WatchBatch> FollowAsync(
         KeyRange range, WatchOptions options, Task<long> from, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         long next = await from.WaitAsync(cancellationToken).ConfigureAwait(false);
-        // Servers refuse a range without keys, in which nothing ever changes.
+        // Servers reject an empty range. Nothing can change in it, so just wait.
         if (Interval.IsEmpty(range))
             await Task.Delay(Timeout.InfiniteTimeSpan, cancellationToken).ConfigureAwait(false);
         RemoteWatch watch = new(range, options, next, bufferBytes);
@@ -58,7 +58,7 @@ internal sealed class RemoteWatchHub(
             _isClosed = true;
             running = Task.WhenAll([.. _groups.Select(group => group.CloseAsync(Closed()))]);
         }
-        // However they end, nobody watches any more.
+        // Ignore the streams' failures, because the watches have already ended.
         await running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 

@@ -9,16 +9,16 @@ using RaftKv.Etcd.Wire;
 namespace RaftKv.Client.Watching;
 
 /// <summary>
-/// Watches on one stream. When that breaks, another server is asked for each of them from the next revision that its consumer lacks. Callers hold
+/// The watches that share one stream. If the stream breaks, each watch resumes at another server from the next revision that it needs. Callers hold
 /// the hub's lock.
 /// </summary>
 /// <param name="guard">The hub's lock.</param>
 /// <param name="connections">The endpoints.</param>
-/// <param name="login">Who asks.</param>
-/// <param name="metrics">Where streams are counted.</param>
-/// <param name="log">Where it is told that watches go on.</param>
-/// <param name="moveOn">Takes a watch for which the stream's token is too old.</param>
-/// <param name="closing">Cancelled when the client is closed.</param>
+/// <param name="login">The client's credentials.</param>
+/// <param name="metrics">The client's metrics.</param>
+/// <param name="log">The logger for resumed streams.</param>
+/// <param name="moveOn">Moves a watch to a new group when the stream's token has expired.</param>
+/// <param name="closing">Canceled when the client is closed.</param>
 [SuppressMessage("Design", "CA1001", Justification = "A source of tokens without a timer holds nothing.")]
 internal sealed class WatchGroup(
     Lock guard, ConnectionSet connections, Login login, ClientMetrics metrics, ILogger log, Action<RemoteWatch> moveOn, CancellationToken closing)
@@ -29,7 +29,7 @@ internal sealed class WatchGroup(
     private WatchStream? _stream;
     private Task? _running;
 
-    /// <summary>Whether it takes no more watches, and ends with its last one.</summary>
+    /// <summary>Whether the group accepts no new watches, and ends with its last watch.</summary>
     public bool IsRetired { get; private set; }
 
     public bool HasEnded => _running is { IsCompleted: true };
@@ -49,14 +49,14 @@ internal sealed class WatchGroup(
         EndIfDone();
     }
 
-    /// <summary>The consumer has caught up. A stream that began since has the watch already.</summary>
+    /// <summary>Resumes a watch whose consumer has caught up. If a new stream has started in the meantime, it already has the watch.</summary>
     public void Resume(RemoteWatch watch)
     {
         if (watch.Id == 0 && _watches.Contains(watch))
             _stream?.Create(watch);
     }
 
-    /// <summary>Ends its watches and its stream.</summary>
+    /// <summary>Ends the group's watches and its stream.</summary>
     public Task CloseAsync(Exception reason)
     {
         IsRetired = true;
@@ -70,7 +70,7 @@ internal sealed class WatchGroup(
     {
         if (!IsRetired || _watches.Count > 0)
             return;
-        // What waits for it goes on elsewhere, not under the lock.
+        // CancelAsync runs the callbacks on another thread, outside the lock.
         _ = _end.CancelAsync();
         _wanted.TrySetResult();
     }
@@ -106,7 +106,7 @@ internal sealed class WatchGroup(
             }
             catch (Exception e) when (!stopping.IsCancellationRequested)
             {
-                // Nobody expected it, so the watches do not wait for what may never come.
+                // After an unexpected error, fail the watches instead of leaving them waiting forever.
                 lock (guard)
                     EndAll(e);
             }
@@ -138,11 +138,11 @@ internal sealed class WatchGroup(
         await wanted.ConfigureAwait(false);
     }
 
-    // Ends when the server ends the stream, which is no reason to end a watch.
+    // Returns when the server ends the stream. The watches then resume on a new stream.
     private async Task FollowAsync(Connection at, Login.Headers headers, Action answered, CancellationToken stopping)
     {
         using CancellationTokenSource ending = CancellationTokenSource.CreateLinkedTokenSource(stopping);
-        // RaftKv then tells once a second how far all watches are, so that a quiet one is not resumed from what was compacted long since.
+        // This header makes a RaftKv server report progress every second, so that an idle watch does not resume from a compacted revision.
         Metadata asked = [.. headers.WithLeader, new Metadata.Entry("raftkv-progress", "true")];
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call = at.Watches.Watch(new CallOptions(asked, cancellationToken: ending.Token));
         metrics.StreamBegun(at.Address);
@@ -151,7 +151,7 @@ internal sealed class WatchGroup(
         {
             foreach (RemoteWatch watch in _watches)
             {
-                // One that is paused is created when its consumer has caught up.
+                // A paused watch is created only when its consumer has caught up.
                 if (!watch.IsPaused)
                     stream.Create(watch);
             }
@@ -203,12 +203,12 @@ internal sealed class WatchGroup(
         }
         catch (Exception)
         {
-            // Writing fails in many ways when a connection breaks. Who reads is told of all of them alike, and begins another stream.
+            // A broken connection fails writes with many exception types. Canceling the call makes the reader start a new stream in every case.
             await ending.CancelAsync().ConfigureAwait(false);
         }
     }
 
-    // What passes is tried again for as long as it takes; else the watches end, and say why.
+    // Transient errors are retried indefinitely. A permanent error ends the watches with that error.
     private async Task RecoverAsync(Connection at, Login.Headers refused, RpcException failed, int failures, CancellationToken stopping)
     {
         Verdict verdict = Failures.Judge(failed);

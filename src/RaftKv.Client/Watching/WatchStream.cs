@@ -6,23 +6,23 @@ using RaftKv.Etcd.Wire;
 
 namespace RaftKv.Client.Watching;
 
-/// <summary>What one server was asked to watch, on one stream. The hub's lock guards it.</summary>
+/// <summary>The state of one watch stream to a server. The hub's lock guards it.</summary>
 internal sealed class WatchStream(Connection at)
 {
     private const long AllWatches = -1;
 
-    // Holds at most a creation and a cancellation for each watch between two writes.
+    // Between two writes, this holds at most one create and one cancel request per watch.
     private readonly Channel<WatchRequest> _requests = Channel.CreateUnbounded<WatchRequest>(new UnboundedChannelOptions { SingleReader = true });
     private readonly Dictionary<long, RemoteWatch> _watches = [];
 
-    // Servers answer in this order; a refusal does not say what it refuses.
+    // The pending create requests. A rejection carries no watch ID, so responses are matched by their order.
     private readonly Queue<long> _asked = [];
     private long _lastId;
 
-    /// <summary>What is to be sent.</summary>
+    /// <summary>The requests to send.</summary>
     public ChannelReader<WatchRequest> Requests => _requests.Reader;
 
-    /// <summary>Has the server watch from the next revision that is lacking.</summary>
+    /// <summary>Creates the watch at the server, from the next revision that it needs.</summary>
     public void Create(RemoteWatch watch)
     {
         watch.Id = ++_lastId;
@@ -31,7 +31,7 @@ internal sealed class WatchStream(Connection at)
         _requests.Writer.TryWrite(new WatchRequest { CreateRequest = watch.Request(watch.Id) });
     }
 
-    /// <summary>Has the server forget a watch. What it has sent by then is passed over.</summary>
+    /// <summary>Cancels the watch at the server. Responses that are still in flight for it are ignored.</summary>
     public void Cancel(RemoteWatch watch)
     {
         if (_watches.Remove(watch.Id))
@@ -39,12 +39,12 @@ internal sealed class WatchStream(Connection at)
         watch.Id = 0;
     }
 
-    /// <summary>Nothing more is sent.</summary>
+    /// <summary>Completes the request queue.</summary>
     public void Close() => _requests.Writer.TryComplete();
 
-    /// <summary>Gives the answer of the server to whom it is for.</summary>
-    /// <returns>A watch that has ended, or that needs a stream with another token; else null.</returns>
-    /// <exception cref="RpcException">The token has run out, and the server follows no watch on this stream.</exception>
+    /// <summary>Routes a response to its watch.</summary>
+    /// <returns>A watch that has ended or that needs a stream with a new token, otherwise null.</returns>
+    /// <exception cref="RpcException">The token has expired, and no earlier watch runs on this stream.</exception>
     public (RemoteWatch Watch, bool NeedsToken)? Handle(WatchResponse response)
     {
         long id = response.WatchId;
@@ -56,7 +56,7 @@ internal sealed class WatchStream(Connection at)
         }
         else if (id == AllWatches && !response.Canceled)
         {
-            // Of those that the server had when it said so.
+            // Progress applies only to the watches that the server had created when it sent the notification.
             long unknown = _asked.TryPeek(out long first) ? first : long.MaxValue;
             foreach (RemoteWatch known in _watches.Values.Where(known => known.Id < unknown))
                 known.Receive(response);
@@ -76,7 +76,7 @@ internal sealed class WatchStream(Connection at)
         return null;
     }
 
-    // False when it may go on with another token.
+    // Returns false if the watch can continue with a new token.
     private bool TryEnd(RemoteWatch watch, WatchResponse response)
     {
         long id = watch.Id;

@@ -12,13 +12,13 @@ internal sealed class CacheDeclarer(CallRunner calls, TimeProvider time, ILogger
 {
     private readonly CacheDeclarations _declarations = new(time);
 
-    /// <summary>Declares the prefix of a put if that is due. Servers that cannot or may not do it still get the put.</summary>
+    /// <summary>Declares the put's key prefix if necessary. If the servers reject the declaration, the put is still sent.</summary>
     public async ValueTask BeforePutAsync(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options, CancellationToken token)
     {
         if (_declarations.Due(key, value, options) is not { } prefix)
             return;
         DeclareCacheRequest request = new() { KeyPrefix = ByteString.CopyFrom(prefix.Span) };
-        // It counts as a read: it is safe to repeat, and its failure says that the put was not applied.
+        // Run it as a read, because it is safe to retry, and its failure means that the put was not applied.
         if (await calls.RunAsync(CallKind.Read, attempt => SendAsync(request, attempt), token).ConfigureAwait(false) is not { } refusal)
             _declarations.Declared(prefix);
         else if (_declarations.Refused())

@@ -1,4 +1,4 @@
 namespace RaftKv.Client.Writing;
 
-/// <summary>A write cannot have a session, and has surely not happened: it is to be sent as etcd takes it.</summary>
+/// <summary>A write cannot use a session, and was definitely not applied. It must be sent as a plain etcd call.</summary>
 internal sealed class NoSessionException : Exception;

@@ -2,19 +2,21 @@ using RaftKv.Etcd.Wire;
 
 namespace RaftKv;
 
-/// <summary>What client and server agree on about writes in sessions, beyond writes.proto.</summary>
+/// <summary>The limits for session writes that client and server share, in addition to writes.proto.</summary>
 internal static class SessionWrites
 {
-    /// <summary>How many writes of one session may be under way.</summary>
+    /// <summary>The maximum number of writes in flight in one session.</summary>
     public const int SlotsMax = 16 * 1024;
 
-    /// <summary>The most writes in one message of a stream.</summary>
+    /// <summary>The maximum number of writes in one stream message.</summary>
     public const int BatchWritesMax = 256;
 
-    /// <summary>The largest message of a stream.</summary>
+    /// <summary>The maximum size of a stream message.</summary>
     public const int BatchBytesMax = 64 * 1024;
 
-    /// <summary>Whether the answer has no pairs. Others may be of any size, and need a call of their own, with its memory and limits.</summary>
+    /// <summary>
+    /// Whether the response contains no key-value pairs. Other responses can be large, so they need a separate call with its own memory limits.
+    /// </summary>
     public static bool HasSmallAnswer(SessionWrite write) => write.RequestCase switch
     {
         SessionWrite.RequestOneofCase.Put => !write.Put.PrevKv,

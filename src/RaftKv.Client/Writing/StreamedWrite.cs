@@ -5,7 +5,7 @@ using RaftKv.Node.Threads;
 
 namespace RaftKv.Client.Writing;
 
-/// <summary>One attempt of a write on a stream. Either it is taken for sending or it fails unsent, never both.</summary>
+/// <summary>One attempt of a write on a stream. It is either taken for sending or failed as unsent, never both.</summary>
 internal sealed class StreamedWrite(SessionWrite write, int bytes, Scheduler scheduler) : TaskCompletionSource<SessionResult>
 {
     private const int Waiting = 0;
@@ -18,10 +18,10 @@ internal sealed class StreamedWrite(SessionWrite write, int bytes, Scheduler sch
 
     public int Bytes => bytes;
 
-    /// <summary>False when it is not to be sent any more.</summary>
+    /// <summary>Claims the write for sending. Returns false if it has already failed as unsent.</summary>
     public bool TryTake() => Interlocked.CompareExchange(ref _state, Taken, Waiting) == Waiting;
 
-    /// <summary>The server has responded.</summary>
+    /// <summary>Completes the attempt with the server's result.</summary>
     public void Complete(SessionResult result)
     {
         if (result.Failure is { } failure)
@@ -33,14 +33,14 @@ internal sealed class StreamedWrite(SessionWrite write, int bytes, Scheduler sch
             TrySetResult(result);
     }
 
-    /// <summary>Its caller waits no longer.</summary>
+    /// <summary>Fails the attempt because its caller has stopped waiting.</summary>
     public void GiveUp()
     {
         Status status = new(StatusCode.Cancelled, "");
         Fail(TryDrop() ? new UnsentException(status) : new RpcException(status));
     }
 
-    /// <summary>The stream has ended without its result. Why it did says nothing of a write that was sent.</summary>
+    /// <summary>Fails the attempt because the stream ended. For a write that was sent, the outcome is unknown whatever the stream's status.</summary>
     public void Lose(Status status) => Fail(TryDrop()
         ? new UnsentException(status)
         : new RpcException(new Status(StatusCode.Unavailable, $"The stream of writes has ended: {status.Detail}", status.DebugException)));

@@ -6,20 +6,20 @@ using RaftKv.Node.Threads;
 
 namespace RaftKv.Client.Writing;
 
-/// <summary>Carries the small writes of all callers to one endpoint, those that wait at the same time in one message.</summary>
+/// <summary>Streams the small writes of all callers to one endpoint. Concurrent writes are batched into one message.</summary>
 internal sealed class WriteStream
 {
-    /// <summary>The largest write that is taken.</summary>
+    /// <summary>The maximum size of a streamed write.</summary>
     public const int WriteBytesMax = 16 * 1024;
 
-    /// <summary>How large the answers must be that the client accepts: the results of many writes come as one.</summary>
+    /// <summary>The smallest response limit that allows streaming, because one response carries the results of many writes.</summary>
     public const int AnswerBytesMin = 1024 * 1024;
 
-    // What a write takes in a message beside itself, with its number, at most.
+    // The maximum overhead of a write in a message, including its ID.
     private const int FramingBytes = 24;
 
-    // Callers bound it: each has a place in the session, and an endpoint that takes nothing is not asked.
-    // The sender wakes on the caller's thread, and immediately moves to the scheduler.
+    // The queue is bounded indirectly: each write holds a session slot, and a stalled endpoint gets no new writes. The sender wakes on the caller's
+    // thread, and immediately moves to the scheduler.
     private readonly Channel<StreamedWrite> _waiting = Channel.CreateUnbounded<StreamedWrite>(new() { AllowSynchronousContinuations = true });
     private readonly Scheduler _scheduler;
     private readonly Dictionary<long, StreamedWrite> _sent = [];
@@ -29,28 +29,28 @@ internal sealed class WriteStream
 
     /// <summary>Begins a stream.</summary>
     /// <param name="at">The endpoint.</param>
-    /// <param name="headers">Who writes.</param>
-    /// <param name="timeout">How long a write is waited for at most.</param>
+    /// <param name="headers">The request headers, including the user's token.</param>
+    /// <param name="timeout">The timeout of a write.</param>
     /// <param name="scheduler">Runs the stream.</param>
-    /// <param name="stopping">Cancelled when the client is closed.</param>
+    /// <param name="stopping">Canceled when the client is closed.</param>
     public WriteStream(Connection at, Metadata headers, TimeSpan timeout, Scheduler scheduler, CancellationToken stopping)
     {
         Headers = headers;
         _scheduler = scheduler;
         _timeoutMs = (int)Math.Clamp(timeout.TotalMilliseconds, 1, int.MaxValue);
-        // The stream outlives the caller who happens to begin it, and is no part of his trace.
+        // The stream outlives the caller that starts it, so it must not become part of that caller's trace.
         scheduler.Post(() => _ = RunAsync(at, stopping));
     }
 
     public Metadata Headers { get; }
 
-    /// <summary>Whether it takes no more writes.</summary>
+    /// <summary>Whether the stream accepts no more writes.</summary>
     public bool IsClosed => _isClosed;
 
     /// <summary>Queues a write; false when the stream is closed.</summary>
     public bool TrySend(StreamedWrite write) => _waiting.Writer.TryWrite(write);
 
-    /// <summary>Takes no more writes. The stream ends when those that it has are answered.</summary>
+    /// <summary>Stops accepting writes. The stream ends when the pending writes have their results.</summary>
     public void Close()
     {
         _isClosed = true;
@@ -64,7 +64,7 @@ internal sealed class WriteStream
         try
         {
             using AsyncDuplexStreamingCall<WriteBatch, ResultBatch> call = at.Writes.Stream(Headers, cancellationToken: stopping);
-            // Nothing is sent before the server has taken the stream, so its refusal leaves no write in doubt.
+            // Wait for the server's first message before sending, so that a rejected stream leaves no write with an unknown outcome.
             if (await call.ResponseStream.MoveNext(CancellationToken.None).ConfigureAwait(false))
             {
                 sending = SendAsync(call.RequestStream);
@@ -74,13 +74,13 @@ internal sealed class WriteStream
         }
         catch (Exception e)
         {
-            // A broken stream does not always come with a status. Every waiting caller is told.
+            // A broken stream does not always come with a status. Every pending write is failed below.
             ended = (e as RpcException)?.Status ?? new Status(StatusCode.Unavailable, e.Message, e);
         }
         Close();
         while (_waiting.Reader.TryRead(out StreamedWrite? unsent))
             unsent.Lose(ended);
-        // What the sender meets is the end of the call, which the reader was told too.
+        // Ignore the sender's failure, because the reader has seen the same end of the call.
         await sending.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         foreach (StreamedWrite unanswered in _sent.Values)
             unanswered.Lose(ended);
@@ -92,7 +92,7 @@ internal sealed class WriteStream
         long lastId = 0;
         while (await _waiting.Reader.WaitToReadAsync().ConfigureAwait(false))
         {
-            // Callers who were answered together write again together: let the others come.
+            // Callers whose writes completed together tend to write again together. Yield, so that they join this batch.
             await new SchedulerYield(_scheduler);
             Fill(batch, ref lastId);
             if (batch.Writes.Count > 0)
@@ -106,7 +106,7 @@ internal sealed class WriteStream
     {
         lock (_lock)
         {
-            // There is always room for one more of the largest.
+            // The initial room leaves space for one more write of the maximum size.
             for (int room = SessionWrites.BatchBytesMax - WriteBytesMax - (2 * FramingBytes);
                 room >= 0 && batch.Writes.Count < SessionWrites.BatchWritesMax && _waiting.Reader.TryRead(out StreamedWrite? next);)
             {

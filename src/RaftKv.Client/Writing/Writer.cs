@@ -9,12 +9,12 @@ using RaftKv.Node.Threads;
 namespace RaftKv.Client.Writing;
 
 /// <summary>
-/// Sends puts, deletions and transactions. Where the servers have sessions, a write has a place in one and is sent until it is answered, to any
-/// member: the store applies it once. Elsewhere it is sent as etcd takes it, and never again if it may have arrived.
+/// Sends puts, deletes and transactions. If the servers support sessions, a write takes a session slot and can be retried at any member, because the
+/// store applies it only once. Otherwise it is sent as a plain etcd call, and is never retried if it may have arrived.
 /// </summary>
 internal sealed class Writer(CallRunner calls, TimeSpan timeout, int answerBytesMax, TimeProvider time, CancellationToken stopping)
 {
-    // Servers are upgraded while clients run.
+    // Sessions are tried again after this time, because servers can be upgraded while the client runs.
     private static readonly TimeSpan AskAgainAfter = TimeSpan.FromMinutes(1);
 
     private readonly ConcurrentDictionary<Connection, WriteStream> _streams = [];
@@ -23,14 +23,14 @@ internal sealed class Writer(CallRunner calls, TimeSpan timeout, int answerBytes
     private readonly Lock _lock = new();
     private ClientSession? _session;
 
-    // When a server last turned out to have no sessions; 0 for never.
+    // The timestamp at which a server last refused sessions, or 0.
     private long _refusedAt;
 
     private ClientSession? Session => Volatile.Read(ref _session) is { IsEvicted: false } open ? open : null;
 
     private bool AreSessionsOff => Volatile.Read(ref _refusedAt) is not 0 and var at && time.GetElapsedTime(at) < AskAgainAfter;
 
-    /// <summary>Has a write answered.</summary>
+    /// <summary>Sends a write and returns its result.</summary>
     /// <exception cref="RpcException">As with <see cref="CallRunner"/>.</exception>
     public async ValueTask<SessionResult> WriteAsync(SessionWrite write, CancellationToken cancellationToken)
     {
@@ -44,7 +44,7 @@ internal sealed class Writer(CallRunner calls, TimeSpan timeout, int answerBytes
             }
             catch (NoSessionException)
             {
-                // It has not happened, and goes without.
+                // The write was not applied, so send it without a session.
             }
             finally
             {
@@ -89,7 +89,8 @@ internal sealed class Writer(CallRunner calls, TimeSpan timeout, int answerBytes
         }
         catch (RpcException failed) when (failed.Status.DebugException is null && Failures.Judge(failed).Retry is Retry.Never or Retry.Elsewhere)
         {
-            // etcd, an older release, or a proxy that passes only etcd's calls. Any other reason is the write's too, which then tells it.
+            // The server is etcd, an older release, or a proxy that passes only etcd's calls. For any other cause, the plain write fails too and
+            // reports it.
             throw TurnSessionsOff();
         }
         catch (RpcException failed)
@@ -112,7 +113,7 @@ internal sealed class Writer(CallRunner calls, TimeSpan timeout, int answerBytes
         return new NoSessionException();
     }
 
-    // A stream has the token that it was begun with.
+    // A stream keeps the token that it started with, so new headers need a new stream.
     private WriteStream StreamTo(Connection at, Metadata headers)
     {
         if (_streams.TryGetValue(at, out WriteStream? stream) && !stream.IsClosed && stream.Headers == headers)
@@ -128,7 +129,7 @@ internal sealed class Writer(CallRunner calls, TimeSpan timeout, int answerBytes
 
     private async ValueTask<SessionResult> SendAsync(SessionWrite write, Attempt attempt)
     {
-        // A write that is traced keeps a call of its own, which carries its trace to the server.
+        // A traced write uses a separate call, which propagates its trace to the server.
         int bytes = write.CalculateSize();
         if (bytes > WriteStream.WriteBytesMax || !SessionWrites.HasSmallAnswer(write) || Activity.Current is { Recorded: true }
             || answerBytesMax < WriteStream.AnswerBytesMin)
@@ -143,7 +144,7 @@ internal sealed class Writer(CallRunner calls, TimeSpan timeout, int answerBytes
         return await streamed.Task.ConfigureAwait(false);
     }
 
-    // One write through all its attempts.
+    // The state of one write across its attempts.
     private sealed class Progress(Writer owner, SessionWrite write)
     {
         private WriteSlot _slot;
@@ -153,7 +154,7 @@ internal sealed class Writer(CallRunner calls, TimeSpan timeout, int answerBytes
         {
             while (true)
             {
-                // An earlier attempt may still be on its way out, and is not to change meanwhile.
+                // Clone the message, because an earlier attempt may still be serializing it.
                 if (_wasTried)
                     write = write.Clone();
                 _wasTried = true;
@@ -173,7 +174,7 @@ internal sealed class Writer(CallRunner calls, TimeSpan timeout, int answerBytes
                 catch (RpcException failed) when (failed is not UnsentException
                     && failed.Status is { StatusCode: StatusCode.Unknown, Detail: WriteStatuses.TooManyRequests })
                 {
-                    // Servers of 0.1 send this for a write in doubt too. Later servers refuse a write in a session with another code.
+                    // Servers of release 0.1 send this error even if the outcome is unknown. Later servers reject a session write with another code.
                     throw new RpcException(new Status(StatusCode.ResourceExhausted, "The server is overloaded."));
                 }
                 catch (RpcException failed)
