@@ -7,19 +7,21 @@ using RaftKv.WebConsole.Answers;
 
 namespace RaftKv.WebConsole;
 
-/// <summary>Decides which requests are answered, and tells in one sentence why one was not.</summary>
+/// <summary>Authorizes the console's requests, and turns failures into error responses.</summary>
 internal sealed class ConsoleGate(WebConsoleOptions options, Secrets secrets)
 {
-    /// <summary>What programs send with a request that changes something; a page of another site cannot send it unasked.</summary>
+    /// <summary>
+    /// The header that scripts must send with a change. It prevents cross-site request forgery, because other sites' pages cannot set it.
+    /// </summary>
     public const string Header = "X-RaftKv-Console";
 
-    /// <summary>For requests that only read.</summary>
+    /// <summary>Wraps the handler of a read.</summary>
     public RequestDelegate Read(RequestDelegate answer) => context => AnswerAsync(context, answer, isWrite: false);
 
-    /// <summary>For requests that change something.</summary>
+    /// <summary>Wraps the handler of a change.</summary>
     public RequestDelegate Write(RequestDelegate answer) => context => AnswerAsync(context, answer, isWrite: true);
 
-    /// <summary>Whether the user may change something.</summary>
+    /// <summary>Whether the user may make changes.</summary>
     public async Task<bool> MayWriteAsync(HttpContext context)
     {
         if (options.WritePolicy is not { } policy)
@@ -44,7 +46,7 @@ internal sealed class ConsoleGate(WebConsoleOptions options, Secrets secrets)
             throw Confidential("This key is confidential.");
     }
 
-    /// <summary>Refuses a backup that would have keys that are hidden from its user.</summary>
+    /// <summary>Refuses a backup that would contain keys that are hidden from the user.</summary>
     public async ValueTask RequireAccessToBackupAsync(HttpContext context)
     {
         if (!(await HiddenFromAsync(context).ConfigureAwait(false)).IsEmpty
@@ -58,14 +60,14 @@ internal sealed class ConsoleGate(WebConsoleOptions options, Secrets secrets)
         await JsonSerializer.DeserializeAsync(context.Request.Body, type, context.RequestAborted).ConfigureAwait(false)
             ?? throw new JsonException("The request has no content.");
 
-    /// <summary>Answers with an object.</summary>
+    /// <summary>Sends a JSON response.</summary>
     public static Task SendAsync<T>(HttpContext context, T answer, JsonTypeInfo<T> type, int status = StatusCodes.Status200OK)
     {
         context.Response.StatusCode = status;
         return context.Response.WriteAsJsonAsync(answer, type, cancellationToken: context.RequestAborted);
     }
 
-    /// <summary>Answers with a reason why not.</summary>
+    /// <summary>Sends an error response.</summary>
     public static Task RefuseAsync(HttpContext context, int status, string reason, bool mayHaveHappened = false) =>
         SendAsync(context, new ErrorAnswer { Error = reason, MayHaveHappened = mayHaveHappened }, ConsoleJson.Default.ErrorAnswer, status);
 
@@ -96,7 +98,7 @@ internal sealed class ConsoleGate(WebConsoleOptions options, Secrets secrets)
         }
         catch (OperationCanceledException) when (context.RequestAborted.IsCancellationRequested)
         {
-            // Nobody is there to be answered.
+            // The client has disconnected.
         }
         catch (Exception failed) when (!context.Response.HasStarted && StatusOf(failed) is not 0)
         {
@@ -110,7 +112,7 @@ internal sealed class ConsoleGate(WebConsoleOptions options, Secrets secrets)
         + "ShowsConfidentialKeys.",
         StatusCodes.Status403Forbidden);
 
-    // Browsers say where a request comes from: newer ones always, all of them when it changes something.
+    // The same-origin check. Newer browsers always send Sec-Fetch-Site, and all browsers send Origin with a POST.
     private static bool IsFromHere(HttpRequest request, bool isWrite)
     {
         string? site = request.Headers["Sec-Fetch-Site"];

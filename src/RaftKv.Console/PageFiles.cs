@@ -6,13 +6,13 @@ using Microsoft.AspNetCore.Routing;
 
 namespace RaftKv.WebConsole;
 
-/// <summary>The page and what it is made of: files inside the assembly.</summary>
+/// <summary>Serves the console's static files, which are embedded in the assembly.</summary>
 internal static class PageFiles
 {
     private const string Folder = "Page/";
     private const string Index = "index.html";
 
-    // Nothing from elsewhere is loaded, run or asked, nobody may frame the page, and a script among users' data stays text.
+    // The policy forbids external resources and requests, framing by other pages, and inline scripts that user data could inject.
     private const string Policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; frame-src 'self'; "
         + "form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
@@ -35,7 +35,7 @@ internal static class PageFiles
         HttpResponse response = context.Response;
         if (file == Index && context.Request.Path.Value is { } path && !path.EndsWith('/'))
         {
-            // The page names its files relative to itself, so that it works below any path.
+            // The page uses relative URLs so that it works under any path. They need the trailing slash.
             response.Redirect($"{context.Request.PathBase}{context.Request.Path}/{context.Request.QueryString}");
             return Task.CompletedTask;
         }

@@ -4,24 +4,24 @@ using System.Text.Unicode;
 
 namespace RaftKv.WebConsole.Answers;
 
-/// <summary>A key or a value as people read it: text where it is text, else its first bytes in hexadecimal digits.</summary>
+/// <summary>A key or a value for display: as text if it is text, otherwise its first bytes in hexadecimal.</summary>
 internal sealed class BytesAnswer
 {
     private const int HexBytesMax = 64;
 
-    /// <summary>The bytes read as UTF-8; null when they are no text.</summary>
+    /// <summary>The bytes as UTF-8, or null if they are binary.</summary>
     public string? Text { get; init; }
 
-    /// <summary>The first bytes; null when they are text.</summary>
+    /// <summary>The first bytes in hexadecimal, or null if they are text.</summary>
     public string? Hex { get; init; }
 
-    /// <summary>How many bytes there are.</summary>
+    /// <summary>The total length, in bytes.</summary>
     public required int Length { get; init; }
 
-    /// <summary>Whether there are more than are shown.</summary>
+    /// <summary>Whether the displayed part is truncated.</summary>
     public bool IsCut { get; init; }
 
-    /// <summary>All bytes of a key, as links and requests name it.</summary>
+    /// <summary>The whole key in base64url, for links and requests.</summary>
     public string? Id { get; init; }
 
     public static BytesAnswer OfKey(ReadOnlySpan<byte> key) => Of(key, int.MaxValue, Base64Url.EncodeToString(key));
@@ -37,7 +37,7 @@ internal sealed class BytesAnswer
         return new BytesAnswer { Hex = Convert.ToHexStringLower(shown), Length = bytes.Length, IsCut = shown.Length < bytes.Length, Id = id };
     }
 
-    // Never in the middle of a character.
+    // Returns a cut-off position that does not split a UTF-8 character.
     private static int EndOfText(ReadOnlySpan<byte> bytes, int bytesMax)
     {
         if (bytes.Length <= bytesMax)

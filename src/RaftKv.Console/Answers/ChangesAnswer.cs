@@ -1,6 +1,6 @@
 namespace RaftKv.WebConsole.Answers;
 
-/// <summary>Changes of keys as they happen.</summary>
+/// <summary>A batch of live key changes.</summary>
 internal sealed class ChangesAnswer
 {
     public required IReadOnlyList<ChangeAnswer> Items { get; init; }

@@ -2,7 +2,7 @@ using System.Text.Json.Serialization;
 
 namespace RaftKv.WebConsole.Answers;
 
-/// <summary>How answers and requests are written, without reflection.</summary>
+/// <summary>The source-generated JSON serializers for requests and responses.</summary>
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
 [JsonSerializable(typeof(StatusAnswer))]

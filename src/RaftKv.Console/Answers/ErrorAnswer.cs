@@ -1,16 +1,16 @@
 namespace RaftKv.WebConsole.Answers;
 
-/// <summary>Why a request was not done.</summary>
+/// <summary>An error response.</summary>
 internal sealed class ErrorAnswer
 {
     public required string Error { get; init; }
 
-    /// <summary>Whether it may have been done all the same.</summary>
+    /// <summary>Whether the request may have been applied despite the error.</summary>
     public bool MayHaveHappened { get; init; }
 
-    /// <summary>Whether it is done if the operator insists (<see cref="OperatorOrder.Force"/>).</summary>
+    /// <summary>Whether the operator can override the refusal with <see cref="OperatorOrder.Force"/>.</summary>
     public bool MayBeForced { get; init; }
 }
 
-/// <summary>What was done.</summary>
+/// <summary>The response to a successful change.</summary>
 internal sealed record DoneAnswer(string Text, long? Revision = null);

@@ -14,7 +14,7 @@ internal sealed record JobAnswer(string Name, int Replicas)
 {
     public string? Schedule { get; init; }
 
-    /// <summary>The due time that was started and is not completed.</summary>
+    /// <summary>The due time of the run that has started but not completed.</summary>
     public DateTimeOffset? Pending { get; init; }
 
     public int Failures { get; init; }

@@ -1,6 +1,6 @@
 namespace RaftKv.WebConsole.Answers;
 
-/// <summary>A key with its value, or the beginning of it.</summary>
+/// <summary>A key with its value, which may be truncated.</summary>
 internal sealed class KeyAnswer
 {
     public required BytesAnswer Key { get; init; }
@@ -13,7 +13,7 @@ internal sealed class KeyAnswer
 
     public required long ModRevision { get; init; }
 
-    /// <summary>The lease with which it ends, in hexadecimal digits; null for none.</summary>
+    /// <summary>The ID of the key's lease in hexadecimal, or null.</summary>
     public required string? Lease { get; init; }
 
     public static KeyAnswer Of(KeyValue pair, int valueBytesMax) => new()
@@ -27,26 +27,26 @@ internal sealed class KeyAnswer
     };
 }
 
-/// <summary>Some keys in their order.</summary>
+/// <summary>A page of keys, in key order.</summary>
 internal sealed class KeyPageAnswer
 {
     public required IReadOnlyList<KeyAnswer> Items { get; init; }
 
-    /// <summary>Where keys are folded, what stands for those that go on with a slash.</summary>
+    /// <summary>If keys are grouped by slashes, the folders on this page.</summary>
     public IReadOnlyList<FolderAnswer>? Folders { get; init; }
 
-    /// <summary>The last key that was looked at when there are more; null at the end.</summary>
+    /// <summary>The continuation key for the next page, or null on the last page.</summary>
     public required string? Next { get; init; }
 
-    /// <summary>How many keys were looked at.</summary>
+    /// <summary>The number of keys that were scanned.</summary>
     public required int Searched { get; init; }
 }
 
-/// <summary>The keys that begin alike, up to a slash.</summary>
-/// <param name="Prefix">That beginning.</param>
-/// <param name="Count">How many there are, as far as they were counted.</param>
-/// <param name="HasMore">Whether there are more than that.</param>
-/// <param name="Position">How many of the page's keys come before it.</param>
+/// <summary>The keys that share a prefix that ends in a slash.</summary>
+/// <param name="Prefix">The prefix.</param>
+/// <param name="Count">The number of keys, up to a limit.</param>
+/// <param name="HasMore">Whether there are more keys than were counted.</param>
+/// <param name="Position">The number of keys on the page that precede the folder.</param>
 internal sealed record FolderAnswer(BytesAnswer Prefix, int Count, bool HasMore, int Position);
 
 /// <summary>Versions of a key, the newest first.</summary>
@@ -54,7 +54,7 @@ internal sealed class HistoryAnswer
 {
     public required IReadOnlyList<KeyAnswer> Items { get; init; }
 
-    /// <summary>The revision before which to go on; null when there are no more.</summary>
+    /// <summary>The revision before which the next page starts, or null on the last page.</summary>
     public required long? Before { get; init; }
 
     /// <summary>Whether older versions were compacted.</summary>

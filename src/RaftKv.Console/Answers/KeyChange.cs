@@ -1,14 +1,14 @@
 namespace RaftKv.WebConsole.Answers;
 
-/// <summary>What is to become of a key that nobody else has changed meanwhile.</summary>
+/// <summary>A request to put or delete a key, provided that it is unchanged since it was read.</summary>
 internal sealed class KeyChange
 {
     /// <summary>The key's bytes in base64url.</summary>
     public required string Key { get; init; }
 
-    /// <summary>Its new value; null deletes it.</summary>
+    /// <summary>The new value, or null to delete the key.</summary>
     public string? Text { get; init; }
 
-    /// <summary>The revision of its last change, as it was read; 0 for a key that is not there.</summary>
+    /// <summary>The key's mod revision when it was read, or 0 for a new key.</summary>
     public required long Revision { get; init; }
 }

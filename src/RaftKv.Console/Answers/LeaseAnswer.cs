@@ -2,12 +2,12 @@ using System.Globalization;
 
 namespace RaftKv.WebConsole.Answers;
 
-/// <summary>A lease and what hangs on it.</summary>
+/// <summary>A lease and its attached keys.</summary>
 internal sealed class LeaseAnswer
 {
     public required string Id { get; init; }
 
-    /// <summary>The member in whose process it serves a lock or the like; null for a client's, and for other uses.</summary>
+    /// <summary>The member whose process uses the lease for a lock, election or semaphore. Null for a client's lease, and for other uses.</summary>
     public required InstanceAnswer? Instance { get; init; }
 
     public required double Seconds { get; init; }
@@ -19,11 +19,11 @@ internal sealed class LeaseAnswer
     /// <summary>The first keys.</summary>
     public required IReadOnlyList<BytesAnswer> Keys { get; init; }
 
-    /// <summary>As etcd's tools write it, and the keys of locks.</summary>
+    /// <summary>Formats a lease ID in hexadecimal, as in etcd's tools and in lock keys.</summary>
     public static string IdOf(long lease) => lease.ToString("x", CultureInfo.InvariantCulture);
 }
 
-/// <summary>Those who hold or want one thing: a lock, an election or a semaphore.</summary>
+/// <summary>The holders and waiters of one lock, election or semaphore.</summary>
 internal sealed class LineAnswer
 {
     public required BytesAnswer Name { get; init; }
@@ -31,16 +31,16 @@ internal sealed class LineAnswer
     public required IReadOnlyList<PlaceAnswer> Places { get; init; }
 }
 
-/// <summary>A place in a line: whoever is in it wrote the value.</summary>
+/// <summary>A holder or a waiter, with the value that it wrote.</summary>
 internal sealed record PlaceAnswer(BytesAnswer Key, BytesAnswer Value, string Lease, long FencingToken, bool Holds, InstanceAnswer? Instance);
 
 /// <summary>A process of the application.</summary>
 internal sealed record InstanceAnswer(string Member, string Host, int Process);
 
-/// <summary>Leases, and the lines that hang on them.</summary>
+/// <summary>The leases, and the locks, elections and semaphores that use them.</summary>
 internal sealed class LeasesAnswer
 {
-    /// <summary>How many leases there are.</summary>
+    /// <summary>The total number of leases, including those that are not listed.</summary>
     public required int Count { get; init; }
 
     public required IReadOnlyList<LeaseAnswer> Leases { get; init; }

@@ -3,7 +3,7 @@ using RaftKv.Diagnostics;
 namespace RaftKv.WebConsole.Answers;
 
 /// <summary>The replicas of all replicated objects.</summary>
-/// <param name="Replicas">Those that the members have listed.</param>
+/// <param name="Replicas">The replicas that the members listed.</param>
 /// <param name="Unlisted">The number of further replicas.</param>
 /// <param name="MayRead">Whether the user may read states, warnings and faults.</param>
 internal sealed record ObjectsAnswer(IReadOnlyList<ReplicaAnswer> Replicas, int Unlisted, bool MayRead);

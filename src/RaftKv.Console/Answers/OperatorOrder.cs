@@ -2,16 +2,16 @@ using System.Text.Json.Serialization;
 
 namespace RaftKv.WebConsole.Answers;
 
-/// <summary>What an operator wants done.</summary>
+/// <summary>The parameters of an operator's request.</summary>
 internal sealed class OperatorOrder
 {
-    /// <summary>The member that it is about.</summary>
+    /// <summary>The member that the request concerns.</summary>
     [JsonNumberHandling(JsonNumberHandling.AllowReadingFromString)]
     public long Member { get; init; }
 
-    /// <summary>Whether a member is removed even if that costs the majority.</summary>
+    /// <summary>Whether to remove a member even if the cluster would lose its quorum.</summary>
     public bool Force { get; init; }
 
-    /// <summary>The revision before which history is given up.</summary>
+    /// <summary>The revision before which the history is discarded.</summary>
     public long Revision { get; init; }
 }

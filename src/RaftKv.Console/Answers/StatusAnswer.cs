@@ -3,7 +3,7 @@ using RaftKv.Diagnostics;
 
 namespace RaftKv.WebConsole.Answers;
 
-/// <summary>The cluster, as the member that was asked knows it.</summary>
+/// <summary>The cluster's status, as this member sees it.</summary>
 internal sealed class StatusAnswer
 {
     public required string Cluster { get; init; }
@@ -18,32 +18,32 @@ internal sealed class StatusAnswer
 
     public required long CompactedRevision { get; init; }
 
-    /// <summary>Why the member takes no requests; null while it does.</summary>
+    /// <summary>Why the member accepts no requests, or null if it does.</summary>
     public required string? Fault { get; init; }
 
-    /// <summary>How many more voters may fail; null while no leader has said.</summary>
+    /// <summary>The cluster's fault tolerance, or null until a leader has reported it.</summary>
     public required int? FailuresTolerated { get; init; }
 
-    /// <summary>What is amiss in the cluster and what is being done about it, or why this member is not ready; null when all is well.</summary>
+    /// <summary>The cluster's problem and what is being done about it, or why this member is not ready. Null if there is no problem.</summary>
     public required string? Activity { get; init; }
 
-    /// <summary>Whether the user may change something.</summary>
+    /// <summary>Whether the user may make changes.</summary>
     public required bool MayWrite { get; init; }
 
     public required IReadOnlyList<MemberAnswer> Members { get; init; }
 
     public required IReadOnlyList<string> Alarms { get; init; }
 
-    /// <summary>What <c>raftkv doctor</c> would say, but for hashes.</summary>
+    /// <summary>The findings of <c>raftkv doctor</c>, without the hash comparison.</summary>
     public required IReadOnlyList<Finding> Findings { get; init; }
 
-    /// <summary>Null where no backups are set up.</summary>
+    /// <summary>The backup status, or null if backups are not configured.</summary>
     public required BackupFacts? Backup { get; init; }
 
-    /// <summary>This member's figures of the last minutes, the oldest first.</summary>
+    /// <summary>This member's chart samples of the last few minutes, oldest first.</summary>
     public required IReadOnlyList<SampleAnswer> Samples { get; init; }
 
-    /// <summary>What has happened, the newest first.</summary>
+    /// <summary>The recent events, newest first.</summary>
     public required IReadOnlyList<EventAnswer> Events { get; init; }
 }
 
@@ -52,16 +52,16 @@ internal sealed class MemberAnswer
 {
     public required long Id { get; init; }
 
-    /// <summary>What operators call it.</summary>
+    /// <summary>The member's display name.</summary>
     public required string Name { get; init; }
 
-    /// <summary>Its number as text, for the page: a browser rounds the large ones.</summary>
+    /// <summary>The ID as text, because JavaScript rounds large numbers.</summary>
     public string Number => Id.ToString(CultureInfo.InvariantCulture);
 
-    /// <summary>Whether it is the member that was asked.</summary>
+    /// <summary>Whether this is the member that serves the console.</summary>
     public required bool IsSelf { get; init; }
 
-    /// <summary>Whether leadership can be handed to it now.</summary>
+    /// <summary>Whether leadership can be transferred to the member now.</summary>
     public required bool MayLead { get; init; }
 
     public required string? Host { get; init; }
@@ -70,35 +70,35 @@ internal sealed class MemberAnswer
 
     public required string? Address { get; init; }
 
-    /// <summary>Whether it answers the leader; null when that is not known.</summary>
+    /// <summary>Whether the member is reachable, or null if that is unknown.</summary>
     public required bool? IsActive { get; init; }
 
-    /// <summary>Entries of the log that it lacks; null when that is not known.</summary>
+    /// <summary>The number of log entries by which the member trails the leader, or null if that is unknown.</summary>
     public required long? Lag { get; init; }
 
     public required long? StoreBytes { get; init; }
 
     public required long? StoreBytesUsed { get; init; }
 
-    /// <summary>All files of its directories, the log among them.</summary>
+    /// <summary>The total size of the member's files, including its log.</summary>
     public required long? DirectoryBytes { get; init; }
 
-    /// <summary>What is left on their disk.</summary>
+    /// <summary>The free space on the member's disk.</summary>
     public required long? FreeBytes { get; init; }
 
-    /// <summary>The median of its last flushes.</summary>
+    /// <summary>The median duration of the member's recent flushes.</summary>
     public required double? FlushMilliseconds { get; init; }
 
     public required long? MemoryBytes { get; init; }
 }
 
-/// <summary>Something that has happened.</summary>
+/// <summary>An entry in the event list.</summary>
 internal sealed record EventAnswer(DateTimeOffset Time, string Text, bool IsTrouble);
 
-/// <summary>One point of the charts. Durations are the 99th percentile since the point before, and null where there were none.</summary>
+/// <summary>One point of the charts. Durations are the 99th percentile since the previous point, or null if nothing was measured.</summary>
 /// <param name="Time">Milliseconds since 1970.</param>
 /// <param name="Rate">The cluster's revisions per second.</param>
-/// <param name="WriteMilliseconds">Of the writes that were sent to this member.</param>
-/// <param name="FlushMilliseconds">Of its log.</param>
-/// <param name="StoreBytes">What is in use of its store.</param>
+/// <param name="WriteMilliseconds">The latency of the writes that were sent to this member.</param>
+/// <param name="FlushMilliseconds">The latency of this member's log flushes.</param>
+/// <param name="StoreBytes">The number of bytes in use in this member's store.</param>
 internal sealed record SampleAnswer(long Time, double Rate, double? WriteMilliseconds, double? FlushMilliseconds, long StoreBytes);

@@ -4,16 +4,18 @@ using RaftKv.WebConsole.Answers;
 
 namespace RaftKv.WebConsole.Endpoints;
 
-/// <summary>Lists the keys below a prefix as folders, by their slashes. It jumps over each, so the work does not grow with the store.</summary>
+/// <summary>
+/// Lists the keys under a prefix, grouped into folders by slashes. It skips over each folder, so the cost does not grow with the store.
+/// </summary>
 internal sealed class FolderReader(KeyValueStore store, ConfidentialKeys hidden, CancellationToken cancellationToken)
 {
     private const int CountMax = 1000;
     private const int CountPage = 128;
 
-    /// <param name="prefix">What the keys begin with.</param>
-    /// <param name="after">The last key or folder of the page before; empty for the first page.</param>
-    /// <param name="entriesMax">How many keys and folders.</param>
-    /// <param name="previewBytes">How much of each value.</param>
+    /// <param name="prefix">The key prefix.</param>
+    /// <param name="after">The last key or folder of the previous page, or empty for the first page.</param>
+    /// <param name="entriesMax">The maximum number of keys and folders.</param>
+    /// <param name="previewBytes">The maximum number of bytes to show of each value.</param>
     public async Task<KeyPageAnswer> ReadAsync(byte[] prefix, byte[] after, int entriesMax, int previewBytes)
     {
         if (after.Length > 0 && !after.AsSpan().StartsWith(prefix))

@@ -9,7 +9,7 @@ using RaftKv.WebConsole.Answers;
 
 namespace RaftKv.WebConsole.Endpoints;
 
-/// <summary>Keys: browsed, searched, read through their history and edited. Reads are of this member's own state, so they need no leader.</summary>
+/// <summary>Browses, searches and edits keys, and shows their history. Reads use this member's local state, so they need no leader.</summary>
 internal sealed class KeyEndpoints(KeyValueStore store, ConsoleGate gate)
 {
     /// <summary>The longest value that is shown whole, in bytes.</summary>
@@ -19,7 +19,7 @@ internal sealed class KeyEndpoints(KeyValueStore store, ConsoleGate gate)
     private const int PageVersions = 20;
     private const int PreviewBytes = 160;
 
-    // A tenth of a second's work or so: the page then asks on, and can stop.
+    // About 100 ms of work. The page then requests the next part, so that the user can cancel a long search.
     private const int SearchedKeysMax = 100_000;
     private const int SearchPage = 1000;
 
@@ -32,7 +32,7 @@ internal sealed class KeyEndpoints(KeyValueStore store, ConsoleGate gate)
         console.MapPost("api/key", gate.Write(ChangeAsync));
     }
 
-    /// <summary>Bytes out of the address: text in UTF-8 as <c>name</c>, or base64url as <c>nameId</c>.</summary>
+    /// <summary>Reads bytes from the query string: UTF-8 text from <c>name</c>, or base64url from <c>nameId</c>.</summary>
     public static byte[] BytesOf(HttpRequest request, string name)
     {
         string? id = request.Query[name + "Id"];
@@ -55,7 +55,7 @@ internal sealed class KeyEndpoints(KeyValueStore store, ConsoleGate gate)
         ReadOnlyMemory<byte> last = default;
         bool hasMore = false;
         int searched = 0;
-        // Names are left out too, for a cache's keys are often tokens.
+        // Even the names of confidential keys are hidden, because cache keys often contain tokens.
         IAsyncEnumerable<KeyValue> shown = (await gate.HiddenFromAsync(context).ConfigureAwait(false)).Outside(range).ToAsyncEnumerable()
             .SelectMany(part => store.EnumerateAsync(part, options, context.RequestAborted));
         await foreach (KeyValue pair in shown.ConfigureAwait(false))

@@ -9,7 +9,7 @@ using LeaseAnswer = RaftKv.WebConsole.Answers.LeaseAnswer;
 
 namespace RaftKv.WebConsole.Endpoints;
 
-/// <summary>Leases, and who holds or waits for locks, elections and semaphores: their keys are <c>name/lease</c>.</summary>
+/// <summary>Lists leases, and the holders and waiters of locks, elections and semaphores. Their keys have the form <c>name/lease</c>.</summary>
 internal sealed class LeaseEndpoint(KeyValueStore store, ConsoleGate gate)
 {
     private const int LeasesMax = 200;
@@ -43,7 +43,7 @@ internal sealed class LeaseEndpoint(KeyValueStore store, ConsoleGate gate)
         await ConsoleGate.SendAsync(context, answer, ConsoleJson.Default.LeasesAnswer).ConfigureAwait(false);
     }
 
-    // The keys of a lock name only a lease. Each member knows which leases are in the hands of its process.
+    // A lock key identifies only a lease. To find its owner, ask each member which leases its process holds.
     private async Task<ILookup<long, InstanceAnswer>> FindInstancesAsync(CancellationToken cancellationToken)
     {
         ClusterFacts facts = ClusterFacts.Parse(await store.Diagnostics.CollectAsync(withHashes: false, cancellationToken).ConfigureAwait(false));
@@ -61,7 +61,7 @@ internal sealed class LeaseEndpoint(KeyValueStore store, ConsoleGate gate)
         Keys = [.. shown.Take(KeysMax).Select(static key => BytesAnswer.OfKey(key.Span))],
     };
 
-    // 0 for a key that only hangs on the lease.
+    // Returns the length of the name in a key of the form name/lease, or 0 for any other key.
     private static int NameLength(ReadOnlySpan<byte> key, long lease)
     {
         byte[] end = Encoding.UTF8.GetBytes($"/{LeaseAnswer.IdOf(lease)}");
@@ -79,7 +79,7 @@ internal sealed class LeaseEndpoint(KeyValueStore store, ConsoleGate gate)
             }),
     ];
 
-    // The first one holds; those behind it do so too while all share.
+    // The first contender is a holder. If it is shared, so are the shared contenders that directly follow it.
     private static List<PlaceAnswer> Places(List<KeyValue> line, ILookup<long, InstanceAnswer> instances)
     {
         int sharing = line.TakeWhile(static place => place.Value.Span.SequenceEqual(Shared)).Count();

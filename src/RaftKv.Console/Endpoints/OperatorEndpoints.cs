@@ -8,7 +8,7 @@ using RaftKv.WebConsole.Answers;
 
 namespace RaftKv.WebConsole.Endpoints;
 
-/// <summary>What operators do: hand leadership over, remove a member, compact, back up.</summary>
+/// <summary>The operator actions: leadership transfer, member removal, compaction and backup.</summary>
 internal sealed class OperatorEndpoints(KeyValueStore store, ConsoleGate gate, TimeProvider time)
 {
     public void Map(RouteGroupBuilder console)
@@ -66,7 +66,7 @@ internal sealed class OperatorEndpoints(KeyValueStore store, ConsoleGate gate, T
         }
         catch (Exception) when (context.Response.HasStarted)
         {
-            // So that nobody takes what has arrived for a backup: the download fails.
+            // Abort the connection, so that the download fails instead of leaving a truncated backup.
             context.Abort();
             throw;
         }

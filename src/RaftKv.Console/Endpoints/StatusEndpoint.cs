@@ -10,7 +10,7 @@ using RaftKv.WebConsole.Members;
 
 namespace RaftKv.WebConsole.Endpoints;
 
-/// <summary>The cluster at a glance, from what this member knows and what the others tell it, so also without a leader.</summary>
+/// <summary>The cluster overview. It comes from this member's state and the other members' reports, so it works without a leader.</summary>
 internal sealed class StatusEndpoint(KeyValueStore store, ClusterMonitor monitor, ClusterExaminer examiner, ConsoleGate gate)
 {
     public void Map(RouteGroupBuilder console) => console.MapGet("api/status", gate.Read(SendAsync));

@@ -7,7 +7,7 @@ using RaftKv.WebConsole.Answers;
 
 namespace RaftKv.WebConsole.Endpoints;
 
-/// <summary>Changes as they happen, as server-sent events.</summary>
+/// <summary>Streams key changes as server-sent events.</summary>
 internal sealed class WatchEndpoint(KeyValueStore store, ConsoleGate gate, CancellationToken stopping)
 {
     private const int PreviewBytes = 160;
@@ -20,7 +20,7 @@ internal sealed class WatchEndpoint(KeyValueStore store, ConsoleGate gate, Cance
 
     private async Task SendAsync(HttpContext context)
     {
-        // An application that stops does not wait for a page that is left open.
+        // End the stream at shutdown, so that an open page does not delay it.
         using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, stopping);
         KeyRange range = KeyRange.Prefix(KeyEndpoints.BytesOf(context.Request, "prefix"));
         ConfidentialKeys hidden = await gate.HiddenFromAsync(context).ConfigureAwait(false);
@@ -43,7 +43,7 @@ internal sealed class WatchEndpoint(KeyValueStore store, ConsoleGate gate, Cance
         }
         catch (Exception over) when (over is OperationCanceledException or ObjectDisposedException && end.IsCancellationRequested)
         {
-            // The page was left, or the application stops.
+            // The page was closed, or the application is stopping.
         }
     }
 

@@ -3,7 +3,7 @@ using RaftKv.WebConsole.Answers;
 
 namespace RaftKv.WebConsole.Members;
 
-/// <summary>Keeps this member's figures of the last minutes, so that the charts show what happened before the page was opened.</summary>
+/// <summary>Records this member's metrics for the last few minutes, so that the charts include the time before the page was opened.</summary>
 internal sealed class ChartRecorder : IDisposable
 {
     private const int SamplesMax = 150;
@@ -19,7 +19,7 @@ internal sealed class ChartRecorder : IDisposable
     private readonly Queue<SampleAnswer> _samples = new();
     private (long At, long Revision)? _last;
 
-    // A process may run several members. Where they find each other, the number is known once the store is open.
+    // Selects this member's measurements, because a process may run several members. With discovery, the ID is known only once the store is open.
     private long _member;
 
     public ChartRecorder(KeyValueStore store, TimeProvider time)
@@ -35,7 +35,7 @@ internal sealed class ChartRecorder : IDisposable
         _listener.Start();
     }
 
-    /// <summary>The oldest first.</summary>
+    /// <summary>Returns the samples, oldest first.</summary>
     public IReadOnlyList<SampleAnswer> List()
     {
         lock (_lock)
@@ -47,7 +47,7 @@ internal sealed class ChartRecorder : IDisposable
     {
         KeyValueStoreStatus status = _store.Status;
         Volatile.Write(ref _member, status.NodeId.Value);
-        // What a member catches up on after its start is not the cluster's rate.
+        // Wait until the member is ready, because catching up after startup would distort the write rate.
         if (status.Fault is not null || (_last is null && !status.IsReady))
             return;
         if (_last is var (at, revision))

@@ -5,7 +5,7 @@ using RaftKv.WebConsole.Answers;
 
 namespace RaftKv.WebConsole.Members;
 
-/// <summary>The last events of the cluster in words, as this member learned of them.</summary>
+/// <summary>The cluster's recent events, as this member observed them.</summary>
 internal sealed class ClusterEvents(KeyValueStore store, TimeProvider time)
 {
     private const int EventsMax = 50;
@@ -17,21 +17,21 @@ internal sealed class ClusterEvents(KeyValueStore store, TimeProvider time)
     private HashSet<NodeId> _absent = [];
     private HashSet<string> _alarms = [];
 
-    /// <summary>The newest first.</summary>
+    /// <summary>Returns the events, newest first.</summary>
     public IReadOnlyList<EventAnswer> List()
     {
         lock (_lock)
             return [.. _events];
     }
 
-    /// <summary>Notes each change of leadership, until it is cancelled or the member stops.</summary>
+    /// <summary>Records each leader change, until the token is canceled or the member stops.</summary>
     public async Task FollowLeaderAsync(CancellationToken stopping)
     {
         await foreach (LeaderChange change in store.WatchLeaderAsync(stopping).ConfigureAwait(false))
             Note(change);
     }
 
-    /// <summary>Notes what has changed since the last call.</summary>
+    /// <summary>Records the changes to members, reachability and alarms since the last call.</summary>
     public void Compare()
     {
         HashSet<NodeId> members = [.. store.Members.List().Select(static member => member.NodeId)];
@@ -43,7 +43,7 @@ internal sealed class ClusterEvents(KeyValueStore store, TimeProvider time)
                 Add($"Member {Name(gone)} was removed.");
         }
         _members = members;
-        // Without a leader nobody says who is absent.
+        // Only a leader reports which members are unreachable.
         if (store.Status.Health is { } health)
         {
             foreach (NodeId silent in health.Absent.Except(_absent))
@@ -60,7 +60,7 @@ internal sealed class ClusterEvents(KeyValueStore store, TimeProvider time)
         _alarms = alarms;
     }
 
-    /// <summary>An alarm in a sentence.</summary>
+    /// <summary>Describes an alarm in one sentence.</summary>
     public string Describe(StoreAlarm alarm) => alarm.Kind switch
     {
         AlarmKind.NoSpace => $"The store of member {Name(alarm.Member)} has reached its quota; puts are rejected.",

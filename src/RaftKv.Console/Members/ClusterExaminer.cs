@@ -2,19 +2,21 @@ using RaftKv.Diagnostics;
 
 namespace RaftKv.WebConsole.Members;
 
-/// <summary>Collects and judges the members' facts while somebody looks, once for all who do.</summary>
+/// <summary>Collects and diagnoses the members' facts on demand. All open pages share the result.</summary>
 internal sealed class ClusterExaminer(KeyValueStore store, TimeProvider time)
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
-    // An older examination is not shown, nor compared with.
+    // An older examination is neither shown nor used for comparison.
     private static readonly TimeSpan AgeMax = TimeSpan.FromSeconds(10);
 
     private readonly Lock _lock = new();
     private readonly List<Examination> _recent = [];
     private Task<Examination>? _running;
 
-    /// <summary>The newest examination. It waits for one only if none is recent: a member that is away holds each up for a moment.</summary>
+    /// <summary>
+    /// Returns the latest examination. It waits only if there is no recent one, because an unreachable member delays each examination.
+    /// </summary>
     public Task<Examination> GetAsync()
     {
         lock (_lock)
@@ -26,7 +28,7 @@ internal sealed class ClusterExaminer(KeyValueStore store, TimeProvider time)
         }
     }
 
-    // Without hashes: they read the whole store, and members compare their states all the time.
+    // Skips the hashes. They read the whole store, and the members compare their states continuously anyway.
     private async Task<Examination> ExamineAsync()
     {
         ClusterFacts? earlier;
@@ -40,5 +42,5 @@ internal sealed class ClusterExaminer(KeyValueStore store, TimeProvider time)
     }
 }
 
-/// <summary>The facts of one moment, and what follows from them.</summary>
+/// <summary>The facts at one moment, and the findings derived from them.</summary>
 internal sealed record Examination(ClusterFacts Facts, IReadOnlyList<Finding> Findings, long EndedAt);

@@ -1,6 +1,6 @@
 namespace RaftKv.WebConsole.Members;
 
-/// <summary>Follows the cluster for as long as the application runs, from what this member knows: nothing is sent or written.</summary>
+/// <summary>Records events and chart samples while the application runs. It uses only local state, and sends and writes nothing.</summary>
 internal sealed class ClusterMonitor(KeyValueStore store, TimeProvider time) : IDisposable
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);

@@ -1,6 +1,6 @@
 namespace RaftKv.WebConsole.Members;
 
-/// <summary>Counts durations from any thread, to within a tenth, between a microsecond and an hour.</summary>
+/// <summary>A thread-safe histogram of durations from a microsecond to an hour, accurate to about 10%.</summary>
 internal sealed class DurationHistogram
 {
     private const int StepsPerDoubling = 4;
@@ -11,7 +11,7 @@ internal sealed class DurationHistogram
     public void Add(double seconds) =>
         Interlocked.Increment(ref _counts[(int)Math.Min(StepsPerDoubling * Math.Log2(Math.Max(1, seconds * 1e6)), _counts.Length - 1)]);
 
-    /// <summary>The milliseconds within which a share of them lay, and begins anew; null if there were none.</summary>
+    /// <summary>Returns a quantile in milliseconds, or null if there are no values, and resets the histogram.</summary>
     public double? TakeQuantile(double share)
     {
         int[] counts = [.. Enumerable.Range(0, _counts.Length).Select(step => Interlocked.Exchange(ref _counts[step], 0))];

@@ -1,4 +1,4 @@
-// Requests to the application, confirmations before what cannot be taken back, and what is said afterwards.
+// Requests to the application, confirmation dialogs for irreversible actions, and result notices.
 
 let hiding = 0;
 
@@ -56,7 +56,7 @@ export function confirm(title, text, yes) {
     return new Promise(resolve => dialog.addEventListener("close", () => resolve(dialog.returnValue === "yes"), { once: true }));
 }
 
-// Runs what a button stands for, once at a time, and tells what came of it.
+// Runs a button's action with the button disabled, and shows the result.
 export async function carryOut(control, work) {
     control.disabled = true;
     try {

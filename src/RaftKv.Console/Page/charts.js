@@ -32,7 +32,7 @@ function chart(kind, samples) {
         element("p", {}, ...note.map(text => element("span", {}, text))));
 }
 
-// The line is broken where nothing was measured, and the axis begins at zero.
+// The line has a gap where nothing was measured. The y axis starts at zero.
 function runs(field, samples, span, peak) {
     const found = [[]];
     for (const sample of samples) {

@@ -6,7 +6,7 @@ import { objectsView } from "./objects.js";
 import { read } from "./calls.js";
 import { leaderOf, stateOf } from "./summary.js";
 
-// Each view builds itself into the main element and may return what takes the newest status and what ends it.
+// Each view renders into the main element. It may return update(status) and end() callbacks.
 const views = { members: membersView, keys: keysView, key: keyView, leases: leasesView, objects: objectsView, jobs: jobsView };
 
 const period = 1000;
@@ -47,7 +47,7 @@ function describe(newest) {
         stateOf(newest));
 }
 
-// What was last heard stays on the page, but must not pass for the present.
+// The last known status stays on the page, but is marked as stale.
 function markStale(isStale) {
     document.body.classList.toggle("stale", isStale);
     document.getElementById("stale").hidden = !isStale;
@@ -60,7 +60,7 @@ async function follow() {
             status = await read("status", {}, AbortSignal.timeout(10 * period));
             describe(status);
             markStale(false);
-            // What a user may do decides how views are built.
+            // Views depend on the user's permission to write, so rebuild the view when that changes.
             if (before?.mayWrite !== status.mayWrite)
                 show();
             view.update?.(status);

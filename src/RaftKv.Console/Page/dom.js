@@ -1,4 +1,4 @@
-// Builds elements. Whatever comes from the store gets into the page as text nodes only.
+// Builds elements. Data from the store enters the page only as text nodes, which prevents script injection.
 
 export function element(name, attributes = {}, ...children) {
     const made = document.createElement(name);
@@ -18,7 +18,7 @@ export function button(text, onclick, kind = null) {
     return element("button", { type: "button", class: kind, onclick }, text);
 }
 
-// A row's cells know their column's name, which a narrow screen shows beside them.
+// Each cell carries its column's name, which narrow screens show next to the value.
 export function table(columns, rows = []) {
     const body = element("tbody", {}, ...rows.map(cells => row(columns, cells)));
     return element("table", {}, element("thead", {}, element("tr", {}, ...columns.map(name => element("th", { scope: "col" }, name)))), body);
@@ -28,7 +28,7 @@ export function row(columns, cells) {
     return element("tr", {}, ...cells.map((cell, at) => element("td", { "data-label": columns[at] }, ...[cell ?? []].flat())));
 }
 
-// Bytes as the server describes them: text, or what is no text.
+// Renders a BytesAnswer as text or as hexadecimal.
 export function data(bytes) {
     if (bytes.text === undefined)
         return element("span", { class: "data binary" }, `binary, ${size(bytes.length)}: ${bytes.hex}${bytes.isCut ? "…" : ""}`);
@@ -54,7 +54,7 @@ export function size(bytes) {
 export const milliseconds = time =>
     time >= 1000 ? `${(time / 1000).toFixed(1)} s` : `${time < 1 ? time.toFixed(2) : time < 100 ? time.toFixed(1) : Math.round(time)} ms`;
 
-// Leaves alone what has not changed, so that text stays selected and a screen reader does not repeat it.
+// Replaces only the children that changed, so that text stays selected and screen readers do not repeat it.
 export function refill(parent, children) {
     const present = parent.childNodes;
     const nodes = children.map(child => typeof child === "string" ? document.createTextNode(child) : child);

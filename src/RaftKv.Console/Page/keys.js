@@ -4,7 +4,7 @@ import { carryOut, confirm, read, tell, write } from "./calls.js";
 const columns = ["Key", "Value", "Version", "Revision"];
 const changesMax = 100;
 
-// A prefix that is no text is named by its id.
+// A binary prefix is passed as prefixId, in base64url.
 export function keysView(main, prefix, status, prefixId) {
     const field = element("input", { type: "text", autocomplete: "off", spellcheck: "false", name: "prefix" });
     const find = element("input", { type: "search", autocomplete: "off", spellcheck: "false", name: "find" });
@@ -95,7 +95,7 @@ function pathOf(prefix) {
     return [folderLink("", "All keys"), ...names.map((name, at) => folderLink(names.slice(0, at + 1).join(""), data({ text: name })))];
 }
 
-// Keys and folders in their order, named without the folder that they lie in.
+// Merges keys and folders in key order, with names relative to the current folder.
 function rowsOf(page, prefix) {
     const within = bytes => bytes.text === undefined ? bytes : { ...bytes, text: bytes.text.slice(prefix.lastIndexOf("/") + 1) || bytes.text };
     const rows = page.items.map(item => row(columns, [keyLink(within(item.key)), data(item.value), count(item.version), count(item.modRevision)]));
@@ -116,7 +116,7 @@ function describeChange(change) {
         change.value ? data(change.value) : element("span", { class: "bad" }, "deleted"));
 }
 
-// One key: its value to edit, and its history. Without an id it is a new one.
+// The editor and the history of one key. Without an id, it creates a new key.
 export function keyView(main, id, status) {
     const name = element("input", { type: "text", autocomplete: "off", spellcheck: "false", required: true });
     const value = element("textarea", { spellcheck: "false" });
@@ -162,7 +162,7 @@ export function keyView(main, id, status) {
         }
     }
 
-    // A text field would change what is not all there, is no text, or has carriage returns.
+    // A text field would corrupt a value that is truncated, is binary or contains carriage returns, so those are read-only.
     function showValue(bytes) {
         const isEditable = bytes.text !== undefined && !bytes.isCut && !bytes.text.includes("\r");
         value.value = isEditable ? bytes.text : "";

@@ -40,7 +40,7 @@ function describeLine(line) {
 
 const instance = where => noted(`Member ${where.member}`, `${where.host}, process ${where.process}`);
 
-// The value is what a candidate of an election has said of itself.
+// In an election, the value is the one that the candidate published.
 const person = place => element(
     "div", { class: "person" }, place.instance ? instance(place.instance) : noted(`Lease ${place.lease}`, "a client, or an unreachable member"),
     place.value.length > 0 ? data(place.value) : null);

@@ -35,7 +35,7 @@ export function membersView(main, _, known) {
         const frame = element("iframe", { name: "backup", title: "Backup" });
         const form = element("form", { method: "post", action: "api/backup", target: "backup" });
         frame.addEventListener("load", () => {
-            // A backup is saved by the browser; only a refusal gets here.
+            // The browser saves a successful backup as a download, so the frame loads only for an error.
             const answer = frame.contentDocument?.body?.textContent;
             if (answer)
                 tell(refusal(answer));
@@ -65,7 +65,7 @@ function refusal(answer) {
     }
 }
 
-// Rows stay as they are while their text changes, so that a button keeps the focus.
+// Rows are updated in place, so that a button keeps the focus.
 function updateRows(status, shown, body, rows) {
     for (const member of status.members) {
         if (!rows.has(member.name)) {

@@ -1,9 +1,9 @@
-// An operator's first questions: is the cluster well, what is wrong, and what is to be done.
+// The summary: the cluster's health, its problems and the next steps.
 import { count, element } from "./dom.js";
 
 export const leaderOf = status => status.members.find(member => member.role === "Leader");
 
-// "good", "warning" or "bad". The findings may be a moment older than the rest.
+// Returns "good", "warning" or "bad". The findings may be slightly older than the rest of the status.
 export function stateOf(status) {
     if (status.fault || status.leader === undefined || status.findings.some(finding => finding.isCritical))
         return "bad";
