@@ -5,13 +5,12 @@ using System.Runtime.Intrinsics.X86;
 
 namespace RaftKv;
 
-/// <summary>CRC-32C (Castagnoli), by the processor's instruction where it has one.</summary>
+/// <summary>Computes CRC-32C (Castagnoli), with the CPU's instruction where available.</summary>
 /// <remarks>
-/// The instruction answers after three cycles but takes new work in each, so long inputs are summed in three lanes side by side.
-/// A lane's sum is moved past the bytes behind it by a table, because appending zeros to the input is a linear map of the sum
-/// (Gueron, Kounavis: Fast CRC computation for iSCSI polynomial using CRC32 instruction, 2010). Optimized from the first call on: a process
-/// begins by reading a whole log. This file is compiled into every
-/// assembly that checks bytes, so that the leaves share no reference.
+/// The instruction has a latency of three cycles but a throughput of one per cycle, so long inputs are processed in three interleaved lanes. A table
+/// shifts each lane's CRC past the following lane. This works because appending zeros is a linear map of the CRC (Gueron, Kounavis: Fast CRC
+/// computation for iSCSI polynomial using CRC32 instruction, 2010). The code is fully optimized from the first call, because a process starts by
+/// reading its whole log. This file is compiled into each assembly that needs it, so that they need no common dependency.
 /// </remarks>
 internal static class Crc32C
 {
@@ -20,11 +19,11 @@ internal static class Crc32C
 
     private static readonly uint[] PastOneLane = BuildShift();
 
-    /// <summary>The standard checksum of some bytes.</summary>
+    /// <summary>Computes the standard checksum.</summary>
     public static uint Compute(ReadOnlySpan<byte> data) => Compute(0, data);
 
-    /// <summary>The checksum begun from a salt: with another salt the same bytes always give another checksum.</summary>
-    /// <remarks>A checksum as salt continues it: <c>Compute(Compute(a), b)</c> is the checksum of a followed by b.</remarks>
+    /// <summary>Computes the checksum with a salt as the initial value. Different salts always give different checksums for the same bytes.</summary>
+    /// <remarks>A checksum as the salt continues that checksum: <c>Compute(Compute(a), b)</c> is the checksum of a followed by b.</remarks>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public static uint Compute(uint salt, ReadOnlySpan<byte> data) =>
         Sse42.X64.IsSupported ? Compute<Sse42Step>(salt, data) : Compute<PortableStep>(salt, data);
@@ -70,7 +69,7 @@ internal static class Crc32C
         PastOneLane[(byte)crc] ^ PastOneLane[256 + (byte)(crc >> 8)]
         ^ PastOneLane[512 + (byte)(crc >> 16)] ^ PastOneLane[768 + (crc >> 24)];
 
-    /// <summary>For each byte of a sum and each of its values: what becomes of it behind a lane of zeros.</summary>
+    /// <summary>Builds the table that advances a CRC over one lane of zeros. It has 256 entries for each of the CRC's four bytes.</summary>
     private static uint[] BuildShift()
     {
         uint[] table = new uint[4 * 256];
@@ -93,7 +92,7 @@ internal static class Crc32C
         static abstract uint Add(uint crc, ulong word);
     }
 
-    // A program that was compiled ahead for any x64 would ask for the instruction at each word, which takes longer than the instruction.
+    // In native code compiled for generic x64, BitOperations checks for SSE 4.2 on every word, which costs more than the instruction.
     private readonly struct Sse42Step : IStep
     {
         public static uint Add(uint crc, ulong word) => (uint)Sse42.X64.Crc32(crc, word);

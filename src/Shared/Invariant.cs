@@ -4,10 +4,10 @@ using System.Runtime.CompilerServices;
 namespace RaftKv;
 
 /// <summary>
-/// Checks of facts that only a bug can break. They always run and cost no more than a comparison; audits of whole structures, which
-/// call the same checks, run where an option asks for them.
+/// Checks conditions that only a bug can violate. The checks always run, and cost no more than a comparison. Audits of whole structures use the same
+/// checks, but run only if an option enables them.
 /// </summary>
-/// <remarks>This file is compiled into every assembly that checks invariants, so that the leaves share no reference.</remarks>
+/// <remarks>This file is compiled into each assembly that needs it, so that they need no common dependency.</remarks>
 internal static class Invariant
 {
     public static void Check([DoesNotReturnIf(false)] bool condition, [CallerArgumentExpression(nameof(condition))] string text = "")
@@ -20,5 +20,5 @@ internal static class Invariant
     private static void Throw(string text) => throw new InvariantViolationException(text);
 }
 
-/// <summary>A fact that only a bug can break did not hold. Whoever runs the component stops it; the process lives on.</summary>
+/// <summary>An invariant was violated, which indicates a bug. The component's owner stops the component, but the process keeps running.</summary>
 internal sealed class InvariantViolationException(string condition) : InvalidOperationException($"Invariant violated: {condition}");
