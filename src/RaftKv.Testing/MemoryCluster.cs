@@ -66,7 +66,7 @@ public sealed class MemoryCluster : IAsyncDisposable
         await UntilAsync(
             async () =>
             {
-                // One that is cut off has yet to notice.
+                // A partitioned leader may not have stepped down yet, so require that it can reach a quorum.
                 leader = _stores.Where(store => Leads(store) && IsInMajority(store)).MaxBy(static store => store.Status.Term);
                 return leader is not null && await IsServedAsync(leader, cancellationToken).ConfigureAwait(false) && Leads(leader);
             },

@@ -5,7 +5,7 @@ using RaftKv.Records;
 
 namespace RaftKv.Testing.Backups;
 
-/// <summary>Writes of the kinds that only backups treat specially: users and other records, cache entries, leases, and a replicated object.</summary>
+/// <summary>The writes that backups treat specially: users and other records, cache entries, leases, and a replicated object.</summary>
 internal static class BackupActions
 {
     /// <summary>Old values of these keys are dropped if they begin with <see cref="CacheMark"/>.</summary>
@@ -32,7 +32,7 @@ internal static class BackupActions
                 await store.Records.ChangeAsync([change]).InPlace();
                 break;
             case "cache":
-                // The rule may come before or after the first entries.
+                // Declare the cache prefix at random, so that it may come before or after the first entries.
                 if (random.Chance(0.5))
                     await store.DropOldValuesAsync(Encoding.ASCII.GetBytes(CachePrefix), Encoding.ASCII.GetBytes(CacheMark)).InPlace();
                 await store.PutAsync(CachePrefix + "entry", random.Next(4) switch { 0 => "", 1 => number, _ => CacheMark + number }).InPlace();

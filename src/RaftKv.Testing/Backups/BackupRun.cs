@@ -43,7 +43,7 @@ internal sealed class BackupRun
 
     public BackupSite Site { get; }
 
-    /// <summary>Adds backups to some scenarios, mostly to those whose build can save them from the start.</summary>
+    /// <summary>Adds backup steps to some scenarios, mostly to those whose build supports backups from the start.</summary>
     public static Scenario Extend(Scenario scenario)
     {
         SplittableRandom random = new SplittableRandom(scenario.Seed).Fork("backups");
@@ -88,13 +88,13 @@ internal sealed class BackupRun
                 RecoveryStory.Drill(Site, random);
                 break;
             default:
-                // Whether a write succeeds does not matter: the ledger has what was committed.
+                // The write's result is irrelevant, because the ledger records what was committed.
                 _workload.Guard(WriteAsync(words[0], node, store, random));
                 break;
         }
     }
 
-    /// <summary>A member has applied something.</summary>
+    /// <summary>Called after a member has applied entries. It records whether every member's state is still trusted.</summary>
     public void Look() => _areObjectsSound &= Site.Cluster.Nodes.All(Site.IsTrusted);
 
     public void Close(NodeId member)
@@ -103,7 +103,7 @@ internal sealed class BackupRun
             tally.Dispose();
     }
 
-    /// <summary>Whether everything is saved, as it must be some time after the last fault if the cluster's format allows backups.</summary>
+    /// <summary>Whether everything is saved. That must happen some time after the last fault, if the cluster's format supports backups.</summary>
     public bool IsSettled()
     {
         if (Site.Target.IsDistorted || Site.Cluster.Leader is not { IsWorking: true } leader || leader.Driver!.Status.Configuration.Identity == 0)
@@ -120,7 +120,7 @@ internal sealed class BackupRun
         }
     }
 
-    /// <summary>Throws if the property Restore is broken.</summary>
+    /// <summary>Throws if the Restore property is violated.</summary>
     public void Judge()
     {
         new RestoreCheck(Site, _random).CheckAll(samples: 4);
@@ -149,7 +149,7 @@ internal sealed class BackupRun
         }
         catch (Exception refused) when (refused is RaftKvException or ObjectDisposedException || (!trust.IsGiven && refused is not FormatException))
         {
-            // Members come and go.
+            // Failures are expected, because members stop and restart.
         }
     }
 }

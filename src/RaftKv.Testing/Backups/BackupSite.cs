@@ -3,7 +3,7 @@ using RaftKv.Testing.World;
 
 namespace RaftKv.Testing.Backups;
 
-/// <summary>A simulated cluster that saves backups: its target, its members' wall clocks, and the record of what it really held.</summary>
+/// <summary>The backup environment of a simulated cluster: the target, the members' wall clocks, and the ledger of its true states.</summary>
 internal sealed class BackupSite
 {
     public const int Keep = 2;
@@ -29,7 +29,7 @@ internal sealed class BackupSite
     /// <summary>The true time of day.</summary>
     public DateTimeOffset Now => _start.AddMicroseconds(Cluster.NowMicros);
 
-    /// <summary>By how much each member's wall clock is wrong.</summary>
+    /// <summary>The error of each member's wall clock.</summary>
     public SortedDictionary<NodeId, TimeSpan> ClockErrors { get; } = [];
 
     public Func<SimulatedNode, bool> IsTrusted { get; init; } = static _ => true;

@@ -4,8 +4,9 @@ using RaftKv.Testing.World;
 namespace RaftKv.Testing.Backups;
 
 /// <summary>
-/// What happens after a cluster has lost all its disks. It is restored, must work, and then meets what would break the other properties in the
-/// main run: its only directory is put back from a copy. Drills, wrong clocks, compactions and damage to the target are mixed in.
+/// Simulates the recovery after a cluster has lost all its disks. The restored cluster must work. It then meets faults that the main run cannot
+/// include, such as a rollback of its only directory to an older copy. Restore drills, wrong clocks, compactions and damage to the target are mixed
+/// in.
 /// </summary>
 internal sealed class RecoveryStory(BackupSite lost, SplittableRandom random, bool areObjectsSound) : IDisposable
 {
@@ -152,7 +153,7 @@ internal sealed class RecoveryStory(BackupSite lost, SplittableRandom random, bo
         Live.Restart();
     }
 
-    // The leader must notice that a file which the newest state needs is gone or truncated, and take a full backup.
+    // The leader must notice that a file needed for the newest state is missing or truncated, and take a full backup.
     private void Damage()
     {
         Live.Save();
@@ -166,7 +167,7 @@ internal sealed class RecoveryStory(BackupSite lost, SplittableRandom random, bo
         int written = target.Written.Count;
         for (int round = 0; !target.Written.Skip(written).Any(static file => file.Name is { Parent: 0, IsFull: false }); round++)
         {
-            // A planned full backup may come first, and repairs it too.
+            // A scheduled full backup may come first, which also repairs the damage.
             if (target.Written.Skip(written).Any(static file => file.Name is { IsFull: true }))
                 return;
             if (round == RepairSavesMax)

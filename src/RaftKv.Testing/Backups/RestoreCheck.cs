@@ -6,10 +6,10 @@ using RaftKv.Testing.World;
 namespace RaftKv.Testing.Backups;
 
 /// <summary>
-/// The property Restore: every revision or time that the catalog offers restores exactly the state that the cluster had then. A restore may be
+/// Checks the Restore property: every revision or time that the catalog offers restores exactly the state that the cluster had then. A restore may be
 /// refused only if a file is damaged or incomplete, or the request is ambiguous.
 /// </summary>
-/// <param name="site">The cluster whose state is wanted.</param>
+/// <param name="site">The cluster whose backups are checked.</param>
 /// <param name="random">Chooses the samples.</param>
 internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
 {
@@ -20,7 +20,7 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
     /// <summary>The newest file that the cluster has reported as saved.</summary>
     private SavedFile? Newest => Target.Written.Where(file => IsRecorded(file) && !file.Name!.IsFull).MaxBy(static file => file.Index);
 
-    /// <summary>Options that name the cluster's history; null before its first backup.</summary>
+    /// <summary>The options that select this cluster's backup history, or null before its first backup.</summary>
     public RestoreOptions? Own => Newest is { } file ? new() { Target = Target, History = BackupName.Describe(file.Name!.History) } : null;
 
     /// <summary>Checks the newest state, the restore window, and some revisions and times.</summary>
@@ -33,7 +33,7 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
         CheckNewest(mayBeAmbiguous: true);
         BackupRange[] ranges = [.. BackupReport.Examine(own).Ranges.Where(range => range.History == own.History)];
         SavedFile[] files = [.. Changes.Where(file => file.Name!.History == Newest!.Name!.History).OrderBy(static file => file.Index)];
-        // Monotonic clocks may run twice as fast, and every failover counts as an interval.
+        // Require only a quarter of the window, because clocks may run twice as fast, and every failover counts as an interval.
         CheckWindow(share: 0.25);
         for (int sample = 0; sample < samples && ranges.Length > 0; sample++)
         {
@@ -44,7 +44,9 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
         CheckTime(own with { Time = site.Now.AddMilliseconds(5) }, files);
     }
 
-    /// <summary>A restore without a revision gives what the cluster saved last, and never the state of a drill or an abandoned copy.</summary>
+    /// <summary>
+    /// Checks that a restore without a revision gives what the cluster saved last, and never the state of a drill or an abandoned copy.
+    /// </summary>
     public void CheckNewest(bool mayBeAmbiguous)
     {
         if (Target.IsDistorted || Newest is not { } newest)
@@ -65,7 +67,7 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
         }
     }
 
-    /// <summary>Retention keeps every state for at least the given share of the restore window.</summary>
+    /// <summary>Checks that retention keeps every state for at least the given share of the restore window.</summary>
     public void CheckWindow(double share)
     {
         TimeSpan least = share * (BackupSite.Keep - 1) * BackupSite.FullInterval;
@@ -75,7 +77,7 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
 
     public RestorePoint Find(RestoreOptions options) => RestorePoint.Find(options, site.Now, default);
 
-    /// <summary>Compares a store that was restored with what the cluster had.</summary>
+    /// <summary>Compares a restored store with the state that the cluster had.</summary>
     public void Compare(RestorePoint point, MvccStore restored)
     {
         using MvccReadTransaction view = restored.BeginRead();
@@ -102,7 +104,7 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
                 + $"but the cluster had [{had[^1].Leases}] and [{had[^1].Records} {had[^1].Settings}].");
             return;
         }
-        // A leader that has restarted cannot know of a record that was changed and changed back between two files.
+        // After a restart, the leader cannot know that a record was changed and changed back between two files.
         Require(
             had.Any(state => state.Records == found.Records) || file.Ledger.States.Last(state => state.Index <= file.Index).Records == found.Records,
             $"{where} has records [{found.Records}], but the cluster had [{had[^1].Records}].");
@@ -116,17 +118,18 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
 
     private bool IsRecorded(SavedFile file) => file.Name is { } name && site.Ledger.Recorded.Contains(name);
 
-    // A full backup cannot be restored without the changes that have its ID, so it is not worth keeping after a fault has removed them.
+    // A full backup cannot be restored without the changes file that has its ID. If a fault removed that file, the backup may be deleted early.
     private bool HasLostItsChanges(SavedFile file) => file.Name is { IsFull: true } full && Target.Written.Exists(changes =>
         changes is { Name: { IsFull: false } name, DeletedAt: null } && name.Id == full.Id && !Target.Files.ContainsValue(changes));
 
     private SavedFile FileOf(RestorePoint point) => Target.Files[point.File];
 
-    // Whether one leader has seen everything between the previous file and this one.
+    // Whether one leader wrote both this file and its parent in one term, and so saw every change in between.
     private bool IsExact(SavedFile file) =>
         Target.Written.Exists(parent => parent.Name is { IsFull: false } name && name.Id == file.Name!.Parent && parent.Writer == file.Writer);
 
-    // Unless the target is damaged, only a full backup that was never reported as saved can be missing or unusable.
+    // Whether a missing or unusable file justifies the refusal. On an undamaged target, that can only be a full backup that was never reported as
+    // saved.
     private bool IsOfFile(RaftKvException refusal) => Target.IsDamaged
         ? refusal.Message.Contains(".changes", StringComparison.Ordinal) || refusal.Message.Contains(".full", StringComparison.Ordinal)
         : refusal.Message.Contains("lacks the full backup", StringComparison.Ordinal)
@@ -161,7 +164,7 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
 
     private void CheckTime(RestoreOptions options, SavedFile[] files)
     {
-        // A wrong clock can be noticed only between files whose times are right.
+        // A wrong clock is detectable only between files whose times are correct.
         SavedFile[] chain = [.. files.Where(IsRecorded)];
         if (Target.IsDamaged || chain.Length == 0 || !Array.TrueForAll([chain[0], chain[^1], files[0], files[^1]], file => file.IsClockRight))
             return;

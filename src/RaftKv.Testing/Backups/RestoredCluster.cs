@@ -8,7 +8,7 @@ using RaftKv.Testing.World;
 
 namespace RaftKv.Testing.Backups;
 
-/// <summary>A simulated cluster of one member that begins with a restore, or with a copy of a directory, and saves to the same target.</summary>
+/// <summary>A simulated one-member cluster that starts from a restore or from a copied directory, and saves to the same target.</summary>
 internal sealed class RestoredCluster : IDisposable
 {
     private const string StoreFile = "store/" + MvccStore.FileName;
@@ -18,11 +18,11 @@ internal sealed class RestoredCluster : IDisposable
     private KeyValueStore? _store;
     private ReplicatedObject<Tally>? _tally;
 
-    /// <param name="name">Its cluster id.</param>
-    /// <param name="files">What its directory holds.</param>
-    /// <param name="ledger">Its history so far.</param>
-    /// <param name="earlier">The cluster that ran before, for the target and the time.</param>
-    /// <param name="random">Decides its run.</param>
+    /// <param name="name">The cluster ID.</param>
+    /// <param name="files">The initial files of the member's directory.</param>
+    /// <param name="ledger">The cluster's history so far.</param>
+    /// <param name="earlier">The previous cluster, which provides the target and the time.</param>
+    /// <param name="random">The source of randomness for the run.</param>
     public RestoredCluster(string name, IReadOnlyDictionary<string, byte[]> files, StateLedger ledger, BackupSite earlier, SplittableRandom random)
     {
         _name = name;
@@ -43,7 +43,7 @@ internal sealed class RestoredCluster : IDisposable
 
     public BackupSite Site { get; }
 
-    /// <summary>Whether a real member would have drawn its id: a simulated one is always member 1, which counts as older than Peers.</summary>
+    /// <summary>Whether a real member would have a generated ID. A simulated one is always member 1, which is treated as predating Peers.</summary>
     public bool HasDrawnId { get; init; }
 
     public KeyValueStateMachine Machine => _machine!;
@@ -73,7 +73,7 @@ internal sealed class RestoredCluster : IDisposable
         return new RestoredCluster(name, FilesOf(disk), new StateLedger(disk.ReadFile(StoreFile)), earlier, random);
     }
 
-    /// <summary>Restores as <see cref="KeyValueStoreOptions.Restore"/> does, with a power cut on the way.</summary>
+    /// <summary>Restores as <see cref="KeyValueStoreOptions.Restore"/> does, with a power failure in the middle.</summary>
     public void RestoreBySetting(RestoreOptions restore, SplittableRandom random)
     {
         Task Begin() => new FoundingRestore(Node.Requests!, Machine, new KeyValueStoreOptions
@@ -85,7 +85,7 @@ internal sealed class RestoredCluster : IDisposable
         Site.Cluster.RunUntil(() => first.IsCompleted || Machine.Store.Revision > 1);
         Site.Cluster.Run(random.Next(5000));
         Restart();
-        // Pieces are refused or time out while later ones are in flight.
+        // Overload the node, so that pieces are rejected or time out while later ones are in flight.
         Node.OverloadedUntilMicros = Site.Cluster.NowMicros + random.Next(300_000);
         Await(Begin());
         Node.OverloadedUntilMicros = 0;
@@ -115,7 +115,7 @@ internal sealed class RestoredCluster : IDisposable
         _ = Store;
         long index = Machine.Applied.Index.Value;
         int rounds = 0;
-        // The first round that ends may have begun before the last write.
+        // Wait for two rounds, because the first may have begun before the last write.
         Site.Cluster.RunUntil(() =>
         {
             if (Machine.Applied.Index.Value == index)

@@ -2,7 +2,7 @@ using RaftKv.Backups;
 
 namespace RaftKv.Testing.Backups;
 
-/// <summary>A file in the simulated target, and the truth about it that its name cannot be trusted for.</summary>
+/// <summary>A file in the simulated target, with the true facts about it. Its name may be wrong, for example because of a wrong clock.</summary>
 internal sealed class SavedFile
 {
     /// <summary>Null for a file that holds no state.</summary>
@@ -14,7 +14,7 @@ internal sealed class SavedFile
     /// <summary>The last log entry that its writer had applied.</summary>
     public required long Index { get; init; }
 
-    /// <summary>The true time at which it was begun.</summary>
+    /// <summary>The true time at which the upload began.</summary>
     public required DateTimeOffset Time { get; init; }
 
     public required bool IsClockRight { get; init; }

@@ -1,20 +1,20 @@
 namespace RaftKv.Testing.Backups;
 
-/// <summary>The files of a backup target. Restores read them at once; members reach them through a <see cref="TargetConnection"/>.</summary>
+/// <summary>The files of a backup target. Restores read them directly, and members reach them through a <see cref="TargetConnection"/>.</summary>
 internal sealed class SimulatedTarget : IBackupTarget
 {
     public SortedDictionary<string, SavedFile> Files { get; } = new(StringComparer.Ordinal);
 
-    /// <summary>Every file that was ever stored, in that order.</summary>
+    /// <summary>Every file that was ever stored, in order.</summary>
     public List<SavedFile> Written { get; } = [];
 
-    /// <summary>What goes wrong with members' requests: <c>refuses</c>, <c>hangs</c>, <c>drops</c> (responses), <c>garbles</c>, or null.</summary>
+    /// <summary>The fault for members' requests: <c>refuses</c>, <c>hangs</c>, <c>drops</c> (responses), <c>garbles</c>, or null.</summary>
     public string? Fault { get; set; }
 
     /// <summary>Whether a file was ever garbled, truncated or lost, so that a restore may be refused because of it.</summary>
     public bool IsDamaged { get; set; }
 
-    /// <summary>Whether a member saved a state that the simulator had silently changed. Nothing can be demanded of the files then.</summary>
+    /// <summary>Whether a member saved a state that the simulator had silently corrupted. The files then cannot be checked.</summary>
     public bool IsDistorted { get; set; }
 
     public bool CanSeek { get; set; } = true;

@@ -6,9 +6,9 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Testing.Backups;
 
-/// <summary>Every state that a cluster has had, found by applying its committed commands one at a time to a store that no fault touches.</summary>
-/// <param name="origin">The store's file when the cluster began; null for an empty store.</param>
-/// <param name="sessionsMax">How many sessions the cluster keeps, which decides whether some commands run.</param>
+/// <summary>Every state that a cluster has had. They are computed by applying its committed commands one at a time to a fault-free store.</summary>
+/// <param name="origin">The store's initial file, or null for an empty store.</param>
+/// <param name="sessionsMax">The cluster's session limit, which determines whether some commands are applied.</param>
 internal sealed class StateLedger(byte[]? origin, int sessionsMax = SessionTable.SessionsMax) : ICommandResults
 {
     public static readonly MvccOptions Files = new() { PageSizeBytes = 1024, CacheBytes = 1 << 20, ReserveBytes = 0 };
@@ -19,7 +19,7 @@ internal sealed class StateLedger(byte[]? origin, int sessionsMax = SessionTable
     private DateTimeOffset? _lastGood;
     private int _replayed = -1;
 
-    /// <summary>Oldest first.</summary>
+    /// <summary>The states, oldest first.</summary>
     public IReadOnlyList<StoreState> States => Replay()._states;
 
     /// <summary>The files that the cluster has reported as saved.</summary>
@@ -31,7 +31,7 @@ internal sealed class StateLedger(byte[]? origin, int sessionsMax = SessionTable
             _commands.Add(command);
     }
 
-    /// <summary>The ledger of a copy of the cluster's directory that is made now.</summary>
+    /// <summary>Returns the ledger for a copy of the cluster's directory that is taken now.</summary>
     public StateLedger Copy()
     {
         StateLedger copy = new(origin, sessionsMax);

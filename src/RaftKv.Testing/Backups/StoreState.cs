@@ -6,11 +6,11 @@ using RaftKv.Storage.Mvcc;
 namespace RaftKv.Testing.Backups;
 
 /// <summary>Everything that a restore must bring back, in a form that can be compared.</summary>
-/// <param name="Index">The last log entry in it.</param>
+/// <param name="Index">The last log entry that the state includes.</param>
 /// <param name="Revision">The store's revision.</param>
 /// <param name="Keys">Each key's value, and its revisions, version and lease.</param>
-/// <param name="Leases">Null for a revision inside one command, where leases cannot be observed.</param>
-/// <param name="Records">The application's records, users among them.</param>
+/// <param name="Leases">The leases. Null for an intermediate revision of one command, where leases cannot be observed.</param>
+/// <param name="Records">The application's records, including the users.</param>
 /// <param name="Settings">The library's records that hold settings of the cluster.</param>
 internal sealed record StoreState(
     long Index, long Revision, ImmutableSortedDictionary<string, (string Value, string Facts)> Keys, string? Leases, string Records, string Settings)

@@ -48,7 +48,7 @@ internal sealed class TargetConnection(BackupSite site, SimulatedNode node, Spli
 
     public override string ToString() => Target.ToString();
 
-    // The store goes on changing while its view is read.
+    // Delay before reading, so that the store keeps changing while its view is open.
     private async Task UploadAsync(string name, Stream content, SavedFile file)
     {
         await Task.Delay(TimeSpan.FromMilliseconds(1 + random.Next(10)), _process.Time).InPlace();
@@ -85,7 +85,7 @@ internal sealed class TargetConnection(BackupSite site, SimulatedNode node, Spli
             }
         });
         await Task.WhenAny(served.Task).InPlace();
-        // The process's own clock holds the response during a pause, and for ever after a crash.
+        // Wait on the process's own clock, which delays the response during a pause, and drops it after a crash.
         await Task.Delay(TimeSpan.FromMilliseconds(1), _process.Time).InPlace();
         return await served.Task.InPlace();
     }

@@ -45,7 +45,7 @@ public sealed class ExactlyOnce : IHistoryChecker
         return breaches;
     }
 
-    // One step alone cannot put the same twice.
+    // A call with a single step needs no Distinct.
     private static IEnumerable<(string Key, string Value)> Puts(HistoryCall call)
     {
         if (call.Call.Then is [{ } only] && call.Call.Else.Count == 0)

@@ -11,7 +11,7 @@ public sealed class LinearizableCalls(long stepsMax = 2_000_000) : IHistoryCheck
     /// <inheritdoc/>
     public string Property => "the calls are linearizable";
 
-    /// <summary>Histories that were neither proved nor refuted within the bound.</summary>
+    /// <summary>The number of histories that were neither proved nor refuted within the step limit.</summary>
     public long Undecided { get; private set; }
 
     /// <inheritdoc/>

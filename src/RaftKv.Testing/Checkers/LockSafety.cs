@@ -24,7 +24,7 @@ public sealed class LockSafety(string locks, string fenced) : IHistoryChecker
         return [.. InRevisions(history.Revisions), .. InTime(history.Calls)];
     }
 
-    // What the store did, revision after revision. All changes of one revision happen at once: its fences ask who held before it.
+    // Checks the store's changes, revision by revision. A revision is atomic, so its fenced writes are checked against the previous holder.
     private IEnumerable<string> InRevisions(RevisionLog log)
     {
         Dictionary<string, string> holders = [];
@@ -51,7 +51,7 @@ public sealed class LockSafety(string locks, string fenced) : IHistoryChecker
         }
     }
 
-    // What clients were told: from the answer that gives the lock until somebody asks to end that hold, it is held for certain.
+    // Checks the clients' view. A lock is certainly held from the response that grants it until the start of a call that releases or breaks it.
     private IEnumerable<string> InTime(IReadOnlyList<HistoryCall> calls)
     {
         Dictionary<string, string> holders = [];
@@ -71,7 +71,7 @@ public sealed class LockSafety(string locks, string fenced) : IHistoryChecker
                     holders.Remove(hold.Key);
                 continue;
             }
-            // An answer may come late: when others have seen the hold, and asked to end it, it says nothing of this moment.
+            // A late response proves nothing if another client has already asked to break that hold.
             StoreStep taken = Taken(call.Call)!;
             if (ending.Contains(taken.Text!))
                 continue;
@@ -81,11 +81,11 @@ public sealed class LockSafety(string locks, string fenced) : IHistoryChecker
         }
     }
 
-    // The put by which a call takes a lock.
+    // Returns the put with which a call acquires a lock, or null.
     private StoreStep? Taken(StoreCall call) => call.Then.FirstOrDefault(step =>
         step.Kind == StoreStepKind.Put && Name(step.Key, locks) is not null && call.Guards.Contains(new StoreGuard(step.Key, null)));
 
-    // The hold that a call ends.
+    // Returns the hold that a call releases or breaks, or null.
     private StoreGuard? Ended(StoreCall call) => call.Guards.FirstOrDefault(guard =>
         guard.Value is not null && call.Then.Any(step => step.Kind == StoreStepKind.Delete && step.Key == guard.Key)
         && Name(guard.Key, locks) is not null);

@@ -35,7 +35,7 @@ public sealed class NoAcknowledgedWriteLost : IHistoryChecker
         return breaches;
     }
 
-    // Of several puts to one key in a transaction the store keeps the last.
+    // If a transaction writes a key several times, only the last write counts.
     private static IEnumerable<StoreStep> Last(IReadOnlyList<StoreStep> steps) =>
         steps.Where(step => step.Kind is StoreStepKind.Put or StoreStepKind.Delete).GroupBy(step => step.Key)
             .Select(group => group.Last()).Where(step => step.Kind == StoreStepKind.Put);

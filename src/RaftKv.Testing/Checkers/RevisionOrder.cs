@@ -37,7 +37,7 @@ public sealed class RevisionOrder : IHistoryChecker
         return breaches;
     }
 
-    // A write is judged against the state just before its revision, a read against the state of its revision.
+    // A write is checked against the state just before its revision, and a read against the state at its revision.
     private static long ReadRevision(HistoryCall call)
     {
         if (call.Call.AtRevision > 0)
@@ -63,7 +63,7 @@ public sealed class RevisionOrder : IHistoryChecker
 
     private static IEnumerable<string> AgainstTime(History history)
     {
-        // What had been answered when each call began: sweep over beginnings and ends in order.
+        // Sweep the starts and ends in order, tracking the highest revision that was returned before each call began.
         HistoryCall[] ends = [.. history.Calls.Where(call => call.Answer is not null).OrderBy(call => call.Ended)];
         (long newest, HistoryCall? by, int ended) = (0L, null, 0);
         foreach (HistoryCall call in history.Calls.Where(call => call.Answer is not null && call.Call.IsLinearizable))

@@ -10,7 +10,7 @@ public sealed class StoreModel : SequentialModel<StoreModelState, StoreCall, Sto
 {
     private readonly List<string> _keys;
 
-    /// <summary>Makes the model for a history, whose ranges reach over the keys that its calls name.</summary>
+    /// <summary>Creates the model for a history. A range covers only the keys that the history's calls mention.</summary>
     public StoreModel(IEnumerable<StoreCall> calls)
     {
         ArgumentNullException.ThrowIfNull(calls);

@@ -1,16 +1,16 @@
 namespace RaftKv.Testing.Checkers;
 
-/// <summary>The pairs of a store, immutable, with value equality. Made for the few keys that calls touch together.</summary>
+/// <summary>An immutable set of key-value pairs with value equality. It is designed for the few keys that calls use together.</summary>
 public sealed class StoreModelState : IEquatable<StoreModelState>
 {
     private readonly KeyValuePair<string, string>[] _pairs;
 
-    // Reckoned when it is first asked for: most states are never looked up.
+    // Computed lazily, because most states are never looked up.
     private int? _hash;
 
     private StoreModelState(KeyValuePair<string, string>[] pairs) => _pairs = pairs;
 
-    /// <summary>No pairs.</summary>
+    /// <summary>The empty state.</summary>
     public static StoreModelState Empty { get; } = new([]);
 
     /// <summary>The pairs, ascending by key.</summary>
@@ -19,7 +19,7 @@ public sealed class StoreModelState : IEquatable<StoreModelState>
     /// <summary>The value of a key, or null.</summary>
     public string? this[string key] => Find(key) is >= 0 and var at ? _pairs[at].Value : null;
 
-    /// <summary>The state with another value for a key; null removes it.</summary>
+    /// <summary>Returns a copy with a new value for a key. A null value removes the key.</summary>
     public StoreModelState With(string key, string? value)
     {
         int at = Find(key);

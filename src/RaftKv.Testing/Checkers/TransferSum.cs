@@ -41,7 +41,7 @@ public sealed class TransferSum(string prefix, long total) : IHistoryChecker
         return breaches;
     }
 
-    // Before the accounts are opened there is nothing to add up.
+    // A state without any account is skipped, because the accounts are not created yet.
     private void Compare(IReadOnlyList<KeyValuePair<string, string>> pairs, FormattableString where, List<string> breaches)
     {
         (long sum, bool isOpen) = (0, false);

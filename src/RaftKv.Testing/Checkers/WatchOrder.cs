@@ -44,7 +44,7 @@ public sealed class WatchOrder : IHistoryChecker
         string watch = delivered.Actor;
         long expected = next.GetValueOrDefault(watch, 2);
         IReadOnlyList<HistoryChange> changes = delivered.Changes;
-        // Changes of one revision that do not follow each other are two deliveries of it.
+        // Split the batch into runs of one revision. A revision that appears in two runs was delivered twice.
         for (int start = 0, end; start < changes.Count; start = end)
         {
             long revision = changes[start].Revision;

@@ -12,19 +12,19 @@ namespace RaftKv.Testing.Disk;
 /// </remarks>
 /// <param name="disk">The disk the run uses.</param>
 /// <param name="random">Chooses the combinations if there are too many.</param>
-/// <param name="statesMax">The most states visited at one moment.</param>
+/// <param name="statesMax">The maximum number of states to visit at one point.</param>
 public sealed class CrashExplorer(SimulatedDisk disk, SplittableRandom random, int statesMax = 256)
 {
-    /// <summary>Moments explored.</summary>
+    /// <summary>The number of crash points that were explored.</summary>
     public long Moments { get; private set; }
 
-    /// <summary>Moments at which all combinations were visited.</summary>
+    /// <summary>The number of crash points at which all combinations were visited.</summary>
     public long MomentsComplete { get; private set; }
 
-    /// <summary>States visited.</summary>
+    /// <summary>The number of states that were visited.</summary>
     public long States { get; private set; }
 
-    /// <summary>Explores before every operation that changes or flushes something, from now on.</summary>
+    /// <summary>From now on, explores the crash states before every operation that changes or flushes something.</summary>
     /// <param name="check">
     /// Opens the data on the given disk, and throws if a guarantee is violated. It is called during the run, on the run's thread.
     /// </param>
@@ -39,7 +39,7 @@ public sealed class CrashExplorer(SimulatedDisk disk, SplittableRandom random, i
         };
     }
 
-    /// <summary>Visits the states that a crash now may leave.</summary>
+    /// <summary>Visits the states that a crash at this point can leave.</summary>
     /// <param name="check">Opens the data on the given disk, and throws if a guarantee is violated.</param>
     public void Explore(Action<SimulatedDisk> check)
     {

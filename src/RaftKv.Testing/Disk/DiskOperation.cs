@@ -34,13 +34,18 @@ public enum DiskFault
     /// <summary>The operation succeeds.</summary>
     None,
 
-    /// <summary>The device refuses: <c>StorageIoException</c>, or <c>StorageFailedException</c> and a poisoned file from a flush.</summary>
+    /// <summary>
+    /// The device reports an error. The operation throws <c>StorageIoException</c>; a flush throws <c>StorageFailedException</c> and poisons the
+    /// file.
+    /// </summary>
     Fail,
 
-    /// <summary>The device has no room: <c>StorageFullException</c> from writes, lengths and creations; ignored by the others.</summary>
+    /// <summary>
+    /// The device is full. Writes, length changes and creations throw <c>StorageFullException</c>. Other operations ignore this fault.
+    /// </summary>
     Full,
 
-    /// <summary>A write is acknowledged and never reaches the disk, nor the cache; ignored by operations other than writes.</summary>
+    /// <summary>A write is acknowledged, but reaches neither the cache nor the disk. Other operations ignore this fault.</summary>
     Lose,
 
     /// <summary>
@@ -54,7 +59,9 @@ public enum DiskFault
     /// <summary>A misdirected write to an earlier offset of its file. The intended range behaves as with <see cref="LoseNoticeably"/>.</summary>
     StrayNoticeably,
 
-    /// <summary>A write reaches the cache and yet throws <c>StorageIoException</c>; like <see cref="Fail"/> for the others.</summary>
+    /// <summary>
+    /// A write reaches the cache, but still throws <c>StorageIoException</c>. For other operations, this is the same as <see cref="Fail"/>.
+    /// </summary>
     FailAfter,
 
     /// <summary>The machine stops in the middle of the operation: everything fails until <see cref="SimulatedDisk.Crash"/>.</summary>
@@ -66,5 +73,5 @@ public enum DiskFault
 /// <param name="Path">The file or directory, with slashes, relative to the root.</param>
 /// <param name="Offset">The first byte, or the new length; 0 where there is none.</param>
 /// <param name="Length">The bytes read or written; 0 where there are none.</param>
-/// <param name="Number">Counts the operations that change or flush something, from 1; 0 for reads.</param>
+/// <param name="Number">The sequence number among the operations that change or flush something, from 1. It is 0 for reads.</param>
 public readonly record struct DiskOperation(DiskOperationKind Kind, string Path, long Offset, long Length, long Number);

@@ -3,7 +3,7 @@ using RaftKv.Storage.Disk;
 
 namespace RaftKv.Testing.Disk;
 
-/// <summary>A handle on a directory of a <see cref="SimulatedDisk"/>, alive until the machine crashes.</summary>
+/// <summary>A handle to a directory of a <see cref="SimulatedDisk"/>. It is valid until the machine crashes.</summary>
 internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedNames names) : IStorageDirectory
 {
     private readonly int _boot = disk.Boot;

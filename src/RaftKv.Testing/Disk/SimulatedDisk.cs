@@ -39,19 +39,19 @@ public sealed class SimulatedDisk(SplittableRandom random)
         }
     }
 
-    /// <summary>Operations that changed or flushed something since the disk was made; the number the next one gets is one more.</summary>
+    /// <summary>The number of operations that have changed or flushed something. The next one gets this number plus one.</summary>
     public long Operations { get; private set; }
 
-    /// <summary>Reads since the disk was made.</summary>
+    /// <summary>The total number of reads.</summary>
     public long Reads { get; private set; }
 
-    /// <summary>Writes since the disk was made.</summary>
+    /// <summary>The total number of writes.</summary>
     public long Writes { get; private set; }
 
-    /// <summary>Bytes written since the disk was made.</summary>
+    /// <summary>The total number of bytes written.</summary>
     public long BytesWritten { get; private set; }
 
-    /// <summary>Flushes of files since the disk was made.</summary>
+    /// <summary>The total number of file flushes.</summary>
     public long Flushes { get; private set; }
 
     /// <summary>Whether the machine stopped at a <see cref="DiskFault.Crash"/> and waits for <see cref="Crash"/>.</summary>
@@ -97,7 +97,7 @@ public sealed class SimulatedDisk(SplittableRandom random)
         }
     }
 
-    /// <summary>The files there are, as paths with slashes, in ordinal order.</summary>
+    /// <summary>Lists all files, as paths with slashes, in ordinal order.</summary>
     public IReadOnlyList<string> Files()
     {
         lock (Gate)
@@ -129,7 +129,7 @@ public sealed class SimulatedDisk(SplittableRandom random)
         }
     }
 
-    /// <summary>Replaces or creates a file, durably, as another machine would have. Handles open on the old file keep it.</summary>
+    /// <summary>Creates or replaces a file durably, as an external program would. Open handles keep the old file.</summary>
     /// <param name="path">The path with slashes, relative to the root; directories are created.</param>
     /// <param name="content">The bytes.</param>
     public void WriteFile(string path, ReadOnlySpan<byte> content)
@@ -148,7 +148,7 @@ public sealed class SimulatedDisk(SplittableRandom random)
         }
     }
 
-    /// <summary>Flips bits of one byte, in the cache and on the platter.</summary>
+    /// <summary>Flips bits of one byte, both in the cache and on the disk.</summary>
     /// <param name="path">The path with slashes, relative to the root.</param>
     /// <param name="offset">The byte, from the start of the file.</param>
     /// <param name="mask">The bits to flip; one bit by default.</param>
@@ -172,17 +172,17 @@ public sealed class SimulatedDisk(SplittableRandom random)
             Find(path).MakeUnreadable(offset, length);
     }
 
-    /// <summary>A disk as this one would be if all that was not flushed were lost now; this one goes on undisturbed.</summary>
+    /// <summary>Returns a copy of the disk with only the flushed data. This disk is unchanged.</summary>
     internal SimulatedDisk Flushed() => AfterCrash(Enumerable.Repeat(0, int.MaxValue));
 
-    /// <summary>How many ways each unflushed thing can go in a crash now.</summary>
+    /// <summary>Returns the number of possible crash outcomes for each unflushed item.</summary>
     internal int[] CrashChoices()
     {
         lock (Gate)
             return [.. _root.CrashChoices()];
     }
 
-    /// <summary>A disk as a crash now would leave this one, which goes on undisturbed.</summary>
+    /// <summary>Returns a copy of the disk after a crash with the given outcomes. This disk is unchanged.</summary>
     internal SimulatedDisk AfterCrash(IEnumerable<int> choices)
     {
         lock (Gate)
@@ -199,8 +199,8 @@ public sealed class SimulatedDisk(SplittableRandom random)
         return directory;
     }
 
-    /// <summary>Counts an operation and draws its fate; throws for the faults that need nothing else done.</summary>
-    /// <returns>None, Lose, Fail (flushes only) or Crash: the caller does its part and then calls <see cref="PowerOff"/>.</returns>
+    /// <summary>Counts an operation and chooses its fault. It throws for the faults that need no further action.</summary>
+    /// <returns>The fault that the caller must simulate. For a crash, the caller performs its part and then calls <see cref="PowerOff"/>.</returns>
     internal DiskFault Begin(DiskOperationKind kind, string path, long offset, long length)
     {
         Count(kind, length);
@@ -216,7 +216,7 @@ public sealed class SimulatedDisk(SplittableRandom random)
         return fault;
     }
 
-    /// <summary>Finds a full disk where a file would grow past the capacity.</summary>
+    /// <summary>Throws if growing a file would exceed the capacity.</summary>
     internal void Reserve(SimulatedInode inode, long length)
     {
         long growth = length - inode.Length;
@@ -224,7 +224,7 @@ public sealed class SimulatedDisk(SplittableRandom random)
             throw new StorageFullException($"The simulated disk of {CapacityBytes} bytes is full.");
     }
 
-    /// <summary>Writes as the fault has it.</summary>
+    /// <summary>Performs a write, subject to its fault.</summary>
     internal void Write(SimulatedInode inode, DiskFault fault, long offset, ReadOnlySpan<byte> source)
     {
         switch (fault)

@@ -3,7 +3,7 @@ using RaftKv.Storage.Disk;
 
 namespace RaftKv.Testing.Disk;
 
-/// <summary>A handle on a file of a <see cref="SimulatedDisk"/>, alive until the machine crashes.</summary>
+/// <summary>A handle to a file of a <see cref="SimulatedDisk"/>. It is valid until the machine crashes.</summary>
 internal sealed class SimulatedFile : IStorageFile
 {
     private readonly SimulatedDisk _disk;

@@ -2,13 +2,10 @@ using RaftKv.Raft;
 
 namespace RaftKv.Testing.Disk;
 
-/// <summary>
-/// One file's content as the running machine sees it and as the platter holds it, with every version in between of each sector
-/// written since the last flush.
-/// </summary>
+/// <summary>One file's content, both in the cache and on the disk. It also keeps every version of each sector written since the last flush.</summary>
 /// <remarks>
-/// The page cache holds one copy of a sector, so what reaches the platter is its content after some number of the pending writes,
-/// in their order; different sectors stop at different numbers. That is all a disk without flushes promises.
+/// The page cache holds one copy of each sector. So after a crash, a sector reflects some prefix of its pending writes, and each sector can have a
+/// different prefix. A disk guarantees no more than that without a flush.
 /// </remarks>
 internal sealed class SimulatedInode
 {
@@ -20,13 +17,13 @@ internal sealed class SimulatedInode
     private readonly SparseBytes _durable = new();
     private readonly List<(long Offset, long Length)> _unreadable = [];
 
-    // What a flush has made superfluous serves the next writes.
+    // Buffers that a flush has freed are reused for later writes.
     private readonly Stack<List<Version>> _spareLists = new();
     private readonly Stack<byte[]> _spareSectors = new();
     private long _durableLength;
     private long _sequence;
 
-    // A write that was lost although it was acknowledged, until another one behind it is flushed and its absence can be noticed.
+    // An acknowledged write that is withheld. It is lost permanently once a later write is flushed, because only then is the gap detectable.
     private (long Offset, byte[] Content)? _heldBack;
     private bool _isFollowed;
     private bool _flushFailed;
@@ -54,7 +51,7 @@ internal sealed class SimulatedInode
     {
         if (source.IsEmpty)
             return;
-        // What comes before it belongs to another use of the file. Zeros erase and prove nothing.
+        // A write at an earlier offset means that the file is being reused. A write of zeros only erases, so it cannot reveal the gap.
         if (_heldBack is { } lost && offset < lost.Offset)
             Surrender();
         _isFollowed |= _heldBack is not null && source.ContainsAnyExcept((byte)0);
@@ -69,7 +66,7 @@ internal sealed class SimulatedInode
         RememberSectors(offset / SectorBytes, (offset + source.Length - 1) / SectorBytes);
     }
 
-    /// <summary>Loses a write, for good once a later one behind it is flushed.</summary>
+    /// <summary>Withholds a write. It is lost permanently once a later write is flushed.</summary>
     public void HoldBack(long offset, ReadOnlySpan<byte> source)
     {
         Surrender();
@@ -78,7 +75,7 @@ internal sealed class SimulatedInode
             SetLength(offset + source.Length);
     }
 
-    /// <summary>A write that was held back and that nothing proves to be missing was there all the time.</summary>
+    /// <summary>Performs the withheld write after all, because its loss could not be detected.</summary>
     public void Surrender()
     {
         if (_heldBack is not { } kept)
@@ -118,8 +115,8 @@ internal sealed class SimulatedInode
     }
 
     /// <summary>
-    /// A flush that fails: some sectors reached the platter, and the cache counts all of them as clean, so that no later flush
-    /// writes them although reads still see them.
+    /// Simulates a failed flush. Only some sectors reach the disk, but the cache marks all as clean. So no later flush writes the rest, although
+    /// reads still see them.
     /// </summary>
     public void FailFlush(SplittableRandom random)
     {
@@ -135,7 +132,7 @@ internal sealed class SimulatedInode
         _flushFailed = true;
     }
 
-    /// <summary>The process that had the file open is gone. The cache keeps only what a flush could still write.</summary>
+    /// <summary>Called when the process that had the file open has died. The cache drops the data that a failed flush did not write.</summary>
     public void Reopen()
     {
         OpenHandles = 0;
@@ -151,12 +148,12 @@ internal sealed class SimulatedInode
     }
 
     /// <summary>
-    /// How many ways each unflushed thing can go: first the length (how many of its changes count), then each sector in order
-    /// (which of its versions is on the platter, none being the flushed one).
+    /// Returns the number of crash outcomes for each unflushed item. The length comes first, followed by each sector in order. Outcome n keeps the
+    /// first n pending changes of its item.
     /// </summary>
     public IEnumerable<int> CrashChoices() => _pending.Values.Select(versions => versions.Count + 1).Prepend(_pendingLengths.Count + 1);
 
-    /// <summary>What a reader finds after the power comes back, for one way that each of <see cref="CrashChoices"/> went.</summary>
+    /// <summary>Returns the file after a crash, given one outcome for each of <see cref="CrashChoices"/>.</summary>
     public SimulatedInode AfterCrash(IEnumerator<int> choices)
     {
         SparseBytes content = _durable.Clone();
@@ -175,7 +172,7 @@ internal sealed class SimulatedInode
                 content.Write(sector * SectorBytes, versions[kept - 1].Content);
         }
 
-        // Last, for what was written to the same sector later lacks it there; of that nothing was flushed.
+        // Apply the withheld write last, because the pending versions of its sectors lack its bytes. None of those versions was flushed.
         if (_heldBack is { } held)
         {
             content.Write(held.Offset, held.Content);
@@ -185,7 +182,7 @@ internal sealed class SimulatedInode
         return new SimulatedInode(content, length, _unreadable);
     }
 
-    /// <summary>One way for each of <see cref="CrashChoices"/>.</summary>
+    /// <summary>Draws a random outcome for each of <see cref="CrashChoices"/>.</summary>
     public List<int> DrawChoices(CrashStyle style, SplittableRandom random)
     {
         long cut = style switch
@@ -206,7 +203,7 @@ internal sealed class SimulatedInode
         return choices;
     }
 
-    /// <summary>Lets reads of a range fail.</summary>
+    /// <summary>Makes reads of a range fail.</summary>
     public void MakeUnreadable(long offset, long length) => _unreadable.Add((offset, length));
 
     public bool IsUnreadable(long offset, long length)
@@ -219,7 +216,7 @@ internal sealed class SimulatedInode
         return false;
     }
 
-    /// <summary>Changes a byte on the platter and in every copy of it.</summary>
+    /// <summary>Flips bits of a byte on the disk, in the cache and in all pending versions.</summary>
     public void Flip(long offset, byte mask)
     {
         FlipIn(_visible, offset, mask);
@@ -292,9 +289,9 @@ internal enum CrashStyle
     LoseAll,
     KeepAll,
 
-    /// <summary>All writes up to some moment, the one at that moment torn.</summary>
+    /// <summary>Keeps all writes up to some point, and tears the write at that point.</summary>
     Prefix,
 
-    /// <summary>Each sector on its own.</summary>
+    /// <summary>Decides for each sector independently.</summary>
     Scatter,
 }

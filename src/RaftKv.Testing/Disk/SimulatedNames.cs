@@ -2,7 +2,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Testing.Disk;
 
-/// <summary>One directory's names, as the running machine sees them and as the platter holds them.</summary>
+/// <summary>One directory's entries, both in the cache and on the disk.</summary>
 internal sealed class SimulatedNames(string path)
 {
     private readonly List<Change> _pending = [];
@@ -24,7 +24,7 @@ internal sealed class SimulatedNames(string path)
 
     public void Delete(string name) => Apply(new Change(name, null, null));
 
-    /// <summary>Ends every hold that a process has on files and directories.</summary>
+    /// <summary>Releases all locks and file handles of a process that has died.</summary>
     public void Release()
     {
         Locked = false;
@@ -43,15 +43,15 @@ internal sealed class SimulatedNames(string path)
     }
 
     /// <summary>
-    /// How many ways each unflushed thing can go: each change of a name is lost (0) or kept (1), then each file in its ways, then
-    /// the subdirectories likewise.
+    /// Returns the number of crash outcomes for each unflushed item. Name changes come first (0 is lost, 1 is kept), then the files, and then the
+    /// subdirectories.
     /// </summary>
     public IEnumerable<int> CrashChoices() =>
         _pending.Select(_ => 2)
             .Concat(Inodes().SelectMany(inode => inode.CrashChoices()))
             .Concat(Directories.Values.SelectMany(directory => directory.CrashChoices()));
 
-    /// <summary>The directory after the power comes back, for one way that each of <see cref="CrashChoices"/> went.</summary>
+    /// <summary>Returns the directory after a crash, given one outcome for each of <see cref="CrashChoices"/>.</summary>
     public SimulatedNames AfterCrash(IEnumerator<int> choices)
     {
         SortedDictionary<string, SimulatedInode> names = new(_durable, StringComparer.Ordinal);
@@ -74,7 +74,7 @@ internal sealed class SimulatedNames(string path)
         return directory;
     }
 
-    /// <summary>One way for each of <see cref="CrashChoices"/>.</summary>
+    /// <summary>Draws a random outcome for each of <see cref="CrashChoices"/>.</summary>
     public List<int> DrawChoices(CrashStyle style, SplittableRandom random)
     {
         int cut = style switch
@@ -102,7 +102,7 @@ internal sealed class SimulatedNames(string path)
         _pending.Add(change);
     }
 
-    /// <summary>A creation has an inode, a rename an old name, a deletion neither.</summary>
+    /// <summary>A pending name change. A creation has an inode, a rename has an old name, and a deletion has neither.</summary>
     private sealed record Change(string Name, string? From, SimulatedInode? Created)
     {
         public void ApplyTo(SortedDictionary<string, SimulatedInode> files)

@@ -1,9 +1,9 @@
 namespace RaftKv.Testing.World;
 
-/// <summary>What will happen, ordered by virtual time and, at the same moment, by the order in which it was planned.</summary>
+/// <summary>The pending events, ordered by virtual time. Events at the same time run in the order in which they were scheduled.</summary>
 internal sealed class EventQueue
 {
-    // A heap of four branches: half as deep as one of two, and siblings share a cache line.
+    // A 4-ary heap is half as deep as a binary one, and siblings share a cache line.
     private const int Branches = 4;
 
     private Entry[] _heap = new Entry[256];
@@ -24,7 +24,7 @@ internal sealed class EventQueue
         _heap[at] = entry;
     }
 
-    /// <summary>Moves to the next event and runs it; false when there is none.</summary>
+    /// <summary>Advances the time to the next event and runs it. Returns false if there is none.</summary>
     public bool RunNext()
     {
         if (Count == 0)

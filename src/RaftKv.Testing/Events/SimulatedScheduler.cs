@@ -6,7 +6,7 @@ namespace RaftKv.Testing.World;
 /// <summary>A scheduler in virtual time. Jobs and timers are events of the simulation, so the seed decides their order.</summary>
 internal abstract class SimulatedScheduler(SplittableRandom random) : Scheduler
 {
-    // .NET treats an instance of the base class as no context, so continuations run inline. With any other, they would go to the real thread pool.
+    // .NET treats an instance of the base class as no context, so continuations run inline. A subclass would send them to the real thread pool.
     private static readonly SynchronizationContext _entered = new();
 
     // The same on every machine, so that a seed runs the same way everywhere.
@@ -43,7 +43,7 @@ internal abstract class SimulatedScheduler(SplittableRandom random) : Scheduler
 
     public override long NextRandom() => (long)random.NextUInt64();
 
-    /// <summary>Does work after a time on this clock.</summary>
+    /// <summary>Schedules work after a delay on this clock.</summary>
     protected abstract void After(TimeSpan delay, Action work);
 
     private sealed class Timer(SimulatedScheduler clock, Action callback) : ITimer

@@ -8,7 +8,7 @@ public sealed class TraceHash
 {
     private const ulong Prime = 0x100000001B3;
 
-    /// <summary>The hash of everything added so far (FNV-1a over 64 bits at a time, folded so that high bits count below).</summary>
+    /// <summary>The hash of everything added so far. It is FNV-1a over 64-bit words, folded so that the high bits affect the low ones.</summary>
     public ulong Value { get; private set; } = 0xCBF29CE484222325;
 
     /// <summary>How many numbers were added.</summary>

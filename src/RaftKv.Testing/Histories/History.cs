@@ -16,7 +16,7 @@ public sealed class History
     /// <summary>The calls in the order in which they began.</summary>
     public IReadOnlyList<HistoryCall> Calls => _calls;
 
-    /// <summary>What the watches told of each revision, gathered once for all who ask.</summary>
+    /// <summary>The changes of each revision, as the watches delivered them. It is built once and shared by all checkers.</summary>
     internal RevisionLog Revisions => _revisions ??= new RevisionLog(this);
 
     /// <summary>Adds the next event.</summary>

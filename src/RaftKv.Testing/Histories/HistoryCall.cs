@@ -34,7 +34,7 @@ public sealed class HistoryCall(string client, StoreCall call, int started)
     /// <summary>The outcome of the call.</summary>
     public CallFate Fate { get; internal set; } = CallFate.Unknown;
 
-    /// <summary>The answer; null unless there was one.</summary>
+    /// <summary>The response, or null if there was none.</summary>
     public StoreAnswer? Answer { get; internal set; }
 
     /// <inheritdoc/>

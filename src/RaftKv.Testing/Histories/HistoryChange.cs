@@ -5,7 +5,7 @@ namespace RaftKv.Testing.Histories;
 /// <summary>One change as a watch shows it: <c>7:put:x:1</c> or <c>7:del:x</c>.</summary>
 /// <param name="Revision">The revision at which it happened.</param>
 /// <param name="Key">The key.</param>
-/// <param name="Value">The value it was given; null when it was deleted.</param>
+/// <param name="Value">The new value, or null for a deletion.</param>
 public sealed record HistoryChange(long Revision, string Key, string? Value)
 {
     /// <inheritdoc/>

@@ -3,7 +3,7 @@ using System.Globalization;
 namespace RaftKv.Testing.Histories;
 
 /// <summary>One line of a history: who saw what, when.</summary>
-/// <param name="at">Microseconds since the run began. The order of the events is that of the history, not this.</param>
+/// <param name="at">Microseconds since the run began. Events are ordered by their position in the history, not by this time.</param>
 /// <param name="actor">The client, watch or member; a client has one call open at a time.</param>
 public abstract class HistoryEvent(long at, string actor)
 {
@@ -13,7 +13,7 @@ public abstract class HistoryEvent(long at, string actor)
     /// <summary>The client, watch or member.</summary>
     public string Actor => actor;
 
-    /// <summary>What follows time and actor on the line.</summary>
+    /// <summary>The rest of the line, after the time and the actor.</summary>
     protected abstract string Text { get; }
 
     /// <inheritdoc/>
@@ -33,7 +33,7 @@ public sealed class CallStarted(long at, string actor, StoreCall call) : History
 /// <summary>A client got a response: <c>ok 7 + .</c>.</summary>
 public sealed class CallAnswered(long at, string actor, StoreAnswer answer) : HistoryEvent(at, actor)
 {
-    /// <summary>The answer.</summary>
+    /// <summary>The response.</summary>
     public StoreAnswer Answer => answer;
 
     /// <inheritdoc/>
@@ -43,7 +43,7 @@ public sealed class CallAnswered(long at, string actor, StoreAnswer answer) : Hi
 /// <summary>A call failed: <c>failed</c> if it certainly had no effect, or <c>unknown</c> if it may have had one.</summary>
 public sealed class CallFailed(long at, string actor, bool mayHaveHappened) : HistoryEvent(at, actor)
 {
-    /// <summary>Whether it may have happened, or may still.</summary>
+    /// <summary>Whether the call may have taken effect, or may still.</summary>
     public bool MayHaveHappened => mayHaveHappened;
 
     /// <inheritdoc/>
@@ -60,10 +60,10 @@ public sealed class CallMisled(long at, string actor) : HistoryEvent(at, actor)
     protected override string Text => "misled";
 }
 
-/// <summary>A watch of all keys began, or began again where it had stopped: <c>watch 5</c>.</summary>
+/// <summary>A watch of all keys started or resumed: <c>watch 5</c>.</summary>
 public sealed class WatchStarted(long at, string actor, long fromRevision) : HistoryEvent(at, actor)
 {
-    /// <summary>The first revision it asked for.</summary>
+    /// <summary>The first revision that the watch requested.</summary>
     public long FromRevision => fromRevision;
 
     /// <inheritdoc/>
@@ -73,7 +73,7 @@ public sealed class WatchStarted(long at, string actor, long fromRevision) : His
 /// <summary>A watch delivered all changes through a revision: <c>batch 7 6:put:x:1 7:del:x</c>.</summary>
 public sealed class WatchDelivered(long at, string actor, long through, IReadOnlyList<HistoryChange> changes) : HistoryEvent(at, actor)
 {
-    /// <summary>Everything up to here has been delivered.</summary>
+    /// <summary>The revision through which all changes have been delivered.</summary>
     public long Through => through;
 
     /// <summary>The changes, in the order of their delivery.</summary>
@@ -93,17 +93,17 @@ public sealed class WatchRefused(long at, string actor, long compactedRevision) 
     protected override string Text => $"compacted {compactedRevision}";
 }
 
-/// <summary>A member's whole state, looked at from outside: <c>state 9 5AF03C11 a=1,b=2</c>.</summary>
+/// <summary>A member's whole state, as the test observed it: <c>state 9 5AF03C11 a=1,b=2</c>.</summary>
 public sealed class MemberState(long at, string actor, long revision, uint hash, IReadOnlyList<KeyValuePair<string, string>> pairs)
     : HistoryEvent(at, actor)
 {
-    /// <summary>Its revision.</summary>
+    /// <summary>The member's revision.</summary>
     public long Revision => revision;
 
-    /// <summary>The hash of its history up to the revision.</summary>
+    /// <summary>The hash of the member's history up to the revision.</summary>
     public uint Hash => hash;
 
-    /// <summary>Its newest pairs, ascending by key.</summary>
+    /// <summary>The member's current pairs, in key order.</summary>
     public IReadOnlyList<KeyValuePair<string, string>> Pairs => pairs;
 
     /// <inheritdoc/>

@@ -6,9 +6,8 @@ namespace RaftKv.Testing.Histories;
 /// Reads and writes histories as text. The first line is <c>raftkv-history 1</c>, followed by one line per event. <c>#</c> begins a comment.
 /// </summary>
 /// <remarks>
-/// Each line has the time in microseconds, the actor, and what happened in the words that the classes of
-/// <see cref="HistoryEvent"/> name: <c>call</c>, <c>ok</c>, <c>failed</c>, <c>unknown</c>, <c>misled</c>, <c>watch</c>, <c>batch</c>,
-/// <c>compacted</c>, <c>state</c>.
+/// Each line has the time in microseconds, the actor, and the keyword of a <see cref="HistoryEvent"/> class: <c>call</c>, <c>ok</c>, <c>failed</c>,
+/// <c>unknown</c>, <c>misled</c>, <c>watch</c>, <c>batch</c>, <c>compacted</c> or <c>state</c>.
 /// </remarks>
 public static class HistoryFile
 {

@@ -8,7 +8,7 @@ namespace RaftKv.Testing.Checkers;
 /// </summary>
 public sealed class RevisionLog
 {
-    // From the lowest revision told of on; null where no watch told of one.
+    // Indexed from the lowest delivered revision. An element is null if no watch delivered its revision.
     private readonly Told?[] _revisions = [];
     private readonly long _lowest;
 
@@ -33,7 +33,7 @@ public sealed class RevisionLog
     /// <summary>The first revision of the gapless range that ends at <see cref="Last"/>.</summary>
     public long First { get; }
 
-    /// <summary>The last revision that was delivered; 1, the empty store's, when none was.</summary>
+    /// <summary>The last revision that was delivered, or 1 (the empty store's revision) if there was none.</summary>
     public long Last { get; }
 
     /// <summary>Whether every change since the store was empty is known.</summary>
@@ -52,7 +52,7 @@ public sealed class RevisionLog
     /// <summary>Every change, ascending by revision.</summary>
     public IEnumerable<HistoryChange> Changes => _revisions.OfType<Told>().SelectMany(told => told.Changes);
 
-    // The first delivery of a revision counts, with all that it has of it.
+    // Keep all changes from the first batch that delivers a revision, and ignore later batches.
     private void Take(WatchDelivered batch)
     {
         foreach (HistoryChange change in batch.Changes)

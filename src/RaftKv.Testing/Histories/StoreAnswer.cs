@@ -3,15 +3,15 @@ using System.Globalization;
 namespace RaftKv.Testing.Histories;
 
 /// <summary>
-/// What the store answered: its revision, whether the conditions held, and for each step that ran a word: <c>.</c> for a put, the
-/// number of deleted keys, a value or <c>-</c>, or the pairs of a range as <c>a=1,b=2</c> or <c>-</c>.
+/// The store's response: its revision, whether the conditions held, and one word for each step that ran. The word is <c>.</c> for a put, the number
+/// of deleted keys for a delete, the value for a get, or pairs such as <c>a=1,b=2</c> for a range. <c>-</c> means that nothing was found.
 /// </summary>
-/// <param name="revision">The store's revision as the answer names it; for a write, the write's own.</param>
+/// <param name="revision">The revision in the response. For a write, it is the write's own revision.</param>
 /// <param name="succeeded">Whether all conditions held.</param>
 /// <param name="results">One word for each step that ran.</param>
 public sealed class StoreAnswer(long revision, bool succeeded, IReadOnlyList<string> results)
 {
-    /// <summary>The store's revision as the answer names it; for a write, the write's own.</summary>
+    /// <summary>The revision in the response. For a write, it is the write's own revision.</summary>
     public long Revision => revision;
 
     /// <summary>Whether all conditions held, so that the first branch ran.</summary>
@@ -20,7 +20,7 @@ public sealed class StoreAnswer(long revision, bool succeeded, IReadOnlyList<str
     /// <summary>One word for each step of the branch that ran.</summary>
     public IReadOnlyList<string> Results => results;
 
-    /// <summary>Whether another answer says the same, revisions aside.</summary>
+    /// <summary>Whether another response is equal, ignoring the revisions.</summary>
     public bool Agrees(StoreAnswer other)
     {
         ArgumentNullException.ThrowIfNull(other);
@@ -34,17 +34,17 @@ public sealed class StoreAnswer(long revision, bool succeeded, IReadOnlyList<str
         return true;
     }
 
-    /// <summary>The word for a value that was read, or for none.</summary>
+    /// <summary>Formats the result of a get, which may be null.</summary>
     public static string Value(string? value) => Token.Write(value);
 
-    /// <summary>The word for a range that was read.</summary>
+    /// <summary>Formats the result of a range.</summary>
     public static string Pairs(IEnumerable<KeyValuePair<string, string>> pairs)
     {
         string text = string.Join(',', pairs.Select(pair => $"{Token.Write(pair.Key)}={Token.Write(pair.Value)}"));
         return text.Length == 0 ? Token.Absent : text;
     }
 
-    /// <summary>The pairs of a range from its word.</summary>
+    /// <summary>Parses the result of a range.</summary>
     public static IReadOnlyList<KeyValuePair<string, string>> Pairs(string word)
     {
         ArgumentNullException.ThrowIfNull(word);

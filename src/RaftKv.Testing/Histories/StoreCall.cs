@@ -2,9 +2,7 @@ using System.Globalization;
 
 namespace RaftKv.Testing.Histories;
 
-/// <summary>
-/// What a client asked of the store: one step, or a transaction of conditions and two lists of steps.
-/// </summary>
+/// <summary>A client's request: either one step, or a transaction with conditions and two branches.</summary>
 /// <remarks>
 /// As text: <c>put k v</c>; <c>stale get k</c> for a serializable read; <c>@7 get k</c> for a read at revision 7;
 /// <c>txn a=1 b=- ? put a 2 ; get b : get a</c> for a transaction.
@@ -20,19 +18,19 @@ public sealed class StoreCall
     /// <summary>What runs when a condition does not hold.</summary>
     public IReadOnlyList<StoreStep> Else { get; init; } = [];
 
-    /// <summary>Whether the text is a transaction's even without conditions.</summary>
+    /// <summary>Whether the call is written as a transaction, even if it has no conditions.</summary>
     public bool IsTransaction { get; init; }
 
-    /// <summary>Whether the read may be old (serializable).</summary>
+    /// <summary>Whether the read is serializable, and so may be stale.</summary>
     public bool IsStale { get; init; }
 
     /// <summary>The revision that is read; 0 for the newest.</summary>
     public long AtRevision { get; init; }
 
-    /// <summary>Whether it changes nothing whatever the conditions say.</summary>
+    /// <summary>Whether neither branch changes anything.</summary>
     public bool IsReadOnly => Then.All(step => step.IsRead) && Else.All(step => step.IsRead);
 
-    /// <summary>Whether real time binds it: neither a serializable nor a historical read.</summary>
+    /// <summary>Whether the call must be linearizable. Serializable and historical reads need not be.</summary>
     public bool IsLinearizable => !IsStale && AtRevision == 0;
 
     /// <summary>Every step of both branches.</summary>

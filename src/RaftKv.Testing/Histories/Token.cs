@@ -5,8 +5,8 @@ using System.Text;
 namespace RaftKv.Testing.Histories;
 
 /// <summary>
-/// Text without spaces for keys and values: letters, digits, <c>_</c>, <c>.</c> and <c>/</c> stand for themselves, every other byte
-/// of the UTF-8 form is <c>%</c> and two hexadecimal digits, nothing at all is <c>%</c>. <c>-</c> alone stands for absence.
+/// Encodes keys and values as text without spaces. Letters, digits, <c>_</c>, <c>.</c> and <c>/</c> are unchanged, and other UTF-8 bytes are
+/// percent-encoded. A lone <c>%</c> is the empty string, and a lone <c>-</c> is null.
 /// </summary>
 internal static class Token
 {
@@ -59,6 +59,6 @@ internal static class Token
         return Encoding.UTF8.GetString([.. bytes]);
     }
 
-    /// <summary>A key, which is never absent.</summary>
+    /// <summary>Decodes a key, which must not be null.</summary>
     public static string Key(string token) => Read(token) ?? throw new FormatException("A key is missing.");
 }

@@ -4,7 +4,9 @@ using RaftKv.Storage.Wal;
 
 namespace RaftKv.Testing.Logs;
 
-/// <summary>A store in real files. After each flush it notes the pages that are on the disk; a crash leaves those, in a new directory.</summary>
+/// <summary>
+/// A harness for a store in real files. After each flush, it records the pages that are on the disk. A crash copies those to a new directory.
+/// </summary>
 internal sealed class FileHarness : LogStoreHarness
 {
     private readonly Func<string, ILogStore> _open;
@@ -59,7 +61,7 @@ internal sealed class FileHarness : LogStoreHarness
         base.Dispose(disposing);
     }
 
-    // The system may write a page by itself at any moment, so one try does not prove that it never tells.
+    // Checks whether the system reports dirty pages. It tries three times, because the system may write a page back at any moment.
     private static bool TellsUnwrittenPages(IStorageDirectory directory)
     {
         using IStorageFile file = directory.Create("probe");

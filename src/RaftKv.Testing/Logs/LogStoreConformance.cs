@@ -13,7 +13,7 @@ public static class LogStoreConformance
 
     private static readonly long[] Groups = [0, 1, 1L << 32, 1L << 62, long.MaxValue - 1, long.MaxValue];
 
-    // Each says whether the harness let it be judged in full.
+    // Each case returns false if the harness could not simulate everything that the case needs.
     private static readonly SortedList<string, Func<StoreTrial, LogStoreHarness, bool>> Cases = new(StringComparer.Ordinal)
     {
         ["A_group_has_the_last_hard_state_or_none"] = Plain(HardStates),
@@ -88,14 +88,14 @@ public static class LogStoreConformance
         foreach (int bytes in (int[])[1, 13, 4096, 70_000, 3_000_000, 13])
             trial.Append(0, 1, bytes);
         trial.FlushAndCompare();
-        // The first comparison has written over the arrays that it got.
+        // Compare again. The first comparison overwrote the returned arrays, which exposes a store that shares its buffers.
         trial.FlushAndCompare();
         trial.Reopen();
     }
 
     private static void Ranges(StoreTrial trial)
     {
-        // Indexes that are sorted as text or by their lowest byte first go wrong here.
+        // These ranges expose a store that sorts indexes as text or as little-endian bytes.
         trial.Append(0, 1100, 20);
         trial.Flush();
         foreach ((long first, long last) in ((long, long)[])[(1, 1), (1100, 1100), (8, 12), (250, 260), (2, 1099)])
@@ -194,7 +194,7 @@ public static class LogStoreConformance
         }
     }
 
-    // A vote comes without entries, and must be as durable.
+    // Each kind is tested alone. For example, a vote is written without entries, and must be just as durable.
     private static Action[] EachKindOfChange(StoreTrial trial) =>
     [
         () => trial.Append(0, 4),
@@ -213,7 +213,7 @@ public static class LogStoreConformance
             {
                 change();
                 trial.Flush();
-                // Some stores are careful only with their first flush.
+                // Flush again, because some stores are durable only on their first flush.
                 trial.Append(1, round);
                 trial.Flush();
                 trial.Crash();
@@ -265,7 +265,7 @@ public static class LogStoreConformance
         }
     }
 
-    // What a follower writes when it hears from a new leader.
+    // The changes that a follower makes when a new leader replaces its last entry.
     private static void Change(StoreTrial trial)
     {
         if (trial.Last(0) >= trial.First(0))

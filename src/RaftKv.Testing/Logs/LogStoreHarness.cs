@@ -47,7 +47,7 @@ public abstract class LogStoreHarness : IDisposable
     /// <summary>Flushes the open store. A harness can record what became durable, or simulate a crash during the flush.</summary>
     /// <param name="store">The open store.</param>
     /// <param name="stopAt">If not null, the step of the flush at which to stop, from 0. <see cref="Crash"/> follows.</param>
-    /// <returns>Whether it was stopped; false when the flush has fewer steps, or the harness cannot do that.</returns>
+    /// <returns>Whether the flush was stopped. False if it has fewer steps, or if the harness cannot stop a flush.</returns>
     public virtual bool Flush(ILogStore store, int? stopAt)
     {
         ArgumentNullException.ThrowIfNull(store);
@@ -55,7 +55,7 @@ public abstract class LogStoreHarness : IDisposable
         return false;
     }
 
-    /// <summary>Removes what the stores left.</summary>
+    /// <summary>Deletes the stores' data.</summary>
     public void Dispose()
     {
         Dispose(disposing: true);

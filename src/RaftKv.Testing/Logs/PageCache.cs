@@ -3,10 +3,10 @@ using Microsoft.Win32.SafeHandles;
 
 namespace RaftKv.Testing.Logs;
 
-/// <summary>Asks the operating system which parts of a file are in its memory only.</summary>
+/// <summary>Asks the operating system which pages of a file have not reached the disk.</summary>
 internal static partial class PageCache
 {
-    // The number of cachestat(2) on all processors that .NET runs on.
+    // The system call number of cachestat(2), which is the same on all architectures that .NET supports.
     private const int CacheStat = 451;
 
     /// <summary>Opens a file for reading, whatever locks its owner holds on it.</summary>
@@ -19,10 +19,10 @@ internal static partial class PageCache
             : throw new IOException($"Opening {path} failed: {Marshal.GetLastPInvokeErrorMessage()}.");
     }
 
-    /// <summary>Whether a part of a file has pages that are dirty or being written; false where the system does not tell.</summary>
+    /// <summary>Whether a range of a file has pages that are dirty or under writeback. False if the system cannot report that.</summary>
     public static bool IsUnwritten(SafeFileHandle file, long offset, long bytes)
     {
-        // Pages that are cached, dirty, being written, evicted, and evicted of late.
+        // The fields of struct cachestat: cached, dirty, writeback, evicted and recently evicted.
         Span<long> pages = stackalloc long[5];
         return OperatingSystem.IsLinux() && SystemCall(CacheStat, file, [offset, bytes], pages, 0) == 0 && pages[1] + pages[2] > 0;
     }

@@ -5,7 +5,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Testing.Logs;
 
-/// <summary>A store on a disk that keeps or loses each sector that was not flushed.</summary>
+/// <summary>A harness for a store on a simulated disk, where a crash randomly keeps or loses each unflushed sector.</summary>
 internal sealed class SimulatedHarness(Func<IStorageDirectory, ILogStore> open) : LogStoreHarness
 {
     private SimulatedDisk _disk = new(new SplittableRandom(1));
@@ -13,7 +13,7 @@ internal sealed class SimulatedHarness(Func<IStorageDirectory, ILogStore> open) 
 
     public override ILogStore Open() => open(_disk.Root);
 
-    // Right after a flush, chance must not hide what was not durable.
+    // Directly after a flush, drop all unflushed data, so that luck cannot hide a missing flush.
     public override void Crash()
     {
         SimulatedDisk crashed = _disk;
@@ -29,7 +29,7 @@ internal sealed class SimulatedHarness(Func<IStorageDirectory, ILogStore> open) 
         _disk.Faults = operation => operation.Number == fatal ? DiskFault.Crash : DiskFault.None;
         try
         {
-            // A flush that returns has promised, whatever happened beneath it.
+            // If Flush returns, the store has promised durability, even if the disk has failed.
             store.Flush();
             _promisedAt = _disk.Operations;
             return false;

@@ -54,7 +54,7 @@ internal sealed class StoreTrial(LogStoreHarness harness) : IDisposable
         _flushed = _changed;
     }
 
-    /// <summary>Flushes and cuts the power at a step of that, or after it. False when the flush returned.</summary>
+    /// <summary>Flushes, and cuts the power at the given step of the flush or after it. Returns false if the flush completed.</summary>
     public bool CrashInFlush(int step)
     {
         bool wasStopped = harness.Flush(Store, step);
@@ -65,7 +65,7 @@ internal sealed class StoreTrial(LogStoreHarness harness) : IDisposable
         return wasStopped;
     }
 
-    /// <summary>Cuts the power, and compares what is there then with what was flushed.</summary>
+    /// <summary>Cuts the power, and compares the recovered store with the flushed model.</summary>
     public void Crash()
     {
         Cut();
@@ -74,7 +74,7 @@ internal sealed class StoreTrial(LogStoreHarness harness) : IDisposable
             : "After a power cut the store does not hold exactly what was flushed; changes must become durable atomically, at Flush");
     }
 
-    /// <summary>Closes and opens the store, and compares.</summary>
+    /// <summary>Closes and reopens the store, and compares it with the flushed model.</summary>
     public void Reopen()
     {
         Dispose();
@@ -87,7 +87,7 @@ internal sealed class StoreTrial(LogStoreHarness harness) : IDisposable
         Require("The store does not return what it was given");
     }
 
-    /// <summary>Compares a range, of which only the first entries may be asked for.</summary>
+    /// <summary>Compares a range of entries. The reader stops after <c>taken</c> entries.</summary>
     public void CompareRange(long group, long first, long last, int taken = int.MaxValue)
     {
         if (Difference(group, Of(group), first, last, taken) is { } difference)
@@ -104,7 +104,7 @@ internal sealed class StoreTrial(LogStoreHarness harness) : IDisposable
 
     private void Set(long number, Group group) => _changed = _changed.SetItem(number, group);
 
-    // A node uses its buffer again.
+    // Clears the buffer after the call, because a node reuses its buffers.
     private byte[] Lend(int bytes, Action<byte[]> use)
     {
         byte[] lent = new byte[bytes];
@@ -124,7 +124,7 @@ internal sealed class StoreTrial(LogStoreHarness harness) : IDisposable
         }
         catch (Exception)
         {
-            // It has lost its disk, and may say so.
+            // The store has lost its disk, so disposing of it may throw.
         }
     }
 
@@ -153,7 +153,7 @@ internal sealed class StoreTrial(LogStoreHarness harness) : IDisposable
     private string? Difference(long number, Group group, long first, long last, int taken)
     {
         int wanted = (int)Math.Min(last - first + 1, taken);
-        // All are kept until the last has come, and one too many is looked for.
+        // Read all entries before comparing, to expose reused buffers. Ask for one more, to expose extra entries.
         byte[][] read = [.. Store.Read(number, first, last).Take(Math.Min(wanted + 1, taken))];
         for (int i = 0; i < wanted; i++)
         {

@@ -28,7 +28,7 @@ public sealed class FaultProxy : IAsyncDisposable
     /// <summary>Begins to listen on a port of 127.0.0.1 that the system chooses.</summary>
     /// <param name="target">The address to forward to.</param>
     /// <param name="seed">Decides which chunks are corrupted, and how.</param>
-    /// <param name="time">Where time comes from; default <see cref="TimeProvider.System"/>.</param>
+    /// <param name="time">The clock. Default <see cref="TimeProvider.System"/>.</param>
     public FaultProxy(EndPoint target, ulong seed, TimeProvider? time = null)
     {
         _target = target;
@@ -63,10 +63,10 @@ public sealed class FaultProxy : IAsyncDisposable
         }
     }
 
-    /// <summary>Pieces that were damaged or left out.</summary>
+    /// <summary>The number of chunks that were corrupted or dropped.</summary>
     public long Damaged => Interlocked.Read(ref _damaged);
 
-    /// <summary>Bytes that were passed on, both ways.</summary>
+    /// <summary>The number of bytes forwarded, in both directions.</summary>
     public long PassedBytes => Interlocked.Read(ref _passed);
 
     /// <summary>Breaks every connection; new ones may be opened.</summary>
@@ -108,7 +108,7 @@ public sealed class FaultProxy : IAsyncDisposable
                 }
                 catch (Exception e) when (e is SocketException or ObjectDisposedException or OperationCanceledException)
                 {
-                    // A connection that ends; the other side notices by itself.
+                    // The connection has ended, which its endpoints notice themselves.
                 }
             }));
         }
@@ -134,7 +134,7 @@ public sealed class FaultProxy : IAsyncDisposable
             await far.ConnectAsync(_target, _stopping.Token).ConfigureAwait(false);
             Task there = PassAsync(near, far, static faults => faults.StallsThere);
             Task back = PassAsync(far, near, static faults => faults.StallsBack);
-            // Either end closes both.
+            // When either direction ends, both sockets are closed.
             await (await Task.WhenAny(there, back).ConfigureAwait(false)).ConfigureAwait(false);
         }
         finally
@@ -184,7 +184,7 @@ public sealed class FaultProxy : IAsyncDisposable
         }
     }
 
-    // True when the piece is to be left out.
+    // May corrupt the chunk. Returns true if the chunk must be dropped.
     private bool Damage(Span<byte> piece, ProxyFaults faults)
     {
         lock (_lock)

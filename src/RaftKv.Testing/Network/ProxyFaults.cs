@@ -1,16 +1,16 @@
 namespace RaftKv.Testing.Network;
 
-/// <summary>What a <see cref="FaultProxy"/> does to the bytes it passes on.</summary>
+/// <summary>The faults that a <see cref="FaultProxy"/> injects.</summary>
 public sealed class ProxyFaults
 {
-    /// <summary>Bytes pass as they are.</summary>
+    /// <summary>No faults.</summary>
     public static ProxyFaults None { get; } = new();
 
-    /// <summary>How much later each piece is passed on than it came.</summary>
+    /// <summary>The delay before each chunk is forwarded.</summary>
     /// <value>Default 0.</value>
     public TimeSpan Delay { get; init; }
 
-    /// <summary>The probability that a bit of a piece is flipped.</summary>
+    /// <summary>The probability that one bit of a chunk is flipped.</summary>
     /// <value>0 to 1; default 0.</value>
     public double DamageChance { get; init; }
 
@@ -22,7 +22,7 @@ public sealed class ProxyFaults
     /// <value>Default false.</value>
     public bool StallsThere { get; init; }
 
-    /// <summary>Whether nothing passes back from the target.</summary>
+    /// <summary>Whether traffic from the target is stalled. It is delayed, not lost.</summary>
     /// <value>Default false.</value>
     public bool StallsBack { get; init; }
 }

@@ -8,8 +8,8 @@ using RaftKv.Testing.World;
 namespace RaftKv.Testing.Scenarios;
 
 /// <summary>
-/// The end of a run: a quorum is mended while the others stand still, and must serve; then everything is mended, and all members must
-/// become equal, in a bounded virtual time.
+/// Checks liveness at the end of a run. First a quorum is healed while the other members are paused, and it must serve requests. Then all members are
+/// healed, and they must converge within a bounded virtual time.
 /// </summary>
 internal sealed class LivenessPhase(
     ScenarioRun run, Scenario scenario, Workload workload, FaultAtlas atlas, FaultActions faults, SplittableRandom random)
@@ -20,13 +20,13 @@ internal sealed class LivenessPhase(
 
     private readonly SortedDictionary<NodeId, int> _startsOfDamaged = [];
 
-    /// <summary>Mends a quorum, then everything, and requires progress and equality.</summary>
+    /// <summary>Heals a quorum and then all members, and requires progress and convergence.</summary>
     public void Demand()
     {
         run.Cluster.Network.Heal();
         run.Cluster.Network.Bandwidth.Restore();
         run.Cluster.Network.Faults = Network.NetworkFaults.None;
-        // While the membership changes nobody can tell what a quorum is.
+        // Skip the first phase during a membership change, because the quorum is unclear.
         if (!atlas.IsChanging && Core() is { } core)
         {
             atlas.Spared = [.. core.Select(node => node.Id)];
@@ -49,8 +49,8 @@ internal sealed class LivenessPhase(
             run.Cluster.Nodes, Members, () => IsSettled() && workload.IsSettled() && Equal().Distinct().Count() == 1, "a healthy cluster");
     }
 
-    // Members that have nothing new compare nothing, one that came back has not heard of the last comparison, and a format that is held
-    // back waits for an operator.
+    // Keeps writing, because members compare states only after new entries, and a returning member has missed the last comparison. Also activates a
+    // held-back format, as an operator would.
     private async Task WakeAsync()
     {
         while (true)
@@ -63,12 +63,12 @@ internal sealed class LivenessPhase(
         }
     }
 
-    // Who must serve in the end: all members but those whose disks could not be replaced.
+    // The members that must serve in the end: all except the damaged ones whose disks could not be replaced.
     private List<SimulatedNode> Members() =>
         [.. run.Cluster.Nodes.Where(node => atlas.IsMember(node.Id) && (!run.IsDamaged(node) || atlas.IsReplaced(node.Id)))];
 
-    // The membership is certain, new disks are admitted, whoever left has learnt of it, the newest format is active, and the cluster has an
-    // identity that all know.
+    // Whether the membership is settled, all new disks are admitted, all removed members have stopped, the newest format is active, and all members
+    // know the cluster's identity.
     private bool IsSettled() => !atlas.IsChanging && !atlas.Awaited.Any(atlas.IsMember)
         && run.Cluster.Nodes.All(node => !node.IsWorking || atlas.IsMember(node.Id))
         && (AreSomeDown() || run.Cluster.Nodes.All(node => !node.IsWorking || node.Driver!.ActiveFormat == node.Speaks.Max))
@@ -78,13 +78,13 @@ internal sealed class LivenessPhase(
         configuration.Identity == known[0].Identity
         && configuration.Identity != 0 == configuration.Format.Library >= ConfigurationCodec.IdentityFormat);
 
-    // While somebody is down the newest format may not have become active.
+    // Whether the members compare their states. While a member is down, the format that enables this may not be active.
     private bool AreCompared() => !AreSomeDown() || (run.Cluster.Leader?.Driver is { } leader && Builds.Compares(leader.ActiveFormat.Library));
 
-    // As a member whose disk is damaged and nobody may replace. Who does not say what he speaks holds newer formats up.
+    // A member may stay down if its disk is damaged and cannot be replaced. Its formats are then unknown, which blocks newer formats.
     private bool AreSomeDown() => run.Cluster.Nodes.Any(node => !node.IsWorking && atlas.IsMember(node.Id));
 
-    // Members that were damaged may have refused to work; those that work must be like the others.
+    // Returns the fingerprints that must be equal. A damaged member may have stopped, but a working one must match the others.
     private IEnumerable<string> Equal()
     {
         foreach (SimulatedNode node in run.Cluster.Nodes.Where(node => node.IsWorking && (!atlas.IsDistorted(node.Id) || AreCompared())))
@@ -94,7 +94,7 @@ internal sealed class LivenessPhase(
         }
     }
 
-    // Damage may also show only when it is read: then nothing is told, and nothing wrong.
+    // Returns null if reading hits injected damage. That is allowed, because the member returns no wrong data.
     private string? Fingerprint(SimulatedNode node)
     {
         try
@@ -107,7 +107,7 @@ internal sealed class LivenessPhase(
         }
     }
 
-    // As many voters as decide, none of them damaged.
+    // Chooses a minimal quorum of undamaged voters.
     private List<SimulatedNode> Core()
     {
         List<SimulatedNode> whole = [.. run.Cluster.Nodes.Where(node => atlas.IsVoter(node.Id) && !run.IsDamaged(node))];
@@ -140,7 +140,7 @@ internal sealed class LivenessPhase(
         }
     }
 
-    // What a machine made of a distorted command may have left no trace. After so many comparisons there is nothing to find out.
+    // A distorted command may have left no trace, so that no comparison can detect it. Clear the distortion if the state matches a correct one.
     private void Acquit()
     {
         HashSet<string?> sound = [.. run.Cluster.Nodes.Where(node => node.IsWorking && !run.IsDamaged(node)).Select(Fingerprint)];
@@ -151,9 +151,8 @@ internal sealed class LivenessPhase(
         }
     }
 
-    // A stop that was asked for before the mending may take effect only now: the supervisor starts the member again. One whose files
-    // are damaged may stop again each time it reads them: after a few starts it gets another disk. A node that is no member is shut
-    // down, unless it can learn by itself that it was removed.
+    // Acts as the supervisor. It restarts a member that stops late because of a request from before the healing. It replaces the disk of a damaged
+    // member that keeps stopping. It shuts down a non-member that cannot learn of its removal by itself.
     private void Supervise(SimulatedNode node)
     {
         if (node.IsPaused)

@@ -15,7 +15,9 @@ public abstract class MachineWorkload<TMachine> : Workload
     protected virtual int Clients => 4;
 
     /// <inheritdoc/>
-    /// <value>At least <see cref="Workload.FormatMin"/>, which is the default; for <see cref="KeyValueStateMachine"/> its newest.</value>
+    /// <value>
+    /// At least <see cref="Workload.FormatMin"/>, which is the default. For <see cref="KeyValueStateMachine"/>, the default is its newest format.
+    /// </value>
     protected override int FormatMax => typeof(TMachine) == typeof(KeyValueStateMachine) ? Builds.KeyValueFormatMax : base.FormatMax;
 
     /// <summary>Opens a member's state machine. An in-memory one starts empty each time, and is rebuilt from the log.</summary>

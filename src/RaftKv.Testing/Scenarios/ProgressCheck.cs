@@ -4,10 +4,11 @@ using RaftKv.Testing.World;
 namespace RaftKv.Testing.Scenarios;
 
 /// <summary>
-/// Checks the property Progress: while a quorum can write and communicate, however slowly, patient requests complete, the leader is stable, files
-/// stay within their bounds, and damage that was found is repaired. Nothing is healed for it: slowness and the faults of a minority continue.
+/// Checks the Progress property, which applies while a quorum can write and communicate, however slowly. Retried requests complete, the leader is
+/// stable, files stay within their bounds, and detected damage is repaired. No fault is healed for this check: slowness and the faults of a minority
+/// continue.
 /// </summary>
-/// <remarks>A member is faulty from the first step that does more to it than slow its flushes. Its requests need not complete.</remarks>
+/// <remarks>A member counts as faulty from the first fault other than slow flushes or limited bandwidth. Its requests need not complete.</remarks>
 internal sealed class ProgressCheck(ScenarioRun run, Scenario scenario, Workload workload)
 {
     private const long PauseMicros = 700_000;
@@ -18,8 +19,8 @@ internal sealed class ProgressCheck(ScenarioRun run, Scenario scenario, Workload
     private const long HandOverMicrosMax = 10_000_000;
     private const long ReportMicrosMax = 1_000_000;
 
-    // The open segment, one that is partly released, and one for the entries since a checkpoint. A transfer may hold back as much log as it has
-    // sent, and a snapshot has up to four segments' worth.
+    // The open segment, a partly released one, one for the entries since a checkpoint, and four for a snapshot transfer. A transfer may retain as
+    // much log as it has sent, and a snapshot is at most four segments large.
     private const int SegmentsMax = 7;
 
     // On a slow disk one batch waits for its commit, one for its checkpoint, and the release of the third waits for the next flush.
@@ -27,14 +28,14 @@ internal sealed class ProgressCheck(ScenarioRun run, Scenario scenario, Workload
 
     private const long StoreBytesMax = 512 * 1024;
 
-    // An open snapshot keeps the pages of every later checkpoint, until its transfer is cancelled after about two election timeouts.
+    // An open snapshot pins the pages of every later checkpoint, until its transfer is canceled after about two election timeouts.
     private const long SlowTransferBytesMax = 1024 * 1024;
 
     private readonly SimulatedCluster _cluster = run.Cluster;
     private readonly SortedSet<NodeId> _faulty = [];
     private readonly SortedDictionary<NodeId, Term> _terms = [];
 
-    // When each patient client began the request that it waits for.
+    // The start time of each client's pending request.
     private readonly SortedDictionary<NodeId, long> _waitingSince = [];
     private readonly SortedDictionary<NodeId, (long FoundAt, Func<bool> IsRepaired)> _damage = [];
     private (SimulatedNode Node, Term Term)? _established;
@@ -46,14 +47,14 @@ internal sealed class ProgressCheck(ScenarioRun run, Scenario scenario, Workload
     // An election takes up to four flushes and may have to be repeated. A request is a write and a read.
     private long PatienceMicros => 15_000_000 + (16 * scenario.FlushMicrosMax);
 
-    /// <summary>Starts a patient client on each initial member.</summary>
+    /// <summary>Starts a client on each initial member. It retries each request until it succeeds.</summary>
     public void Begin()
     {
         foreach (SimulatedNode node in _cluster.Nodes)
             _ = run.GuardAsync(RequestAsync(node));
     }
 
-    /// <summary>Notes which member a fault makes faulty, and whether it slows a snapshot transfer.</summary>
+    /// <summary>Records which member a fault affects, and whether the fault slows a snapshot transfer.</summary>
     public void Notice(string fault)
     {
         if (fault.StartsWith("narrow ", StringComparison.Ordinal))
@@ -62,12 +63,12 @@ internal sealed class ProgressCheck(ScenarioRun run, Scenario scenario, Workload
             _faulty.Add(new NodeId(long.Parse(member, System.Globalization.CultureInfo.InvariantCulture)));
     }
 
-    /// <summary>Notes that a reader has found damage in a member's state.</summary>
+    /// <summary>Records that a reader has found damage in a member's state.</summary>
     /// <param name="node">The member.</param>
     /// <param name="isRepaired">Whether the damaged state has been replaced.</param>
     public void DamageFound(SimulatedNode node, Func<bool> isRepaired) => _damage.TryAdd(node.Id, (_cluster.NowMicros, isRepaired));
 
-    /// <summary>Continues under the same conditions until every patient client has completed one more request, and all damage is repaired.</summary>
+    /// <summary>Continues under the same conditions until every client has completed one more request, and all damage is repaired.</summary>
     public void Finish()
     {
         _isEnding = true;
@@ -111,7 +112,7 @@ internal sealed class ProgressCheck(ScenarioRun run, Scenario scenario, Workload
                 continue;
             if (!_faulty.Contains(member))
                 throw Violation($"a request at member {member} has not completed within {PatienceMicros / 1_000_000} s");
-            // The request of a paused process ends only when the process does.
+            // Crash the faulty member, because a request to a paused process ends only with the process.
             _cluster.Node(member).Crash();
             return;
         }
@@ -170,7 +171,7 @@ internal sealed class ProgressCheck(ScenarioRun run, Scenario scenario, Workload
         }
     }
 
-    // A simulated log store never returns space.
+    // The log bound does not apply to a simulated log store, which never frees space.
     private void CheckFiles()
     {
         // A fast quorum does not wait for a slow follower, whose batch is all that was written during its last flush. A batch that does not fit

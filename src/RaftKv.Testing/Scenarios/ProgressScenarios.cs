@@ -7,7 +7,7 @@ namespace RaftKv.Testing.Scenarios;
 /// </summary>
 internal sealed class ProgressScenarios
 {
-    // After the first election.
+    // Faults begin after the first election.
     private const long OnsetMicros = 3_000_000;
 
     private const long BulkPauseMicros = 200_000;
@@ -31,14 +31,14 @@ internal sealed class ProgressScenarios
         _runMicros = OnsetMicros + 12_000_000 + (2 * _flushMicros);
     }
 
-    /// <summary>The scenario of a seed; null for the five seeds in six that run short faults of every kind instead.</summary>
+    /// <summary>Returns the scenario for one seed in six. For the other seeds it returns null, and they run short faults of every kind.</summary>
     public static Scenario? Draw(ulong seed, Workload workload)
     {
         SplittableRandom random = new SplittableRandom(seed).Fork("progress");
         return random.Next(6) == 0 ? new ProgressScenarios(random).Build(seed, workload) : null;
     }
 
-    /// <summary>How much the bulk clients write within a time, at most.</summary>
+    /// <summary>The maximum number of bytes that the bulk clients write in the given time.</summary>
     public static long BulkBytesDuring(long micros) => BulkBytes * (1 + (micros / BulkPauseMicros));
 
     private Scenario Build(ulong seed, Workload workload)
@@ -55,7 +55,7 @@ internal sealed class ProgressScenarios
         AddSlowness();
         AddFault(1 + _random.Next(_members));
         Scenario scenario = calm.With([.. calm.Steps.Concat(_steps).Where(step => step.AtMicros < _runMicros).OrderBy(step => step.AtMicros)]);
-        // Its requests time out after a second, so they are not patient.
+        // With TightBudget, requests time out after a second, which is too short for slow disks.
         scenario.Layers &= ~Layers.TightBudget;
         scenario.DemandsProgress = true;
         return scenario;
@@ -63,7 +63,7 @@ internal sealed class ProgressScenarios
 
     private void AddSlowness()
     {
-        // A single slow member is the leader often enough to test that it hands over.
+        // A single slow member is the leader often enough to test that it transfers leadership.
         int only = _random.Chance(0.35) ? 1 + _random.Next(_members) : 0;
         double share = _random.Chance(0.65) ? 1 : 0.6;
         bool isNarrow = _random.Chance(0.2);

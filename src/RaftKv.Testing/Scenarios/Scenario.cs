@@ -45,7 +45,7 @@ public sealed class Scenario
     /// <value>Bytes; default 1 MiB. With a small window, entries for lagging members are read from the log.</value>
     public long EntryWindowBytes { get; init; } = SimulatedClusterOptions.UsualEntryWindowBytes;
 
-    /// <summary>What is turned on beside the usual. As text it is <c>layers</c> with the sum of the flags.</summary>
+    /// <summary>The optional features and limits that are enabled. The text form is <c>layers</c> with the sum of the flags.</summary>
     internal Layers Layers { get; set; }
 
     /// <summary>Whether <see cref="ProgressCheck"/> runs. The faults must then spare a quorum. As text it is <c>progress 1</c>.</summary>

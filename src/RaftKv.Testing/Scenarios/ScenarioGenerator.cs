@@ -3,17 +3,17 @@ using RaftKv.Raft;
 
 namespace RaftKv.Testing.Scenarios;
 
-/// <summary>Draws scenarios: from a seed, all steps with their times, before anything runs.</summary>
+/// <summary>Generates scenarios. All steps and their times are derived from the seed before the run starts.</summary>
 internal static class ScenarioGenerator
 {
-    // On average twice as long as a fault lasts. What is not over when the run is ends with the mending.
+    // Twice the mean duration of a fault. The final healing ends the faults that are still active.
     private const double MendSeconds = 2.0;
 
-    // Between one member and the next in a roll-out, on average.
+    // The mean time between two members in a rolling upgrade.
     private const double PaceSeconds = 0.7;
 
     /// <summary>
-    /// The faults that may be drawn, by the first word of their steps; with <see cref="SwarmOptions.HoldsFormat"/> also <c>activate</c>.
+    /// The faults that can be generated, by the first word of their steps. <see cref="SwarmOptions.HoldsFormat"/> adds <c>activate</c>.
     /// </summary>
     public static IReadOnlyList<string> Faults { get; } =
     [
@@ -71,7 +71,7 @@ internal static class ScenarioGenerator
                 yield return step;
             yield break;
         }
-        // What concerns disks and membership may hit a member that came later.
+        // The faults in OfAll can also hit the first member that was added later.
         int one = 1 + random.Next(members + (OfAll.Contains(fault) ? 1 : 0));
         int other = 1 + random.Next(members);
         yield return new ScenarioStep(at, fault switch
@@ -97,7 +97,7 @@ internal static class ScenarioGenerator
         }
     }
 
-    // Damage shows when the member starts again, a lost disk when it starts at all.
+    // Returns the steps that end a fault. Damage is followed by a restart, because it shows only then.
     private static string[] Ends(string fault, int one) => fault switch
     {
         "crash" or "flushfails" or "flushpower" or "kill" or "power" or "rot" or "loses" or "stop" or "storepower"
@@ -117,7 +117,7 @@ internal static class ScenarioGenerator
         _ => [],
     };
 
-    // The next build, member by member, in any order.
+    // Upgrades the members one at a time, beginning with a random one.
     private static IEnumerable<ScenarioStep> RollOut(long at, int members, SplittableRandom random)
     {
         int first = random.Next(members);

@@ -19,9 +19,9 @@ public sealed class ScenarioResult
     /// <value>Microseconds.</value>
     public required long SimulatedMicros { get; init; }
 
-    /// <summary>Client actions that were begun.</summary>
+    /// <summary>The number of client actions that were started.</summary>
     public required long Actions { get; init; }
 
-    /// <summary>Entries that were committed and applied.</summary>
+    /// <summary>The number of commands that were committed and applied.</summary>
     public required long Commands { get; init; }
 }

@@ -7,12 +7,12 @@ using RaftKv.Testing.World;
 namespace RaftKv.Testing.Scenarios;
 
 /// <summary>
-/// Puts a simulated cluster through a scenario: first all faults, while what must hold is checked all the time (safety); then the mending,
-/// after which it must serve (<see cref="LivenessPhase"/>).
+/// Runs a scenario on a simulated cluster. It first injects the faults and checks safety continuously. It then heals them and checks liveness
+/// (<see cref="LivenessPhase"/>).
 /// </summary>
 internal sealed class ScenarioRun : IDisposable
 {
-    /// <summary>How much virtual time passes between two looks at the whole.</summary>
+    /// <summary>The virtual time between two checks of the whole cluster.</summary>
     public const long PollMicros = 100_000;
 
     private const long ShortLogBytes = 4 * 1024;
@@ -47,7 +47,7 @@ internal sealed class ScenarioRun : IDisposable
             EntryWindowBytes = scenario.EntryWindowBytes,
             ReleaseEntriesMin = 8,
             RequestTicks = (int)Math.Max(50, PatientRequestMicros / 100_000),
-            // In some worlds who misses a few writes gets state already, in others the log goes on for longer than anybody is away.
+            // With a short log, a member that misses a few writes needs a snapshot. With a long one, the log outlasts every absence.
             LogBytesKeptMax = _random.Chance(0.4) || scenario.DemandsProgress ? ShortLogBytes : LongLogBytes,
         })
         {
@@ -89,15 +89,15 @@ internal sealed class ScenarioRun : IDisposable
         return over.Task;
     }
 
-    /// <summary>What to think of answers that a member gives from now on.</summary>
+    /// <summary>Starts tracking whether a member's responses can be trusted.</summary>
     public StateTrust Trust(SimulatedNode node) => new(_atlas, node);
 
-    /// <summary>Runs to the end or to the first breach.</summary>
+    /// <summary>Runs the scenario to its end, or to the first violation.</summary>
     public ScenarioResult Execute()
     {
         string? failure = null;
         SynchronizationContext? context = SynchronizationContext.Current;
-        // Whoever awaits goes on at once, on this thread, only when nobody asks for another one.
+        // Without a synchronization context, continuations run inline on this thread, which keeps the run deterministic.
         SynchronizationContext.SetSynchronizationContext(null);
         try
         {
@@ -107,7 +107,7 @@ internal sealed class ScenarioRun : IDisposable
         }
         catch (Exception e)
         {
-            // Whatever a user's checks throw is a breach of the seed.
+            // Any exception from a user's checks fails the seed.
             Exception? cause = e is SimulationException ? e.InnerException : e;
             failure = cause is null or SimulationException ? e.Message : $"{e.Message}\n{cause}";
         }
@@ -127,7 +127,7 @@ internal sealed class ScenarioRun : IDisposable
         };
     }
 
-    /// <summary>Takes a node down for good.</summary>
+    /// <summary>Stops a node permanently.</summary>
     public void ShutDown(SimulatedNode node)
     {
         node.Crash();
@@ -155,7 +155,7 @@ internal sealed class ScenarioRun : IDisposable
             throw new SimulationException($"Seed {_scenario.Seed}: {Cluster.Checks.NewestFormat} is written although nobody activated it.");
     }
 
-    /// <summary>Lets virtual time pass, unless something has failed.</summary>
+    /// <summary>Advances virtual time, and throws if a guarded task has failed.</summary>
     public void Run(long micros)
     {
         Cluster.Run(micros);
@@ -187,7 +187,7 @@ internal sealed class ScenarioRun : IDisposable
         _busy.Remove(client);
     }
 
-    /// <summary>Takes what a task throws for a failure of the run.</summary>
+    /// <summary>Fails the run if the task throws.</summary>
     public async Task GuardAsync(Task task)
     {
         try
@@ -200,7 +200,7 @@ internal sealed class ScenarioRun : IDisposable
         }
     }
 
-    // A state that was silently made another one is nobody's fault, until the member was rebuilt.
+    // A distorted member's state may violate the invariants until it is rebuilt.
     private void Check(SimulatedNode node)
     {
         if (!_atlas.IsDistorted(node.Id))

@@ -1,14 +1,14 @@
 namespace RaftKv.Testing.Scenarios;
 
 /// <summary>
-/// Makes the story of a failure short: leaves out steps, many at first and then single ones, for as long as the rest still fails
-/// (Zeller and Hildebrandt, Simplifying and Isolating Failure-Inducing Input, 2002).
+/// Minimizes a failing scenario. It removes steps, first in large groups and then singly, as long as the rest still fails (Zeller and Hildebrandt,
+/// Simplifying and Isolating Failure-Inducing Input, 2002).
 /// </summary>
 /// <param name="fails">Whether a scenario fails.</param>
 /// <param name="runsMax">How many scenarios are tried at most.</param>
 internal sealed class ScenarioShrinker(Func<Scenario, bool> fails, int runsMax)
 {
-    /// <summary>Scenarios that were tried.</summary>
+    /// <summary>The number of scenarios that were tried.</summary>
     public int Runs { get; private set; }
 
     public Scenario Shrink(Scenario scenario)
@@ -41,7 +41,7 @@ internal sealed class ScenarioShrinker(Func<Scenario, bool> fails, int runsMax)
         return isShorter;
     }
 
-    // What happens after the last step until the mending is often not part of the story.
+    // The time between the last step and the healing is often irrelevant, so try without it.
     private Scenario Trim(Scenario scenario)
     {
         long last = scenario.Steps.Count == 0 ? 0 : scenario.Steps[^1].AtMicros + 1;

@@ -2,12 +2,12 @@ using System.Globalization;
 
 namespace RaftKv.Testing.Scenarios;
 
-/// <summary>One thing that is done to a simulated cluster: a fault, or a client's action.</summary>
-/// <param name="AtMicros">When, in microseconds of virtual time.</param>
-/// <param name="Words">What: a fault in the words of <see cref="FaultActions"/>, or <c>do client member action</c>.</param>
+/// <summary>One step of a scenario: a fault, or a client's action.</summary>
+/// <param name="AtMicros">The virtual time of the step, in microseconds.</param>
+/// <param name="Words">The step as text: a fault from <see cref="FaultActions"/>, or <c>do client member action</c>.</param>
 public sealed record ScenarioStep(long AtMicros, string Words)
 {
-    /// <summary>Whether a client acts.</summary>
+    /// <summary>Whether the step is a client's action.</summary>
     public bool IsAction => Words.StartsWith("do ", StringComparison.Ordinal);
 
     /// <inheritdoc/>

@@ -14,8 +14,8 @@ public sealed class SimulatedClient<TMachine>(string name, SimulatedNode node, S
 {
     private readonly IRaftNode _requests = node.Requests!;
 
-    /// <summary>What to think of the member's state from the moment of a question on.</summary>
-    /// <value>Default null: it is what it should be.</value>
+    /// <summary>Starts tracking whether the member's responses can be trusted.</summary>
+    /// <value>Default null: the member is always trusted.</value>
     internal Func<SimulatedNode, StateTrust>? Trust { get; init; }
 
     /// <summary>The client's name, which is the same in all of its actions.</summary>

@@ -8,7 +8,7 @@ namespace RaftKv.Testing.Scenarios;
 /// disk and network faults. A failing seed always fails the same way, and its scenario can be shrunk.
 /// </summary>
 /// <param name="workload">Creates the workload for one run: the state machine, the clients' actions and the invariants.</param>
-/// <example><c>new Simulation(() => new LedgerWorkload()).Check(1, 200);</c> runs seeds 1 to 200 and throws at the first breach.</example>
+/// <example><c>new Simulation(() => new LedgerWorkload()).Check(1, 200);</c> runs seeds 1 to 200 and throws at the first violation.</example>
 public sealed class Simulation(Func<Workload> workload)
 {
     private const int ShrinkRunsMax = 600;
@@ -32,7 +32,7 @@ public sealed class Simulation(Func<Workload> workload)
     public ScenarioResult Run(ulong seed, Action<string>? traceLine = null) => Run(Scenario(seed), traceLine);
 
     /// <summary>Runs a scenario.</summary>
-    /// <param name="scenario">The steps; the seed decides what they leave open.</param>
+    /// <param name="scenario">The scenario. Its seed decides everything that its steps leave open.</param>
     /// <param name="traceLine">Receives a line for every step and every change of a member's state. Default null.</param>
     public ScenarioResult Run(Scenario scenario, Action<string>? traceLine = null)
     {

@@ -9,7 +9,7 @@ namespace RaftKv.Testing.Scenarios;
 /// </summary>
 public sealed class SwarmOptions
 {
-    /// <summary>How many members.</summary>
+    /// <summary>The number of members.</summary>
     public required int Members { get; init; }
 
     /// <summary>How long faults and clients act.</summary>
@@ -27,7 +27,7 @@ public sealed class SwarmOptions
     /// <value>Ticks; default 0: never.</value>
     public int AttestationTicks { get; init; }
 
-    /// <summary>Whether a newer log format waits until somebody activates it (<see cref="Scenario.HoldsFormat"/>).</summary>
+    /// <summary>Whether a newer log format waits until a step activates it (<see cref="Scenario.HoldsFormat"/>).</summary>
     /// <value>Default false.</value>
     public bool HoldsFormat { get; init; }
 
@@ -35,7 +35,7 @@ public sealed class SwarmOptions
     /// <value>Bytes; default 1 MiB.</value>
     public long EntryWindowBytes { get; init; } = SimulatedClusterOptions.UsualEntryWindowBytes;
 
-    /// <summary>Faults per second of virtual time, by the first word of their steps; absent ones do not happen.</summary>
+    /// <summary>Faults per second of virtual time, by the first word of their steps. Faults that are not listed do not occur.</summary>
     public required IReadOnlyDictionary<string, double> FaultsPerSecond { get; init; }
 
     /// <summary>Generates random options for a run.</summary>
@@ -51,7 +51,7 @@ public sealed class SwarmOptions
             else if (draw < 0.55)
                 faults[fault] = 1 + (random.NextDouble() * 2);
         }
-        // A run without any fault is a test, too: everything must succeed.
+        // Some runs have no faults at all, because then everything must succeed.
         if (random.Chance(0.02))
             faults.Clear();
         SwarmOptions drawn = new()

@@ -14,20 +14,20 @@ public abstract class Workload
 {
     private ScenarioRun? _run;
 
-    /// <summary>The members, ascending by number.</summary>
+    /// <summary>The members, in ascending order of ID.</summary>
     protected IReadOnlyList<SimulatedNode> Nodes => Run.Cluster.Nodes;
 
     /// <summary>Virtual time since the run began.</summary>
     /// <value>Microseconds.</value>
     protected long NowMicros => Run.Cluster.NowMicros;
 
-    /// <summary>The oldest format of commands that the machine reads, as <see cref="RaftNodeOptions.FormatMin"/> says in production.</summary>
+    /// <summary>The oldest command format that the state machine supports, like <see cref="RaftNodeOptions.FormatMin"/> in production.</summary>
     /// <value>1 to 65,535; default 1.</value>
     protected virtual int FormatMin => 1;
 
-    /// <summary>The newest format of commands that the machine reads, as <see cref="RaftNodeOptions.FormatMax"/> says in production.</summary>
+    /// <summary>The newest command format that the state machine supports, like <see cref="RaftNodeOptions.FormatMax"/> in production.</summary>
     /// <value>At least <see cref="FormatMin"/>, which is the default.</value>
-    /// <remarks>Scenarios upgrade members from the oldest to the newest. The machine sees no other in <see cref="Command.Format"/>.</remarks>
+    /// <remarks>Scenarios upgrade members from the oldest format to the newest. <see cref="Command.Format"/> is always within this range.</remarks>
     protected virtual int FormatMax => FormatMin;
 
     private ScenarioRun Run => _run ?? throw new InvalidOperationException("The workload is not part of a run yet.");
@@ -40,7 +40,7 @@ public abstract class Workload
     {
     }
 
-    /// <summary>What clients do before anything else, each as <c>client member action</c>.</summary>
+    /// <summary>The client actions at the start of a run, each as <c>client member action</c>.</summary>
     public virtual IEnumerable<string> Prologue(int members) => [];
 
     /// <summary>Generates a client action, as <c>client member action</c>. A client that is still busy skips it.</summary>
@@ -84,7 +84,7 @@ public abstract class Workload
     /// <summary>Whether a member's stored state was damaged. The member may then reject reads, but must never return wrong data.</summary>
     protected bool IsDamaged(SimulatedNode node) => Run.IsDamaged(node);
 
-    /// <summary>What to think of answers that a member gives from now on.</summary>
+    /// <summary>Starts tracking whether a member's responses can be trusted.</summary>
     internal StateTrust Trust(SimulatedNode node) => Run.Trust(node);
 
     /// <summary>Lets virtual time pass.</summary>
@@ -97,7 +97,9 @@ public abstract class Workload
     /// <summary>Fails the run if a task that nobody awaits throws.</summary>
     internal void Guard(Task task) => _ = Run.GuardAsync(task);
 
-    /// <summary>Whether some seeds draw <see cref="ProgressScenarios"/>. They use the actions <c>bulk</c> and <c>verify</c>.</summary>
+    /// <summary>
+    /// Whether some seeds use <see cref="ProgressScenarios"/>. The workload must then support the actions <c>bulk</c> and <c>verify</c>.
+    /// </summary>
     internal virtual bool ChecksProgress => false;
 
     /// <inheritdoc cref="ScenarioRun.PatientRequestMicros"/>
@@ -106,7 +108,7 @@ public abstract class Workload
     /// <inheritdoc cref="ProgressCheck.DamageFound"/>
     internal void DamageFound(SimulatedNode node, Func<bool> isRepaired) => Run.DamageFound(node, isRepaired);
 
-    /// <summary>Adds steps to a scenario that was drawn.</summary>
+    /// <summary>Adds steps to a generated scenario.</summary>
     internal virtual Scenario Extend(Scenario scenario) => scenario;
 
     /// <inheritdoc cref="Scenario.Layers"/>
@@ -115,10 +117,10 @@ public abstract class Workload
     /// <summary>Whether any member's state has been distorted in this run.</summary>
     internal bool WasDistorted => Run.WasDistorted;
 
-    /// <summary>A tick by a clock that is right.</summary>
+    /// <summary>The length of a tick on an accurate clock.</summary>
     internal long TickMicros => Run.Cluster.Options.TickMicros;
 
-    /// <summary>What members of a build speak.</summary>
+    /// <summary>Returns the log formats that a build supports.</summary>
     internal LogFormatRange Formats(int build) => Builds.Formats(build, FormatMin, FormatMax);
 
     internal void Attach(ScenarioRun run) => _run = run;

@@ -8,12 +8,12 @@ using RaftKv.Transactions;
 namespace RaftKv.Testing.Stores;
 
 /// <summary>
-/// A client that puts a key with a <see cref="PutOptions.TimeToLive"/>. No member may delete the key before that time has passed since the write,
-/// however long the call took to get there. At the end of the run the key must be gone.
+/// A client that puts a key with a <see cref="PutOptions.TimeToLive"/>. No member may delete the key until that time has passed since the write,
+/// however long the call was delayed. At the end of the run, the key must be gone.
 /// </summary>
 internal sealed class ExpiringKey(KeyValueWorkload workload, string name, long millis)
 {
-    /// <summary>What these keys begin with.</summary>
+    /// <summary>The prefix of these keys.</summary>
     public const string Prefix = "~expiring/";
 
     private const long LookMicros = 20_000;
@@ -27,11 +27,11 @@ internal sealed class ExpiringKey(KeyValueWorkload workload, string name, long m
     private long _absentAt = workload.Now;
     private long? _revision;
 
-    // Leases run by the leader's clock, so the fastest clock counts. A leader with a distorted state may end any lease.
+    // Leases expire by the leader's clock, so scale by the fastest clock. A distorted leader may expire any lease, which suspends the check.
     private double _share = 1;
     private bool _isMisjudged;
 
-    /// <summary>Adds such clients to half of the random scenarios. They come in bursts, so that they share leases.</summary>
+    /// <summary>Adds these clients to half of the random scenarios. They come in bursts, so that they share leases.</summary>
     public static Scenario Extend(Scenario scenario)
     {
         SplittableRandom random = new SplittableRandom(scenario.Seed).Fork("expiring");
@@ -100,7 +100,7 @@ internal sealed class ExpiringKey(KeyValueWorkload workload, string name, long m
             }
             catch (StorageFailedException) when (node.Disk.IsOff)
             {
-                // The power went during this read, and the member may have had the key.
+                // The power failed during this read, so it is unknown whether the member had the key.
                 _isMisjudged = true;
             }
         }

@@ -10,13 +10,13 @@ using RaftKv.Transactions;
 namespace RaftKv.Testing.Stores;
 
 /// <summary>
-/// A program that takes a lock through <see cref="Locks"/>, in the same line as each <see cref="LeaseLock"/>. It writes its token under a key that
-/// the lock protects, for as long as its handle says that it holds: no write of a former holder may follow one of a later holder.
+/// A client that takes a lock through <see cref="Locks"/>, competing with the <see cref="LeaseLock"/> clients. While its handle reports the lock as
+/// held, it writes its fencing token to a protected key. A former holder's write must never follow a later holder's.
 /// </summary>
-/// <param name="workload">Where it lives.</param>
-/// <param name="name">The lock.</param>
-/// <param name="node">The member in whose process it runs.</param>
-/// <param name="timeToLive">How long it may be silent.</param>
+/// <param name="workload">The workload that runs the client.</param>
+/// <param name="name">The lock's name.</param>
+/// <param name="node">The member in whose process the client runs.</param>
+/// <param name="timeToLive">The time to live of the lock's lease.</param>
 internal sealed class HandleLock(KeyValueWorkload workload, string name, SimulatedNode node, TimeSpan timeToLive) : ILockHolder
 {
     private const string Fences = "~fence/";
@@ -26,7 +26,7 @@ internal sealed class HandleLock(KeyValueWorkload workload, string name, Simulat
     private const long PauseMicros = 500_000;
     private const long GivesUpMicros = 4_000_000;
 
-    // A hold ends a tenth early: no clock may be slower than that beside another.
+    // A handle gives up its lock 10% early, so the guarantee holds only if its clock is at most 10% slower than any other.
     private const double SlowestShare = 0.9;
 
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(10);
@@ -44,7 +44,7 @@ internal sealed class HandleLock(KeyValueWorkload workload, string name, Simulat
 
     private bool Lives => node.IsWorking && node.Requests == _process;
 
-    /// <summary>Some tasks of two processes want the same lock again and again.</summary>
+    /// <summary>Runs several tasks on the given members that repeatedly compete for one lock.</summary>
     public static Task ContendAsync(KeyValueWorkload workload, string name, SimulatedNode[] nodes, long millis, SplittableRandom random)
     {
         return Task.WhenAll(Enumerable.Range(0, Contenders).Select(i => TakeTurnsAsync(nodes[i % nodes.Length], random.Fork($"{i}"))));
@@ -96,7 +96,7 @@ internal sealed class HandleLock(KeyValueWorkload workload, string name, Simulat
         }
     }
 
-    // Null when it was refused, when the process is gone, or when the member could not be trusted.
+    // Returns null if the call failed or was canceled, or if the process is gone. Unexpected errors of a trusted member fail the run.
     private async Task<T?> AskAsync<T>(Func<Locks, ValueTask<T>> ask, Action? meanwhile = null) where T : class
     {
         if (!Lives)
@@ -118,7 +118,7 @@ internal sealed class HandleLock(KeyValueWorkload workload, string name, Simulat
             : throw new SimulationException($"Lock {name} was refused: {refused}");
     }
 
-    // Who ends a lease goes by another clock, and by a state that may be wrong until that is found out.
+    // Suspends the checks if the lock's assumptions fail: the clocks differ too much, or a distorted leader may expire the lease.
     private void Look()
     {
         double own = node.Conditions.TickMicros / (double)workload.TickMicros;

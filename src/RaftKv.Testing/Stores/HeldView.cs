@@ -4,7 +4,7 @@ using RaftKv.Testing.World;
 
 namespace RaftKv.Testing.Stores;
 
-/// <summary>A read of a member's store that stays open while the store goes on, and must show the same all the time.</summary>
+/// <summary>A long-lived read transaction on a member's store. It must see the same state while the store changes.</summary>
 internal sealed class HeldView(SimulatedNode node, MvccStore store) : IDisposable
 {
     private readonly MvccReadTransaction _view = store.BeginRead();
@@ -12,14 +12,14 @@ internal sealed class HeldView(SimulatedNode node, MvccStore store) : IDisposabl
     private uint? _hash;
     private bool _isDisposed;
 
-    /// <summary>Whose store it is.</summary>
+    /// <summary>The member that owns the store.</summary>
     public NodeId Member => node.Id;
 
-    /// <summary>Whether the member's process is still the one that the read began in.</summary>
+    /// <summary>Whether the read is open, and the member has not restarted since it began.</summary>
     public bool IsOpen => !_isDisposed && node.Boot == _boot;
 
-    /// <summary>Reads everything, if the member's process still runs.</summary>
-    /// <exception cref="SimulationException">It is not what it was.</exception>
+    /// <summary>Hashes the whole view and compares it with the first hash, if the read is still open.</summary>
+    /// <exception cref="SimulationException">The view has changed.</exception>
     public void Look()
     {
         if (!IsOpen)

@@ -3,9 +3,9 @@ namespace RaftKv.Testing.Stores;
 /// <summary>A client that takes a lock.</summary>
 internal interface ILockHolder
 {
-    /// <summary>What fences the lock's purpose: greater for each later holder.</summary>
+    /// <summary>The fencing token, which is greater for each later holder.</summary>
     long Token { get; }
 
-    /// <summary>Whether it can take itself for the holder at this moment.</summary>
+    /// <summary>Whether the client may currently assume that it holds the lock.</summary>
     bool Holds { get; }
 }

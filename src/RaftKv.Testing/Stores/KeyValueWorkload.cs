@@ -29,14 +29,14 @@ public sealed class KeyValueWorkload : Workload
     private const int FencedWrites = 3;
     private const long LookMicros = 150_000;
 
-    // A checkpoint every dozen writes, so that crashes find them half done.
-    // No reserve: the fewer pages a file has, the sooner one is used again, and what is wrong with that shows.
+    // A checkpoint about every dozen writes lets crashes interrupt them. Without a reserve, pages are reused sooner, which exposes bugs in their
+    // reuse.
     private static readonly MvccOptions Files = new()
     {
         PageSizeBytes = 1024, CacheBytes = 1 << 20, CheckpointBytes = 2048, ReserveBytes = 0,
     };
 
-    // Every other member treats its store as one that memory cannot hold: so members hold the same in files that differ.
+    // Every second member treats its store as larger than memory, so that members hold the same data in different files.
     private static readonly MvccOptions FilesOfLarge = new()
     {
         PageSizeBytes = 1024, CacheBytes = 1 << 20, CheckpointBytes = 2048, ReserveBytes = 0, SettledBytesMax = 0,
@@ -83,7 +83,7 @@ public sealed class KeyValueWorkload : Workload
         if (_stores.Remove(member, out (IRaftNode, KeyValueStore Store) open))
             _ = open.Store.DisposeAsync().AsTask();
 
-        // The store would wait for readers of the process that has ended.
+        // Dispose of the state machine directly, because the store would wait for readers of the dead process.
         ((KeyValueStateMachine)machine).Dispose();
     }
 
@@ -189,7 +189,7 @@ public sealed class KeyValueWorkload : Workload
     /// <inheritdoc/>
     public override void Check(SimulatedNode node)
     {
-        // Whoever leads saves the backups, which takes a store over each member.
+        // The leader saves the backups, and any member can become the leader, so each needs an open store.
         if (_backups is not null && node is { IsWorking: true })
             _ = Store(node);
         _backups?.Look();
@@ -203,19 +203,19 @@ public sealed class KeyValueWorkload : Workload
 
     internal long Now => NowMicros;
 
-    /// <summary>How long a second is for the member whose clock runs fastest.</summary>
+    /// <summary>The length of a second on the fastest member's clock, in real seconds.</summary>
     internal double FastestClock => Nodes.Min(node => node.Conditions.TickMicros) / (double)TickMicros;
 
-    /// <summary>Whether every member's state can be believed.</summary>
+    /// <summary>Whether every member's state is trusted.</summary>
     internal bool AreAllSound => Nodes.All(node => Trust(node).IsGiven);
 
     /// <summary>Whether no running member has damaged files.</summary>
     internal bool AreAllReadable => !Nodes.Any(node => node.IsWorking && IsDamaged(node));
 
-    /// <summary>The members whose state can be believed.</summary>
+    /// <summary>Returns the working members whose state is trusted.</summary>
     internal IEnumerable<SimulatedNode> SoundMembers() => Nodes.Where(node => node.IsWorking && !IsDamaged(node) && Trust(node).IsGiven);
 
-    /// <summary>A client has come to hold a lock.</summary>
+    /// <summary>Records that a client has acquired a lock, and checks mutual exclusion and the order of fencing tokens.</summary>
     internal void Take(string name, ILockHolder holder)
     {
         if (_holders.TryGetValue(name, out ILockHolder? before))
@@ -230,10 +230,10 @@ public sealed class KeyValueWorkload : Workload
 
     internal long Draw(long max) => 1 + _random.Next(max);
 
-    /// <summary>The member after another, in a circle.</summary>
+    /// <summary>Returns the next member, wrapping around.</summary>
     internal SimulatedNode After(SimulatedNode node) => Nodes[(int)(node.Id.Value % Nodes.Count)];
 
-    /// <summary>The store of a member in its present run.</summary>
+    /// <summary>Returns the store of a member's current process, and opens it if necessary.</summary>
     internal KeyValueStore Store(SimulatedNode node)
     {
         if (_stores.TryGetValue(node.Id, out (IRaftNode Requests, KeyValueStore Store) known) && known.Requests == node.Requests)
@@ -244,7 +244,7 @@ public sealed class KeyValueWorkload : Workload
         return store;
     }
 
-    // Watches find some of what they missed in memory.
+    // The small watch cache holds only some of the events that a watch has missed.
     private KeyValueStoreOptions Options(SimulatedNode node) => new()
     {
         RequestTimeout = StoreLayers.RequestTimeout(Layers, PatientRequestMicros),
@@ -264,7 +264,7 @@ public sealed class KeyValueWorkload : Workload
         return Task.CompletedTask;
     }
 
-    // Whoever leads ends them, which takes a store over each member.
+    // The leader expires the leases, and any member can become the leader, so each needs an open store.
     private bool HaveLeasesEnded()
     {
         bool haveEnded = true;
@@ -296,7 +296,7 @@ public sealed class KeyValueWorkload : Workload
         return at => new MemberState(at, FormattableString.Invariant($"n{node.Id}"), revision, hash, pairs);
     }
 
-    // All leases have ended by now, and what hung on them went with them.
+    // All leases have expired by now, so their keys must be gone.
     private static string[] KeysLeft(SimulatedNode node, string prefix)
     {
         using MvccReadTransaction snapshot = Machine(node).Store.BeginRead();
@@ -318,7 +318,7 @@ public sealed class KeyValueWorkload : Workload
 
     private string Seen(string key) => $"{key}={_lastSeen.GetValueOrDefault(key) ?? "-"}";
 
-    // One call with its answer in the history; null when there was none.
+    // Makes a call and records it in the history. Returns null if there was no trusted response.
     internal async Task<StoreAnswer?> CallAsync(string client, SimulatedNode node, string text)
     {
         StoreCall call = StoreCall.Parse(text);
@@ -327,7 +327,7 @@ public sealed class KeyValueWorkload : Workload
         StateTrust trust = Trust(node);
         Record(at => new CallStarted(at, client, call));
         Task<StoreAnswer> asked = StoreCalls.AskAsync(Store(node), call);
-        // Many a call is refused while members come and go: what it threw is looked at, not thrown once more.
+        // Many calls fail while members restart, so inspect the exception instead of rethrowing it.
         await AwaitAsync(asked, node).ConfigureAwait(false);
         if (!asked.IsCompletedSuccessfully)
         {
@@ -349,7 +349,7 @@ public sealed class KeyValueWorkload : Workload
             mayHaveHappened && !trust.IsGiven ? new CallMisled(at, client) : new CallFailed(at, client, mayHaveHappened);
     }
 
-    // Ends with the answer, or when the member's process is gone: what the library waits for there then never comes.
+    // Waits for the task, or until the member's process is gone. In that case the task may never complete.
     internal static async Task AwaitAsync(Task asked, SimulatedNode node)
     {
         TaskCompletionSource over = new();
@@ -360,7 +360,7 @@ public sealed class KeyValueWorkload : Workload
         node.Gone -= End;
     }
 
-    // Whether a call that was refused may have happened. What no store may answer fails the run.
+    // Whether a failed call may have taken effect. An exception that the store must never throw fails the run.
     private bool MayHaveHappened(Exception refused, StoreCall call, StateTrust trust)
     {
         bool? mayHaveHappened = refused switch
@@ -424,8 +424,8 @@ public sealed class KeyValueWorkload : Workload
         await CallAsync(client, node, raise).ConfigureAwait(false);
     }
 
-    // Takes a lock, writes what it fences a few times, and gives it back; breaks another's hold instead when that stands in the way.
-    // A token of unknown fate is given back too, and sometimes a holder just goes away.
+    // Acquires a lock, makes a few fenced writes, and releases it. If another client holds the lock, this breaks that hold instead. It also releases
+    // after an unknown outcome, and sometimes abandons the lock.
     private async Task LockAsync(string client, SimulatedNode node, string name, string token, SplittableRandom random)
     {
         string key = Locks + name;
@@ -449,7 +449,7 @@ public sealed class KeyValueWorkload : Workload
         await CallAsync(client, node, $"txn {key}={token} ? del {key} :").ConfigureAwait(false);
     }
 
-    // As a full backup does.
+    // Verifies the store as a full backup does.
     private Task VerifyAsync(SimulatedNode node)
     {
         using StoreBackup checkpoint = Machine(node).Store.BeginBackup();
@@ -464,7 +464,7 @@ public sealed class KeyValueWorkload : Workload
         DamageFound(node, () => Machine(node).Store != damaged);
     }
 
-    // What a reader saw it goes on seeing, whatever is written, compacted and written to disk meanwhile.
+    // A reader's view must stay the same across writes, compactions and checkpoints.
     private async Task HoldAsync(SimulatedNode node, long end)
     {
         HeldView view = new(node, Machine(node).Store);
@@ -476,7 +476,7 @@ public sealed class KeyValueWorkload : Workload
         }
         catch (StorageException met) when (IsDamaged(node) || node.Disk.IsOff || met is StorageFailedException)
         {
-            // Damage may show at any time, the power may go while something is read, and a file whose flush failed is not read any more.
+            // A read may fail because of injected damage, a power failure, or an earlier failed flush.
         }
         if (_views.Remove(view))
             view.Dispose();
@@ -492,15 +492,15 @@ public sealed class KeyValueWorkload : Workload
         }
         catch (Exception refused) when (!trust.IsGiven && refused is not SimulationException)
         {
-            // A state that is not what it should be refuses as it likes.
+            // A distorted member may fail in any way.
         }
         catch (CompactedException)
         {
-            // As much was compacted before.
+            // The revision was already compacted.
         }
         catch (RaftKvException)
         {
-            // Whether it happens matters to nobody.
+            // The compaction's outcome does not affect the checks.
         }
         catch (ObjectDisposedException)
         {

@@ -10,12 +10,12 @@ using RaftKv.Testing.World;
 namespace RaftKv.Testing.Stores;
 
 /// <summary>
-/// A client that holds a lease and keeps it alive for a while, through one member after the other. For as long as it may take the lease for alive,
-/// counted from before it asked, no member may have ended it.
+/// A client that holds a lease and renews it for a while, through one member after another. No member may expire the lease before its time to live
+/// has passed, measured from the start of the last successful request.
 /// </summary>
-/// <param name="workload">Where it lives.</param>
-/// <param name="id">The lease's id, used once.</param>
-/// <param name="millis">Its time to live.</param>
+/// <param name="workload">The workload that runs the client.</param>
+/// <param name="id">The lease's ID, which is never reused.</param>
+/// <param name="millis">The lease's time to live.</param>
 internal sealed class LeaseHolder(KeyValueWorkload workload, long id, long millis)
 {
     private const long LookMicros = 20_000;
@@ -25,21 +25,21 @@ internal sealed class LeaseHolder(KeyValueWorkload workload, long id, long milli
 
     private readonly byte[] _blob = Blob(id);
 
-    // Where in the log a member was that had the lease: whoever is as far must have it too.
+    // An applied index at which a member had the lease. Every member at or past that index must have it too.
     private LogIndex? _seenAt;
 
-    // When it was last kept alive, as of the question, and the fastest clock since: a holder must know by how much clocks may differ.
+    // The start of the last successful grant or renewal. _share scales the lifetime by the fastest clock, as a real holder must allow for drift.
     private long _keptAt = Never;
     private long _promisedMicros;
     private double _share = 1;
 
-    // A leader whose state is wrong ends leases by it, until it is found out.
+    // Suspends the checks, because a distorted leader may expire leases wrongly.
     private bool _isMisjudged;
 
-    /// <summary>Until when its holder may take it for alive.</summary>
+    /// <summary>The time until which the holder may assume that the lease is alive.</summary>
     public long LivesUntil => _keptAt + (long)(_promisedMicros * _share);
 
-    /// <summary>Whether a member holds any lease yet; in the end all end.</summary>
+    /// <summary>Whether a store still has any lease. At the end of a run, all must have expired.</summary>
     public static bool HasAny(MvccStore store)
     {
         using MvccReadTransaction view = store.BeginRead();
@@ -55,7 +55,7 @@ internal sealed class LeaseHolder(KeyValueWorkload workload, long id, long milli
             node = workload.After(node);
             await KeepAliveAsync(node).ConfigureAwait(false);
         }
-        // Nearly too late or a little later: what ends it may be under way.
+        // Renew at the deadline or slightly after it, to race with the expiry.
         await WatchAsync(LivesUntil + random.Next(LateMicros)).ConfigureAwait(false);
         await KeepAliveAsync(workload.After(node)).ConfigureAwait(false);
         await WatchAsync(LivesUntil).ConfigureAwait(false);
@@ -75,7 +75,7 @@ internal sealed class LeaseHolder(KeyValueWorkload workload, long id, long milli
         long asked = workload.Now;
         StateTrust trust = workload.Trust(node);
         Task<LeaseGrant> answer = ask(workload.Store(node).Leases).AsTask();
-        // What is promised counts from the question on, and so do the clocks.
+        // The lifetime counts from the start of the request, so track the clocks while waiting.
         while (!answer.IsCompleted)
         {
             _share = Math.Min(_share, workload.FastestClock);
@@ -96,7 +96,7 @@ internal sealed class LeaseHolder(KeyValueWorkload workload, long id, long milli
         return true;
     }
 
-    /// <summary>Lets time pass, and sees that no member ends the lease in its time.</summary>
+    /// <summary>Waits, and checks that no member expires the lease early.</summary>
     public async Task WatchAsync(long until)
     {
         while (workload.Now < until)
@@ -132,7 +132,7 @@ internal sealed class LeaseHolder(KeyValueWorkload workload, long id, long milli
         }
     }
 
-    // As docs/format.md has it.
+    // The name of the lease's record, as specified in docs/format.md.
     private static byte[] Blob(long id)
     {
         byte[] name = new byte[9];

@@ -7,16 +7,16 @@ using RaftKv.Transactions;
 namespace RaftKv.Testing.Stores;
 
 /// <summary>
-/// A client that takes a lock as etcd's clients do: a key of its own under the lock's name hangs on its lease, and whoever's key was created first
-/// holds. Nobody else may hold while it can take itself for the holder, and each holder's key was created later than that of the one before.
+/// A client that takes a lock as etcd's clients do. It creates a leased key under the lock's name, and the oldest key holds the lock. While the
+/// client may assume that it holds the lock, no other client may hold it. Each holder's key must be newer than the previous holder's.
 /// </summary>
-/// <param name="workload">Where it lives.</param>
-/// <param name="name">The lock.</param>
-/// <param name="id">The lease's id, used once.</param>
-/// <param name="millis">Its time to live.</param>
+/// <param name="workload">The workload that runs the client.</param>
+/// <param name="name">The lock's name.</param>
+/// <param name="id">The lease's ID, which is never reused.</param>
+/// <param name="millis">The lease's time to live.</param>
 internal sealed class LeaseLock(KeyValueWorkload workload, string name, long id, long millis) : ILockHolder
 {
-    /// <summary>What the keys of such locks begin with: behind all keys that others read.</summary>
+    /// <summary>The prefix of the lock keys. It sorts after all keys that other clients read.</summary>
     public const string Prefix = "~mutex/";
 
     private const long LookMicros = 100_000;
@@ -25,10 +25,12 @@ internal sealed class LeaseLock(KeyValueWorkload workload, string name, long id,
     private readonly string _key = FormattableString.Invariant($"{Prefix}{name}/{id:x}");
     private bool _isReleased;
 
-    /// <summary>Whether a key belongs to these locks or to the library. They have their own checks: the history knows nothing of them.</summary>
+    /// <summary>
+    /// Whether a key begins with a tilde or belongs to the library. Such keys have their own checks, and are excluded from the history.
+    /// </summary>
     public static bool Owns(string key) => key.StartsWith('~') || key.StartsWith("raftkv/", StringComparison.Ordinal);
 
-    /// <summary>The revision that created its key.</summary>
+    /// <summary>The create revision of the client's key.</summary>
     public long Token { get; private set; }
 
     /// <inheritdoc/>
@@ -70,7 +72,7 @@ internal sealed class LeaseLock(KeyValueWorkload workload, string name, long id,
         return true;
     }
 
-    // Null when it was refused, or when the member could not be trusted.
+    // Returns null if the call failed, or if the member is not trusted.
     private async Task<T?> AskAsync<T>(SimulatedNode node, Func<KeyValueStore, ValueTask<T>> ask) where T : class
     {
         if (!node.IsWorking)

@@ -21,7 +21,7 @@ public abstract class ObjectWorkload<TState> : Workload
 
     private static readonly MvccOptions Files = new() { PageSizeBytes = 1024, CacheBytes = 1 << 20, CheckpointBytes = 2048, ReserveBytes = 0 };
 
-    // Old commands go after this time, so within a run.
+    // Old commands are removed after this timeout, so a short one makes that happen within a run.
     private static readonly KeyValueStoreOptions Limits = new() { RequestTimeout = TimeSpan.FromSeconds(2) };
 
     private readonly SortedDictionary<NodeId, Replica> _replicas = [];
@@ -59,7 +59,7 @@ public abstract class ObjectWorkload<TState> : Workload
             _ = open.Store.DisposeAsync().AsTask();
         }
 
-        // The store would wait for readers of the process that has ended.
+        // Dispose of the state machine directly, because the store would wait for readers of the dead process.
         ((KeyValueStateMachine)machine).Dispose();
     }
 
@@ -89,7 +89,7 @@ public abstract class ObjectWorkload<TState> : Workload
     /// <inheritdoc/>
     public sealed override async Task<bool> ProbeAsync(SimulatedNode node)
     {
-        // For the mistakes that it finds. It may fail while an old format is held.
+        // Take a snapshot for the errors that it can expose. It may fail while an old format is held, so ignore the result.
         await TryAsync(node, static replica => replica.Object.SnapshotAsync()).ConfigureAwait(false);
         return await TryAsync(node, static replica => replica.Store.PutAsync("probe", "").AsTask()).ConfigureAwait(false)
             && await TryAsync(node, replica => replica.Object.QueryAsync(Checked).AsTask()).ConfigureAwait(false);
@@ -114,7 +114,7 @@ public abstract class ObjectWorkload<TState> : Workload
             : Look(replica.Object, Fingerprint) ?? FormattableString.Invariant($"no state on {node.Id} {replica.Object.Fault?.Message}");
     }
 
-    // All is on one thread, so a replica that can answer does so at once.
+    // Everything runs on one thread, so a replica that can respond does so synchronously.
     private static string? Look(ReplicatedObject<TState> replica, Func<TState, string> query)
     {
         Task<string> asked = replica.QueryAsync(query, serializable: true).AsTask();
@@ -136,7 +136,7 @@ public abstract class ObjectWorkload<TState> : Workload
         return _replicas[node.Id] = new Replica(node.Requests!, store, Open(store));
     }
 
-    // Ends with the answer, or when the member's process is gone. A member whose state the simulator has distorted is not blamed for it.
+    // Waits for the action, or until the member's process is gone. Unexpected errors fail the run, unless the member is distorted.
     private async Task<bool> TryAsync(SimulatedNode node, Func<Replica, Task> act)
     {
         if (!node.IsWorking)

@@ -6,12 +6,12 @@ using RaftKv.Testing.Histories;
 namespace RaftKv.Testing.Stores;
 
 /// <summary>
-/// The property Outcome: a write that returned or was reported as <see cref="WriteOutcome.Applied"/> has happened exactly once, one reported
-/// as <see cref="WriteOutcome.NotApplied"/> never, and any other at most once.
+/// Checks the Outcome property. A write that succeeded or was reported as <see cref="WriteOutcome.Applied"/> has happened exactly once. A write
+/// reported as <see cref="WriteOutcome.NotApplied"/> has never happened, and any other at most once.
 /// </summary>
 internal sealed class OutcomeLedger
 {
-    /// <summary>The prefix of all keys whose writes are judged here and not in the history.</summary>
+    /// <summary>The prefix of the keys whose writes are checked here instead of in the history.</summary>
     public const string Prefix = "~outcome/";
 
     private readonly List<Entry> _entries = [];
@@ -21,22 +21,22 @@ internal sealed class OutcomeLedger
     /// <summary>Replaces a change of these keys with one that changes nothing, so that the history still has every revision.</summary>
     public static HistoryChange Hide(HistoryChange change) => Owns(change.Key) ? new HistoryChange(change.Revision, Prefix, null) : change;
 
-    /// <summary>How often the keys below a prefix were put, together.</summary>
+    /// <summary>Returns the total number of puts to the keys under a prefix.</summary>
     public static long Puts(MvccReadTransaction view, string prefix)
     {
         KeyRange keys = KeyRange.Prefix(prefix);
         return view.Range(new RangeQuery { Key = keys.Start, RangeEnd = keys.End!.Value }).Items.Sum(pair => pair.Version);
     }
 
-    /// <summary>The number under a key; 0 without the key.</summary>
+    /// <summary>Reads a key's value as a number. A missing key counts as 0.</summary>
     public static long Number(MvccReadTransaction view, string key) =>
         Number(view.Get(Encoding.UTF8.GetBytes(key)) is { } pair ? Encoding.UTF8.GetString(pair.Value.Span) : null);
 
     public static long Number(string? text) => text is null ? 0 : long.Parse(text, CultureInfo.InvariantCulture);
 
-    /// <summary>Records a write that begins. Its outcome is unknown until the caller sets another.</summary>
+    /// <summary>Records the start of a write. Its outcome is unknown until the caller sets it.</summary>
     /// <param name="what">The write, for messages.</param>
-    /// <param name="times">Reads from a member's final state how often it has happened.</param>
+    /// <param name="times">Counts, from a member's final state, how often the write has happened.</param>
     public Entry Begin(string what, Func<MvccReadTransaction, long> times)
     {
         _entries.Add(new Entry(what, times));
@@ -57,7 +57,7 @@ internal sealed class OutcomeLedger
     {
         public WriteOutcome Outcome { get; set; } = WriteOutcome.Unknown;
 
-        /// <summary>False until the call has ended, and if a member with a distorted state may have misled the caller.</summary>
+        /// <summary>Whether to check this write. False until the call has ended, and also if a distorted member may have misled the caller.</summary>
         public Func<bool> IsJudged { get; set; } = static () => false;
     }
 }

@@ -9,20 +9,20 @@ using RaftKv.Transactions;
 namespace RaftKv.Testing.Stores;
 
 /// <summary>
-/// Writes through the APIs that are built on transactions, embedded and remote, and records what each caller is told in an
+/// Writes through the APIs that are built on transactions, both embedded and remote, and records each reported outcome in an
 /// <see cref="OutcomeLedger"/>. Several callers act at once, so that they conflict and share batches.
 /// </summary>
 internal sealed class OutcomeWorkload(KeyValueWorkload workload)
 {
     private const int Callers = 3;
 
-    // So many concurrent reads that some of them share a request.
+    // Enough concurrent reads that some of them share a request.
     private const int Readers = Client.Calls.SharedReads.RequestsMax + 2;
     private const int OverloadMicrosMax = 2_500_000;
     private const string Shared = OutcomeLedger.Prefix + "shared";
     private const string Tally = OutcomeLedger.Prefix + "tally";
 
-    // A response with such a value is more than a session keeps.
+    // A response with a value of this size is too large for a session to keep.
     private const int LargeBytes = 1100;
 
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(2);
@@ -60,7 +60,7 @@ internal sealed class OutcomeWorkload(KeyValueWorkload workload)
 
     private static string Large(long number) => number.ToString(CultureInfo.InvariantCulture).PadLeft(LargeBytes, '0');
 
-    // Returns whether the store said that the caller's writes happened.
+    // Returns whether the store reported that the caller's writes were applied.
     private static async Task<bool> WriteAsync(IKeyValueStore store, string kind, string action, string marker, int caller)
     {
         switch (kind)
@@ -100,7 +100,7 @@ internal sealed class OutcomeWorkload(KeyValueWorkload workload)
 
     private static async Task<bool> TakeAsync(IKeyValueStore store, string queue, string marker)
     {
-        // If the item is missing, the wait for it ends without one.
+        // If the enqueue fails, the take below just times out.
         Task enqueued = store.Queues.EnqueueAsync(queue, KeyRange.Bytes(Large(0))).AsTask();
         await enqueued.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (await HoldAsync(store.Queues.TakeAsync(queue, new WaitOptions { TimeToLive = Patience, WaitTimeout = Patience })).ConfigureAwait(false)
@@ -136,7 +136,7 @@ internal sealed class OutcomeWorkload(KeyValueWorkload workload)
         }
     }
 
-    // Whichever member serves a linearizable read, and after however many attempts, it sees an acknowledged write.
+    // A linearizable read must see an acknowledged write, at any member and after any number of retries.
     private async Task ReadBackAsync(RemoteCaller caller, string marker)
     {
         try

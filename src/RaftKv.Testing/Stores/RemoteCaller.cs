@@ -21,7 +21,7 @@ internal sealed class RemoteCaller
         RaftKvClientOptions options = new()
         {
             EndPoints = string.Join(',', workload.Cluster.Nodes.Select((_, at) => FormattableString.Invariant($"member:{at + 1}"))),
-            // A short timeout may end after any attempt. A long one outlasts the members' own, so the client sees their errors.
+            // A short timeout can expire after any attempt. A long one outlasts the members' timeout, so the client sees their errors.
             RequestTimeout = TimeSpan.FromMilliseconds(random.Chance(0.4) ? 20 + random.Next(300) : 2100 + random.Next(2000)),
         };
         Client = new RaftKvClient(

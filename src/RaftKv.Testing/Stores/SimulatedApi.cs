@@ -77,7 +77,7 @@ internal sealed class SimulatedApi(KeyValueWorkload workload, bool hasSessions)
     private Status StatusOf(Exception failure, IMessage request)
     {
         Status? status = ErrorMap.Translate(failure, isRead: request is RangeRequest);
-        // No run opens as many sessions as the table holds by default.
+        // No run fills the default session table, so no session may have been evicted.
         if (status?.Detail == WriteStatuses.NoSession && !workload.Layers.HasFlag(Layers.FewSessions) && !workload.WasDistorted)
             FailRun("A session is unknown although the table has room for all sessions.");
         if (status is null && (failure is SimulationException || !workload.WasDistorted))
@@ -85,6 +85,6 @@ internal sealed class SimulatedApi(KeyValueWorkload workload, bool hasSessions)
         return status ?? new Status(StatusCode.Unknown, failure.Message);
     }
 
-    // The client would take an exception for a broken connection.
+    // Throw from a separate event, because the client would treat an exception here as a broken connection.
     private void FailRun(string reason) => workload.Cluster.Events.After(0, () => throw new SimulationException(reason));
 }

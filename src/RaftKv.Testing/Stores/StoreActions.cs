@@ -2,7 +2,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Testing.Stores;
 
-/// <summary>The actions of simulated clients of a store, in words: what each is, <see cref="KeyValueWorkload"/> carries out.</summary>
+/// <summary>Generates the actions of a store's simulated clients, as text. <see cref="KeyValueWorkload"/> runs them.</summary>
 internal static class StoreActions
 {
     public const int Clients = 6;
@@ -12,23 +12,23 @@ internal static class StoreActions
 
     private const int Keys = 5;
 
-    // Of the reads, one in so many is a client that holds a lease instead, takes a lock by one, or through the library's locks.
+    // Some gets are replaced, by action number: with a lease holder, a lock built on a lease, or a lock from the library.
     private const int LeaseEvery = 2;
     private const int MutexEvery = 4;
     private const int HandleEvery = 8;
 
-    // Some values are so long that a watch that catches up takes several batches.
+    // Some values are long, so that a watch needs several batches to catch up.
     private const double LongShare = 0.3;
     private const int LongBytes = 300;
 
-    // The word of an action and how often it is drawn, of a hundred.
+    // Each action, with its frequency in percent.
     private static readonly (string Word, int Share)[] Shares =
     [
         ("put", 22), ("get", 14), ("swap", 10), ("transfer", 9), ("del", 6), ("both", 6), ("count", 6), ("audit", 6), ("lock", 6), ("look", 4),
         ("past", 4), ("stale", 3), ("compact", 3), ("hold", 1),
     ];
 
-    /// <summary>What must stand before the rest: open accounts, and watches, one of which is slow.</summary>
+    /// <summary>The initial actions: create the accounts, and start the watches, one of which is slow.</summary>
     public static IEnumerable<string> Prologue(int members)
     {
         yield return "c0 1 open";

@@ -9,7 +9,7 @@ namespace RaftKv.Testing.Stores;
 public static class StoreCalls
 {
     /// <summary>Runs a call through the store's public API.</summary>
-    /// <exception cref="RaftKvException">As the store throws it.</exception>
+    /// <exception cref="RaftKvException">The store failed the call.</exception>
     public static async Task<StoreAnswer> AskAsync(KeyValueStore store, StoreCall call)
     {
         ArgumentNullException.ThrowIfNull(store);
@@ -30,7 +30,7 @@ public static class StoreCalls
         return new StoreAnswer(result.Revision, true, [Word(call.Then[0], result)]);
     }
 
-    /// <summary>The changes of a watched batch as a history has them.</summary>
+    /// <summary>Converts a watch batch to the history's format.</summary>
     public static IEnumerable<HistoryChange> Changes(Watch.WatchBatch batch)
     {
         ArgumentNullException.ThrowIfNull(batch);

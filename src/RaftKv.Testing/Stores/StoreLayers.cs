@@ -11,22 +11,28 @@ internal static class StoreLayers
 
     public static int SessionsMax(Layers layers) => layers.HasFlag(Layers.FewSessions) ? 3 : SessionTable.SessionsMax;
 
-    /// <summary>The long timeout exceeds the node's own, so that writes in doubt are retried. The short one ends retries early.</summary>
+    /// <summary>
+    /// The long timeout exceeds the node's own, so that writes with an unknown outcome are retried. The short one ends retries early.
+    /// </summary>
     public static TimeSpan RequestTimeout(Layers layers, long patientMicros) =>
         layers.HasFlag(Layers.TightBudget) ? TimeSpan.FromSeconds(1) : TimeSpan.FromSeconds(15) + TimeSpan.FromMicroseconds(patientMicros);
 
-    /// <summary>The smallest budget that the options allow would take megabytes of responses to use up, so its share is set directly.</summary>
+    /// <summary>Sets the response limit directly, because even the smallest valid memory budget takes megabytes of responses to use up.</summary>
     public static void LimitResponses(KeyValueStateMachine machine, Layers layers)
     {
         if (layers.HasFlag(Layers.TightBudget))
             machine.AnswerBytesMax = 1;
     }
 
-    /// <summary>Whether the history is within its bound. The leader measures it in steps, and before repairs, hence the margin.</summary>
+    /// <summary>
+    /// Whether the history is within twice its bound. The margin is needed because the leader measures it in steps, and before repairs.
+    /// </summary>
     public static bool IsHistoryBounded(MvccStore store, Layers layers) =>
         !layers.HasFlag(Layers.BoundedHistory) || HistoryBytes(store) <= 2 * HistoryBytesMax;
 
-    /// <summary>Automatic compaction keeps seven eighths of the bound, less one measuring step and one revision.</summary>
+    /// <summary>
+    /// Checks that automatic compaction has not removed too much. It keeps seven eighths of the bound, less one measuring step and one revision.
+    /// </summary>
     /// <param name="store">A member's store.</param>
     /// <param name="requested">The newest revision that a client has asked to compact.</param>
     public static IEnumerable<string> JudgeHistory(MvccStore store, long requested)

@@ -5,16 +5,14 @@ using RaftKv.Watch;
 
 namespace RaftKv.Testing.Stores;
 
-/// <summary>
-/// A client that follows every change, through one member after the other: where a watch ends, for whatever reason, it resumes.
-/// </summary>
+/// <summary>A client that watches all changes. Whenever its watch ends, it resumes at the next member.</summary>
 internal sealed class StoreWatcher(string name, KeyValueWorkload workload, long pauseMicros)
 {
-    // A batch of the least size, so that catching up takes several.
+    // The minimum batch size, so that catching up takes several batches.
     private const int BatchBytes = 1024;
     private const long RetryMicros = 50_000;
 
-    /// <summary>The next revision it waits for.</summary>
+    /// <summary>The next revision that the watch expects.</summary>
     public long Next { get; private set; } = 2;
 
     public async Task FollowAsync(SimulatedNode node)
@@ -35,7 +33,7 @@ internal sealed class StoreWatcher(string name, KeyValueWorkload workload, long 
         workload.Record(at => new WatchStarted(at, name, Next));
         WatchOptions options = new() { FromRevision = Next, BatchBytesMax = BatchBytes };
 
-        // Only a state transfer may take history from a watch that began in time and never pauses.
+        // A watch that started in time and never pauses may lose history only through a state transfer.
         bool keepsUp = pauseMicros == 0 && Next > store.Status.CompactedRevision;
         long transfers = store.Objects.Signal.Restarts;
         try
@@ -54,7 +52,7 @@ internal sealed class StoreWatcher(string name, KeyValueWorkload workload, long 
         }
         catch (Exception refused) when (!trust.IsGiven && refused is not SimulationException)
         {
-            // It goes on elsewhere.
+            // The watch resumes at another member.
         }
         catch (CompactedException compacted)
         {
@@ -65,11 +63,11 @@ internal sealed class StoreWatcher(string name, KeyValueWorkload workload, long 
         }
         catch (RaftKvException)
         {
-            // The member went down or stopped: the watch goes on elsewhere.
+            // The member crashed or stopped. The watch resumes at another member.
         }
         catch (ObjectDisposedException)
         {
-            // The member's store was closed, as a host does before it opens it again.
+            // The member's store was closed, as a host does before reopening it.
         }
     }
 }

@@ -5,12 +5,12 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Testing.World;
 
-/// <summary>What must hold after every step, whatever failed (Raft figure 3).</summary>
+/// <summary>The invariants that must hold after every step, under any faults (Raft figure 3).</summary>
 internal sealed class ClusterChecks
 {
     private readonly Dictionary<long, NodeId> _leaders = [];
 
-    // By index; null where an entry is no command, or was not applied yet.
+    // Indexed by log index. The payload is null if the entry is not a command, or was not applied yet.
     private readonly List<(Term Term, byte[]? Payload)> _applied = [];
     private readonly List<(Term Term, LogIndex Commit)> _seen = [];
     private readonly OneCluster _oneCluster = new();
@@ -23,7 +23,7 @@ internal sealed class ClusterChecks
     /// <summary>How many commands were applied anywhere so far.</summary>
     public long Commands { get; private set; }
 
-    /// <summary>Takes each command when it is first applied anywhere, so in the order of the log.</summary>
+    /// <summary>Receives each command when it is first applied by any member, and so in log order.</summary>
     public Action<Command>? Committed { get; set; }
 
     /// <summary>State Machine Safety: no two members apply different commands at one index.</summary>
@@ -44,10 +44,10 @@ internal sealed class ClusterChecks
             throw new SimulationException($"Member {member} applied another command at {command.Position} than was applied before.");
     }
 
-    /// <summary>The newest log format that any member has met.</summary>
+    /// <summary>The newest log format that any member has seen.</summary>
     public LogFormat NewestFormat { get; private set; } = LogFormat.First;
 
-    /// <summary>A member goes on under a configuration: its build must speak what is written there.</summary>
+    /// <summary>Checks that a member supports the log format of the configuration that it runs under.</summary>
     public void Follows(SimulatedNode node, Configuration configuration)
     {
         if (configuration.Format.IsAtLeast(NewestFormat))
@@ -69,7 +69,7 @@ internal sealed class ClusterChecks
         }
     }
 
-    /// <summary>A member that crashed may have forgotten what it had only heard.</summary>
+    /// <summary>Resets the checks for a crashed member, which may have lost its volatile term and commit index.</summary>
     public void Crashed(NodeId member)
     {
         Elections.Crashed(member);
@@ -77,7 +77,7 @@ internal sealed class ClusterChecks
             _seen[(int)member.Value - 1] = default;
     }
 
-    /// <summary>A member's disk is gone. A cluster that is founded after the last one counts its terms anew.</summary>
+    /// <summary>Records that a member's disk is gone. If it was the last one, a new cluster may reuse the terms.</summary>
     public void Wiped(NodeId member)
     {
         if (_oneCluster.Wiped(member))

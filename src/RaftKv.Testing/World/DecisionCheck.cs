@@ -4,15 +4,15 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Testing.World;
 
 /// <summary>
-/// No automatic change lowers the number of failures that the cluster bears, or the voters below those wanted. Judged by the answers that the
-/// leader's core has had, not by what the policy made of them.
+/// Checks that no automatic membership change lowers the fault tolerance, or reduces the voters below the target. It uses the responses that the
+/// leader's core has received, not the policy's own conclusions.
 /// </summary>
 internal static class DecisionCheck
 {
     // The election timeout of simulated members.
     private const int AnswerTicks = 10;
 
-    /// <summary>Looks at a decision that has just been appended to a committed configuration.</summary>
+    /// <summary>Checks a decision that has just been appended on top of a committed configuration.</summary>
     public static void Require(SimulatedCluster cluster, RaftCore leader, string decision)
     {
         RaftStatus status = leader.Status;
@@ -24,7 +24,7 @@ internal static class DecisionCheck
 
         int Borne(Configuration members) => members.Voters.ToArray().Count(Counts) - (members.Voters.Length / 2 + 1);
 
-        // One that loses its vote because it stops has failed already. One that gets a vote must hold the log.
+        // Whether a voter is healthy. One that is demoted because it is stopping counts as failed. A new voter must have the log.
         bool Counts(NodeId voter)
         {
             if (!after.Voters.Contains(voter) && cluster.Node(voter).WasAskedToStop)

@@ -6,8 +6,9 @@ using RaftKv.Raft.Messages;
 namespace RaftKv.Testing.World;
 
 /// <summary>
-/// No member deposes a leader that a quorum still hears (thesis 4.2.3 and 9.6). A member may raise its term only after a quorum has received its
-/// pre-vote request while out of contact with a leader. Contact is judged from the members' inputs and messages, not from their own state.
+/// Checks that no member deposes a leader that is still in contact with a quorum (thesis 4.2.3 and 9.6). A member may raise its term only after a
+/// quorum has received its pre-vote request while out of contact with a leader. Contact is derived from the members' inputs and messages, not from
+/// their own state.
 /// </summary>
 internal sealed class NeedlessElections
 {
@@ -39,7 +40,9 @@ internal sealed class NeedlessElections
         }
     }
 
-    /// <summary>A heartbeat counts once it is answered, because a member that repairs its log or installs a snapshot drops messages.</summary>
+    /// <summary>
+    /// A heartbeat counts as contact only once it is answered, because a member drops messages while it repairs its log or installs a snapshot.
+    /// </summary>
     public void Sends(Message message)
     {
         if (message is HeartbeatResponse response && _contacts.GetValueOrDefault(response.From) is { } contact)

@@ -6,7 +6,7 @@ namespace RaftKv.Testing.World;
 public sealed class NodeConditions
 {
     /// <summary>How long a tick takes on this member's clock.</summary>
-    /// <value>Microseconds; set at the start to the cluster's tick, up to 2 % more or less.</value>
+    /// <value>In microseconds. Initially the cluster's tick, plus or minus up to 2%.</value>
     public long TickMicros { get; set; }
 
     /// <summary>The longest time a write of the log takes.</summary>
@@ -24,6 +24,6 @@ public sealed class NodeConditions
     /// <value>Default false.</value>
     public bool DiskHangs { get; set; }
 
-    /// <summary>The time that every flush of the log takes in addition, in microseconds.</summary>
+    /// <summary>The extra time that every flush of the log takes, in microseconds.</summary>
     internal long FlushMicros { get; set; }
 }

@@ -2,7 +2,10 @@ using RaftKv.Raft;
 
 namespace RaftKv.Testing.World;
 
-/// <summary>Never two clusters: while any disk holds something committed, no second history begins, and no second identity is committed.</summary>
+/// <summary>
+/// Checks that there are never two clusters. While any disk holds a committed entry, no second log history may begin, and no second identity may be
+/// committed.
+/// </summary>
 internal sealed class OneCluster
 {
     private readonly HashSet<NodeId> _holders = [];
@@ -14,7 +17,7 @@ internal sealed class OneCluster
     {
         if (core.Commit == LogIndex.Zero)
         {
-            // A leader of an earlier term may learn of its election late; it commits nothing.
+            // Ignore a leader of an earlier term. It may learn of its election late, but it commits nothing.
             if (core.Role == Role.Leader && _holders.Count > 0 && core.Term > _foundedIn && core.Term > _checkedThrough)
                 CheckLeader(member, core);
             return;
@@ -27,7 +30,9 @@ internal sealed class OneCluster
         _identity = identity == 0 ? _identity : identity;
     }
 
-    /// <summary>A member's disk is gone. True when it was the last one: then the cluster is, and another may be founded.</summary>
+    /// <summary>
+    /// Records that a member's disk is gone. Returns true if it was the cluster's last disk, so that a new cluster may be bootstrapped.
+    /// </summary>
     public bool Wiped(NodeId member)
     {
         if (!_holders.Remove(member) || _holders.Count > 0)
@@ -36,7 +41,7 @@ internal sealed class OneCluster
         return true;
     }
 
-    // Seen right after its election, when its log ends with its own first entry.
+    // This runs right after the election, when the leader's log ends with its own first entry.
     private void CheckLeader(NodeId member, RaftCore core)
     {
         _checkedThrough = core.Term;

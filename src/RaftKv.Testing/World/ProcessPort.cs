@@ -15,7 +15,7 @@ internal sealed class ProcessPort(SimulatedCluster cluster, SimulatedNode node, 
 
     public bool KeepsMessages => false;
 
-    // Connections come and go with the members.
+    // Simulated connections exist whenever the peer is up, so report the formats of all running members.
     public IReadOnlyDictionary<NodeId, LogFormatRange> PeerFormats => cluster.SpokenFormats();
 
     private SimulatedNetwork? Network => process.IsOver ? null : cluster.Network;
@@ -58,10 +58,10 @@ internal sealed class ProcessPort(SimulatedCluster cluster, SimulatedNode node, 
 
     public void Flush()
     {
-        // Sent messages are on their way already.
+        // Nothing is buffered.
     }
 
-    // A state that the machine cannot take ends the fetch and harms nothing else, as in production.
+    // As in production, a snapshot that the state machine rejects only ends the fetch.
     private void Take(GroupId group, NodeId from, ISnapshotSink sink, Action work)
     {
         try

@@ -17,7 +17,7 @@ internal sealed class ProcessProbe(SimulatedCluster cluster, SimulatedNode node,
 
     public INodeObserver Intercept(INodeObserver observer, RaftCore core, NodeDriverOptions options)
     {
-        // What an earlier core had only heard, this one has to hear again.
+        // A new core has lost the volatile state of the previous one, as after a crash.
         cluster.Checks.Crashed(node.Id);
         (Core, _isNewDriver) = (core, true);
         (node.Incarnation, node.IsIsolated) = (options.Incarnation, options.IsDistrusted);
@@ -74,8 +74,8 @@ internal sealed class ProcessProbe(SimulatedCluster cluster, SimulatedNode node,
     }
 
     /// <summary>
-    /// Runs a check from inside the runtime. The runtime would turn an exception into a stopped member, so a violation is kept for the end of the
-    /// step. A check that meets a storage failure does stop the member.
+    /// Runs a check from inside the runtime. The runtime would turn an exception into a stopped member, so a violation is saved and thrown at the end
+    /// of the step. A storage failure during the check still stops the member.
     /// </summary>
     public void Check(Action check)
     {

@@ -4,8 +4,8 @@ using RaftKv.Raft;
 namespace RaftKv.Testing.World;
 
 /// <summary>
-/// The threads and the clock of a simulated process. The clock runs as fast as the member's ticks, also while the process is paused; only the time
-/// of day jumps. Jobs and timers that are due during a pause run right after it, and none runs after the process has ended.
+/// The threads and the clock of a simulated process. The clock runs at the rate of the member's ticks, even while the process is paused. Only the
+/// time of day can jump. Jobs and timers that fall due during a pause run right after it, and none runs after the process has ended.
 /// </summary>
 internal sealed class ProcessScheduler(SimulatedCluster cluster, SimulatedNode node, SimulatedProcess process, SplittableRandom random)
     : SimulatedScheduler(random)
@@ -41,18 +41,18 @@ internal sealed class ProcessScheduler(SimulatedCluster cluster, SimulatedNode n
     /// <summary>Sets the time of day forward.</summary>
     public void Jump(long micros) => _jumped += micros;
 
-    /// <summary>Runs the jobs that wait for an executor now.</summary>
+    /// <summary>Runs all of an executor's queued jobs immediately.</summary>
     public void RunAll(ExecutorKind kind) => _executors[kind].RunAll();
 
     protected override void After(TimeSpan delay, Action work)
     {
-        // A wait that a fast clock made into none would come again at the same moment for ever.
+        // A fast clock must not round a delay down to zero, or a timer would fire at the same instant forever.
         long least = delay > TimeSpan.Zero ? 1 : 0;
         long micros = (long)delay.TotalMicroseconds * node.Conditions.TickMicros / cluster.Options.TickMicros;
         cluster.Events.After(Math.Max(least, micros), () => process.WhenAwake(work));
     }
 
-    // A job cannot be suspended, so its duration passes first, and then all of it happens at once.
+    // A job cannot be suspended, so its duration passes first, and then it runs atomically.
     private void Schedule(ExecutorKind kind, Action job)
     {
         long microsMax = kind switch

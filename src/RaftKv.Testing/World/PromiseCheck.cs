@@ -6,8 +6,8 @@ using RaftKv.Storage.Wal;
 namespace RaftKv.Testing.World;
 
 /// <summary>
-/// Checks that a vote or an acknowledgement is in the log at the moment when it is sent. Other checks notice an early one only if the power fails
-/// right after it, and a quorum then needs what was lost.
+/// Checks that a vote or an acknowledgement is already in the log when it is sent. Other checks notice a premature one only if the power fails right
+/// after it, and a quorum then depends on the lost data.
 /// </summary>
 internal static class PromiseCheck
 {

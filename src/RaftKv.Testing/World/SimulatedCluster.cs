@@ -39,13 +39,13 @@ public sealed class SimulatedCluster
     /// <summary>The network between the members.</summary>
     public SimulatedNetwork Network { get; }
 
-    /// <summary>The members, ascending by number.</summary>
+    /// <summary>The members, in ascending order of ID.</summary>
     public IReadOnlyList<SimulatedNode> Nodes => _nodes;
 
     /// <summary>A hash of everything that has happened.</summary>
     public TraceHash Trace { get; } = new();
 
-    /// <summary>Takes a line for every change of a member's state, when set.</summary>
+    /// <summary>If set, receives a line for every change of a member's state.</summary>
     public Action<string>? TraceLine { get; set; }
 
     /// <summary>Virtual time since the start, in microseconds.</summary>
@@ -60,16 +60,16 @@ public sealed class SimulatedCluster
     /// <summary>Called after a member's machine has applied a batch.</summary>
     internal Action<SimulatedNode>? Applied { get; set; }
 
-    /// <summary>Called when the machine of a member could not take the state of another.</summary>
+    /// <summary>Called when a member fails to install another member's snapshot.</summary>
     internal Action<SimulatedNode, NodeId, StorageException>? StateRefused { get; set; }
 
-    /// <summary>Called when a member could not open its machine's files, which it has set aside.</summary>
+    /// <summary>Called when a member cannot open its state machine's files, and has set them aside.</summary>
     internal Action<SimulatedNode, StorageCorruptException>? StateSetAside { get; set; }
 
-    /// <summary>Called when it was seen what a member's state is worth.</summary>
+    /// <summary>Called when a member's state is opened, replaced, or found to be diverged, damaged or disputed.</summary>
     internal Action<SimulatedNode, StateVerdict>? StateJudged { get; set; }
 
-    /// <summary>Called when a member has met something it cannot go on after.</summary>
+    /// <summary>Called when a member stops with a fault.</summary>
     internal Action<SimulatedNode, RaftKvException>? Faulted { get; set; }
 
     /// <summary>The first violation that a check found inside the runtime. It is thrown at the end of the step.</summary>
@@ -83,8 +83,8 @@ public sealed class SimulatedCluster
     public static EndPoint AddressOf(NodeId id) => new DnsEndPoint("node" + id, 7000);
 
     /// <summary>Starts one more node, with an empty disk, that waits to be added.</summary>
-    /// <param name="formats">The log formats that it speaks; default <see cref="SimulatedClusterOptions.Formats"/>.</param>
-    /// <returns>The node; its number is one more than that of the last.</returns>
+    /// <param name="formats">The log formats that the node supports. Default <see cref="SimulatedClusterOptions.Formats"/>.</param>
+    /// <returns>The node, which has the next unused ID.</returns>
     public SimulatedNode AddNode(LogFormatRange? formats = null)
     {
         NodeId id = new(_nodes.Count + 1);
@@ -94,7 +94,7 @@ public sealed class SimulatedCluster
         return node;
     }
 
-    /// <summary>A member by its number.</summary>
+    /// <summary>Returns the member with the given ID.</summary>
     public SimulatedNode Node(NodeId id) => _nodes[(int)id.Value - 1];
 
     /// <summary>Runs the next event, and checks the invariants.</summary>
@@ -126,8 +126,8 @@ public sealed class SimulatedCluster
     }
 
     /// <summary>Runs events until a condition is true.</summary>
-    /// <param name="condition">Asked after every step.</param>
-    /// <param name="microsMax">Virtual time after which the run has made no progress; default one minute.</param>
+    /// <param name="condition">The condition, which is evaluated after every step.</param>
+    /// <param name="microsMax">The timeout, in microseconds of virtual time. Default one minute.</param>
     /// <exception cref="SimulationException">The condition did not become true in time, or an invariant was violated.</exception>
     public void RunUntil(Func<bool> condition, long microsMax = 60_000_000)
     {
@@ -152,7 +152,7 @@ public sealed class SimulatedCluster
 
     private SplittableRandom ForkFor(NodeId id) => Random.Fork($"node {id}");
 
-    // The same object until somebody starts or goes down, or speaks something else.
+    // Returns the same object until a member starts, stops or changes its formats.
     internal IReadOnlyDictionary<NodeId, LogFormatRange> SpokenFormats()
     {
         bool isNews = false;

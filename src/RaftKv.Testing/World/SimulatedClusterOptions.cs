@@ -26,12 +26,12 @@ public sealed class SimulatedClusterOptions
     /// <inheritdoc cref="Node.Driver.NodeDriverOptions.Voters"/>
     public int Voters { get; init; }
 
-    /// <summary>The unit of the protocol's time.</summary>
+    /// <summary>The length of a Raft tick.</summary>
     /// <value>Microseconds; default 100,000. Each member's clock runs up to 2 % fast or slow.</value>
     public long TickMicros { get; init; } = 100_000;
 
     /// <summary>With <see cref="Voters"/>, the zone of each member.</summary>
-    /// <value>Default null: none has one.</value>
+    /// <value>Default null, for no zones.</value>
     public Func<NodeId, string?>? ZoneOf { get; init; }
 
     /// <summary>The request timeout for proposals and reads, in ticks.</summary>
@@ -42,8 +42,8 @@ public sealed class SimulatedClusterOptions
     /// <value>Microseconds; default 2,000.</value>
     public long DiskMicrosMax { get; init; } = 2_000;
 
-    /// <summary>Bytes of a log segment.</summary>
-    /// <value>Bytes; default and least 64 KiB, so that short runs switch segments.</value>
+    /// <summary>The size of a log segment.</summary>
+    /// <value>Bytes; default and minimum 64 KiB, so that short runs switch segments.</value>
     public long SegmentBytes { get; init; } = 64 * 1024;
 
     /// <summary>The minimum number of log entries that are released at a time.</summary>
@@ -54,17 +54,17 @@ public sealed class SimulatedClusterOptions
     /// <value>Bytes of entries; default 256 MiB.</value>
     public long LogBytesKeptMax { get; init; } = 256L * 1024 * 1024;
 
-    /// <summary>The log formats that members speak at their first start (<see cref="SimulatedNode.Formats"/>).</summary>
-    /// <value>Default 1.1 alone.</value>
+    /// <summary>The log formats that members support at their first start (<see cref="SimulatedNode.Formats"/>).</summary>
+    /// <value>Default: only format 1.1.</value>
     public LogFormatRange Formats { get; init; } = LogFormatRange.First;
 
-    /// <summary>Whether a leader activates a newer log format as soon as every member speaks it.</summary>
+    /// <summary>Whether a leader activates a newer log format as soon as every member supports it.</summary>
     /// <value>Default true.</value>
     public bool RaisesFormat { get; init; } = true;
 
     /// <summary>
-    /// Ticks between two slices of the state that a leader has the members compare, if the machine is an <see cref="IAttestedMachine"/> and
-    /// <see cref="Formats"/> reach to 2 of the library's.
+    /// The interval at which the members compare the next slice of their states. It requires an <see cref="IAttestedMachine"/>, and library format 2
+    /// in <see cref="Formats"/>.
     /// </summary>
     /// <value>Ticks; default 0: none are compared.</value>
     public int AttestationTicks { get; init; }
@@ -116,7 +116,7 @@ public sealed class SimulatedClusterOptions
         };
     }
 
-    // A log that is made anew at a later start has another identity, as in life.
+    // As in production, a log that is recreated at a later start gets a different identity.
     internal WalOptions Log(NodeId member, long boot) => new()
     {
         SegmentBytes = SegmentBytes, Identity = (boot << 32) | member.Value, PreparesAhead = false, KeepWhatFollowsDamage = true,

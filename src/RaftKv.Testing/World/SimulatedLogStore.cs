@@ -6,8 +6,8 @@ using RaftKv.Testing.Disk;
 namespace RaftKv.Testing.World;
 
 /// <summary>
-/// An application's log store on a simulated disk. Like SQLite's write-ahead log, it writes each flush as one frame with a checksum, and takes
-/// the first damaged frame for the end.
+/// An application's log store on a simulated disk. Like SQLite's write-ahead log, it writes each flush as one frame with a checksum, and treats the
+/// first damaged frame as the end.
 /// </summary>
 /// <remarks>It is never closed: the end of the simulated process closes its file.</remarks>
 internal sealed class SimulatedLogStore : ILogStore
@@ -17,7 +17,7 @@ internal sealed class SimulatedLogStore : ILogStore
 
     private const int HeaderBytes = sizeof(int) + SHA256.HashSizeInBytes;
 
-    // The member's record of its flushes may be this far behind after a power cut.
+    // After a power failure, the member's own record of its flushes can lag by this many frames.
     private const int UnrecordedFramesMax = 17;
 
     private readonly IStorageFile _file;
@@ -72,7 +72,10 @@ internal sealed class SimulatedLogStore : ILogStore
             : log;
     }
 
-    /// <summary>The bytes of the file in which damage must be detected, even after a power cut. Without the first frame there is no log.</summary>
+    /// <summary>
+    /// Returns the byte range in which damage must be detected, even after a power failure. It excludes the first frame, without which there is no
+    /// log.
+    /// </summary>
     public static (long From, long To) DetectableRange(SimulatedDisk flushed) =>
         flushed.Files().Contains(Path) && Frames(flushed.ReadFile(Path)).SkipLast(UnrecordedFramesMax).ToArray() is [var first, .., var last]
             ? (first.End, last.End)

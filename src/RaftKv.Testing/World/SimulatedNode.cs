@@ -38,7 +38,7 @@ public sealed class SimulatedNode : INetworkMember
         };
     }
 
-    /// <summary>The member's number.</summary>
+    /// <summary>The member's ID.</summary>
     public NodeId Id { get; }
 
     /// <summary>The member's disk; it outlives crashes.</summary>
@@ -47,16 +47,16 @@ public sealed class SimulatedNode : INetworkMember
     /// <summary>Whether the member runs.</summary>
     public bool IsUp => _process is not null;
 
-    /// <summary>The driver of the present run; null while the member is down.</summary>
+    /// <summary>The driver of the current process, or null while the member is down.</summary>
     public NodeDriver? Driver => _process?.Driver;
 
-    /// <summary>The machine of the present run; null while the member is down.</summary>
+    /// <summary>The state machine of the current process, or null while the member is down.</summary>
     public IStateMachine? Machine => _process?.Machine;
 
     /// <summary>The member's clock and the speed of its disk, which may be changed at any time.</summary>
     public NodeConditions Conditions { get; }
 
-    /// <summary>The log formats that the member speaks from its next start on.</summary>
+    /// <summary>The log formats that the member supports from its next start on.</summary>
     /// <value>Default <see cref="SimulatedClusterOptions.Formats"/>.</value>
     public LogFormatRange Formats { get; set; }
 
@@ -74,7 +74,7 @@ public sealed class SimulatedNode : INetworkMember
     /// <summary>Whether the member's log is in a <see cref="SimulatedLogStore"/>.</summary>
     internal bool HasLogStore => _cluster.Options.HasLogStores && Id.Value % 3 != 0;
 
-    /// <summary>Until this time the member refuses proposals as busy, or stops waiting for their results.</summary>
+    /// <summary>Until this time, proposals to the member are rejected as busy, or time out with an unknown outcome.</summary>
     internal long OverloadedUntilMicros { get; set; }
 
     /// <summary>Whether the last snapshot that the node installed does not list it as a member.</summary>
@@ -82,42 +82,44 @@ public sealed class SimulatedNode : INetworkMember
 
     internal bool IsPaused => _process is { IsPaused: true };
 
-    /// <summary>Whether the member knows that its state is not the majority's and was not rebuilt since: it answers nothing from it.</summary>
+    /// <summary>
+    /// Whether the member knows that its state has diverged, and has not been rebuilt yet. It must then serve nothing from that state.
+    /// </summary>
     internal bool IsIsolated { get; set; }
 
-    /// <summary>Called when another member's state is about to take the place of the machine's.</summary>
+    /// <summary>Called just before the member installs another member's snapshot.</summary>
     internal Action? Installs { get; set; }
 
-    /// <summary>What the machine sees in place of each command, when set. The log and the checks keep to what was agreed.</summary>
+    /// <summary>If set, transforms each command before the state machine sees it. The log and the checks keep the original.</summary>
     internal Func<Command, Command>? Distortion { get; set; }
 
-    /// <summary>What the machine last threw when it was given commands.</summary>
+    /// <summary>The last exception that the state machine threw while applying commands.</summary>
     internal Exception? MachineFailure { get; set; }
 
-    /// <summary>Whether any run of the member was stopped in good order: a leader may hear of that late.</summary>
+    /// <summary>Whether the member was ever asked to stop gracefully. It is never reset, because a leader may learn of the stop late.</summary>
     internal bool WasAskedToStop { get; private set; }
 
     /// <summary>Counts starts and ends of the member's process.</summary>
     internal long Boot { get; private set; }
 
-    /// <summary>The identity of the member's disk as the last start found it; 0 while nobody has looked at a new disk.</summary>
+    /// <summary>The identity of the member's disk, as read at the last start. It is 0 for a new disk that was never opened.</summary>
     internal long Incarnation { get; set; }
 
-    /// <summary>What the build of the present run speaks; null while the member is down.</summary>
+    /// <summary>The formats that the current process supports, or null while the member is down.</summary>
     internal LogFormatRange? Spoken => IsUp ? Speaks : null;
 
-    /// <summary>The member's process is gone, and whoever waited for an answer from the node has one.</summary>
+    /// <summary>Raised when the member's process is gone, after its pending requests have been failed.</summary>
     internal event Action? Gone;
 
-    /// <summary>What the build of the present or last run speaks.</summary>
+    /// <summary>The formats that the current or last process supports.</summary>
     internal LogFormatRange Speaks { get; private set; } = LogFormatRange.First;
 
-    /// <summary>Where the run's proposals are kept; see <see cref="SimulatedProcess.Envelopes"/>.</summary>
+    /// <summary>The pool for the process's proposals; see <see cref="SimulatedProcess.Envelopes"/>.</summary>
     internal EnvelopePool? Envelopes => _process?.Envelopes;
 
     bool INetworkMember.ServesSnapshots => _process is { ServesSnapshots: true };
 
-    /// <summary>Starts the member from what its disk holds. When the power goes while it starts, it stays down.</summary>
+    /// <summary>Starts the member from its disk. If the power fails during the start, the member stays down.</summary>
     public void Start()
     {
         if (IsUp)
@@ -128,13 +130,13 @@ public sealed class SimulatedNode : INetworkMember
         }
         finally
         {
-            // A process that cannot start ends, and the next one opens its files anew.
+            // A failed start ends the process, which releases its files for the next start.
             if (!IsUp)
                 Disk.Kill();
         }
     }
 
-    /// <summary>Cuts the member's power: it stops at once, and its disk forgets what was not flushed.</summary>
+    /// <summary>Cuts the member's power. It stops immediately, and unflushed data may be lost.</summary>
     public void Crash()
     {
         GoDown("crash");
@@ -176,8 +178,8 @@ public sealed class SimulatedNode : INetworkMember
     /// <summary>Resumes a paused member, and delivers the waiting messages.</summary>
     public void Resume() => _process?.Resume();
 
-    /// <summary>Sets the member's clock forward: ticks that lie between come at once.</summary>
-    /// <param name="ticks">How many.</param>
+    /// <summary>Sets the member's clock forward. The skipped ticks are delivered immediately.</summary>
+    /// <param name="ticks">The number of ticks to skip.</param>
     public void JumpClock(int ticks)
     {
         _cluster.Note(Id, "jump", ticks);
@@ -212,7 +214,7 @@ public sealed class SimulatedNode : INetworkMember
     }
 
     /// <summary>Asks for a linearizable read at this member, which must be up.</summary>
-    /// <param name="serve">Reads the machine, at the moment it is new enough.</param>
+    /// <param name="serve">Reads the state machine. It is called as soon as the member has caught up.</param>
     public SimulatedRead Read(Action serve)
     {
         SimulatedRead read = new(serve);
@@ -221,7 +223,7 @@ public sealed class SimulatedNode : INetworkMember
     }
 
     /// <summary>Requests a leadership transfer on this member, which must be running.</summary>
-    /// <param name="target">The member that is to lead; null for the one that holds most of the log.</param>
+    /// <param name="target">The new leader, or null for the member with the most complete log.</param>
     public SimulatedTransfer TransferLeadership(NodeId? target = null)
     {
         SimulatedTransfer transfer = new(target);
@@ -237,7 +239,9 @@ public sealed class SimulatedNode : INetworkMember
         return wish;
     }
 
-    /// <summary>Takes the member down and gives it an empty disk, as when its volume is not mounted. The next call gives its own back.</summary>
+    /// <summary>
+    /// Takes the member down and gives it an empty disk, as when its volume is not mounted. The next call restores the original disk.
+    /// </summary>
     internal void SwapVolume()
     {
         Crash();
@@ -250,7 +254,7 @@ public sealed class SimulatedNode : INetworkMember
         (Disk, Incarnation) = (new SimulatedDisk(_random.Fork($"disk {++_disks}")) { Faults = Disk.Faults }, 0);
     }
 
-    /// <summary>Takes the member down and puts files in the place of all that its disk has.</summary>
+    /// <summary>Takes the member down, and replaces the content of its disk with the given files.</summary>
     internal void Restore(IReadOnlyDictionary<string, byte[]> files)
     {
         long incarnation = Incarnation;
@@ -260,7 +264,7 @@ public sealed class SimulatedNode : INetworkMember
         Incarnation = incarnation;
     }
 
-    /// <summary>Hands an input to the driver, after a pause if there is one.</summary>
+    /// <summary>Passes an input to the driver. A paused member gets it when it resumes.</summary>
     internal void Take(NodeInput input) => _process?.Take(input);
 
     void INetworkMember.Take(NodeInput input) => Take(input);
@@ -278,7 +282,9 @@ public sealed class SimulatedNode : INetworkMember
             Guard(work);
     }
 
-    /// <summary>Runs work that touches the disk: when the power goes in the middle of it the member crashes, else it faults as usual.</summary>
+    /// <summary>
+    /// Runs work that uses the disk. If the power fails during it, the member crashes. Any other storage error faults the member as usual.
+    /// </summary>
     internal void Guard(Action work)
     {
         try

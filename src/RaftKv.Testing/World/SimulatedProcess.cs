@@ -116,20 +116,20 @@ internal sealed class SimulatedProcess
             Run(held);
     }
 
-    /// <summary>Has the driver handle an input before this method returns, even during a pause.</summary>
+    /// <summary>Makes the driver handle an input before this method returns, even during a pause.</summary>
     public void Input(NodeInput input) => Run(() =>
     {
         _group.Post(input);
         Scheduler.RunAll(ExecutorKind.Loop);
     });
 
-    /// <summary>Posts an input to the loop, after a pause if there is one.</summary>
+    /// <summary>Posts an input to the loop. A paused process gets it when it resumes.</summary>
     public void Take(NodeInput input) => WhenAwake(() => _group.Post(input));
 
-    /// <summary>Delivers a message, after a pause if there is one.</summary>
+    /// <summary>Delivers a message. A paused process gets it when it resumes.</summary>
     public void Receive(Message message) => WhenAwake(() => _ = _transport.Receiver.ReceiveAsync([message], CancellationToken.None).AsTask());
 
-    /// <summary>Delivers a datagram, after a pause if there is one.</summary>
+    /// <summary>Delivers a datagram. A paused process gets it when it resumes.</summary>
     public void Hear(NodeId from, GroupId group, ReadOnlyMemory<byte> datagram) =>
         WhenAwake(() => _transport.Receiver.DatagramHeard(from, group, datagram));
 
@@ -142,7 +142,7 @@ internal sealed class SimulatedProcess
         opened,
         _ => failed());
 
-    /// <summary>Does work of the process now, or after a pause if there is one; never if the process ends before.</summary>
+    /// <summary>Runs work now, or when a paused process resumes. The work is dropped if the process ends first.</summary>
     public void WhenAwake(Action work)
     {
         if (IsPaused)

@@ -51,7 +51,7 @@ internal sealed class SimulatedRequests(
 
     public void ReceiveDatagrams(Action<NodeId, ReadOnlyMemory<byte>> receiver) => runtime.ReceiveDatagrams(receiver);
 
-    /// <summary>Makes a call inside the process, after a pause if there is one. Exactly one of the callbacks runs, as a later event.</summary>
+    /// <summary>Makes a call inside the process, as soon as it is not paused. Exactly one of the callbacks runs, as a later event.</summary>
     public void Forward<T>(Func<ValueTask<T>> call, WriteOutcome outcomeOfCrash, Action<T> succeeded, Action<Exception> failed)
     {
         if (_final?.StopReason is { } ended)
@@ -81,7 +81,7 @@ internal sealed class SimulatedRequests(
         }
     }
 
-    /// <summary>The process has ended.</summary>
+    /// <summary>Fails the requests in flight when the process has ended.</summary>
     public void End()
     {
         RaftNodeStatus last = runtime.Status;

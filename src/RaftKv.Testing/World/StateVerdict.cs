@@ -1,20 +1,20 @@
 namespace RaftKv.Testing.World;
 
-/// <summary>What was seen of a member's state.</summary>
+/// <summary>An observation about a member's state.</summary>
 internal enum StateVerdict
 {
-    /// <summary>It was opened as of the machine's last checkpoint: what was applied later is applied again.</summary>
+    /// <summary>The state was opened at its last checkpoint, and later entries are applied again.</summary>
     Opened,
 
-    /// <summary>The member has learnt that it is not the majority's.</summary>
+    /// <summary>The member has learned that its state differs from the majority's.</summary>
     Diverged,
 
-    /// <summary>The member has found damage in it.</summary>
+    /// <summary>The member has found damage in its state.</summary>
     Damaged,
 
     /// <summary>The leader knows that states differ, but not which of them is right.</summary>
     Disputed,
 
-    /// <summary>Another member's took its place.</summary>
+    /// <summary>The state was replaced by another member's snapshot.</summary>
     Replaced,
 }

@@ -3,7 +3,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Testing.World;
 
-/// <summary>A member's machine with every command shown to the checks before the machine sees it, or what takes its place.</summary>
+/// <summary>Wraps a member's state machine. It passes every command to the checks, and then applies it, distorted if a fault requires that.</summary>
 internal sealed class WatchedMachine(IStateMachine machine, SimulatedNode node, ClusterChecks checks, ProcessProbe probe) : IStateMachine
 {
     public LogPosition Applied => machine.Applied;

@@ -1,7 +1,7 @@
 namespace RaftKv.Testing.Checkers;
 
 /// <summary>
-/// Splits a history into calls that share no part of the state, directly or through other calls. One that touches no part is judged by itself.
+/// Partitions a history into groups of calls that share no part of the state, directly or transitively. A call that uses no part forms its own group.
 /// </summary>
 internal static class HistoryParts
 {

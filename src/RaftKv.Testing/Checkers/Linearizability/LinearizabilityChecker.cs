@@ -29,7 +29,7 @@ public static class LinearizabilityChecker
             .. HistoryParts.Split(history, model.Parts).Select(part => new LinearizationSearch<TState, TCall, TAnswer>(model, part)),
         ];
         long steps = 0;
-        // All parts get the same few steps, then those that are left get more: a part that is hard must not hide what another shows at once.
+        // Search all parts with a small step limit first, and raise it in rounds. A hard part must not hide an obvious violation in another.
         for (long share = FirstShare; open.Count > 0 && steps < stepsMax; share *= 8)
         {
             for (int i = 0; i < open.Count; i++)

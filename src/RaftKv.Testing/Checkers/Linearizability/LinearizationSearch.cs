@@ -3,8 +3,8 @@ using RaftKv.Raft;
 namespace RaftKv.Testing.Checkers;
 
 /// <summary>
-/// The search for one order of the calls of one part: depth first, always among the calls that began before the first end that is not
-/// yet explained, and never twice through the same set of calls with the same state.
+/// Searches depth-first for a linearization of one part of a history. The candidates are the calls that began before the earliest end of a call not
+/// yet linearized. No combination of a call set and a state is visited twice.
 /// </summary>
 internal sealed class LinearizationSearch<TState, TCall, TAnswer>
     where TState : IEquatable<TState>
@@ -13,7 +13,7 @@ internal sealed class LinearizationSearch<TState, TCall, TAnswer>
     private readonly TimedCall<TCall, TAnswer>[] _calls;
     private readonly UInt128[] _marks;
 
-    // What nothing followed from: a set of calls, with the state after them. Only what was undone can come up again, for the set grows.
+    // The dead ends, as call sets with their resulting states. Recording them on backtracking is enough, because the set only grows along a path.
     private readonly HashSet<(UInt128 Set, TState State)> _failed = [];
     private readonly Stack<Choice> _chosen = new();
     private readonly Entry _head = new(-1, isEnd: false);
@@ -21,7 +21,7 @@ internal sealed class LinearizationSearch<TState, TCall, TAnswer>
     private readonly bool[] _isChosen;
     private UInt128 _set;
 
-    // Where the search stands: the state after the calls chosen, and what is to be tried next.
+    // The position of a suspended search: the state after the chosen calls, and the next candidates.
     private TState _state;
     private Entry? _at;
     private int _nextPending;
@@ -31,20 +31,20 @@ internal sealed class LinearizationSearch<TState, TCall, TAnswer>
         _model = model;
         _calls = [.. calls];
         _isChosen = new bool[_calls.Length];
-        // A set of calls is told from another by the sum of random marks: 128 bits make a mistake less likely than a broken machine.
+        // A call set is identified by the XOR of random marks. With 128 bits, a collision is less likely than a hardware error.
         SplittableRandom random = new(0x6C696E656172);
         _marks = [.. _calls.Select(_ => new UInt128(random.NextUInt64(), random.NextUInt64()))];
         Link();
         (_state, _at) = (model.Initial, _head.Next);
     }
 
-    /// <summary>What is to be explained.</summary>
+    /// <summary>The calls to linearize.</summary>
     public IReadOnlyList<TimedCall<TCall, TAnswer>> Calls => _calls;
 
-    /// <summary>Calls that were tried.</summary>
+    /// <summary>The number of calls that were tried.</summary>
     public long Steps { get; private set; }
 
-    /// <summary>Searches until <see cref="Steps"/> are that many; when the answer is undecided, another call goes on from there.</summary>
+    /// <summary>Searches until <see cref="Steps"/> reaches the limit. If the result is undecided, a later call resumes the search.</summary>
     public LinearizabilityOutcome Run(long stepsMax)
     {
         (TState state, Entry? at, int pending) = (_state, _at, _nextPending);
@@ -69,7 +69,7 @@ internal sealed class LinearizationSearch<TState, TCall, TAnswer>
             }
             else if (NextPending(ref pending, _calls[at!.Call].Ended, ref state, out chosen))
             {
-                // A call of unknown fate is thought to have happened only when nothing else goes on.
+                // A call with an unknown outcome is linearized only when no completed call can be.
             }
             else
             {
@@ -114,8 +114,8 @@ internal sealed class LinearizationSearch<TState, TCall, TAnswer>
         return true;
     }
 
-    // A call of unknown fate explains nothing when it changes nothing, and makes the one before it explain nothing when that is of its kind
-    // and the state would be the same without it: the way that leaves that one out has all the choices that this one has.
+    // Prunes a call with an unknown outcome in two cases: it changes nothing, or it overwrites the effect of the previous such call. In the second
+    // case, the path without the previous call reaches the same state, and has at least the same choices.
     private bool ExplainsNothing(int call, TState state, TState next) => next.Equals(state)
         || (_chosen.TryPeek(out Choice last) && last.Begin is null && _model.Apply(last.Before, _calls[call].Call, out _).Equals(next));
 
@@ -129,7 +129,7 @@ internal sealed class LinearizationSearch<TState, TCall, TAnswer>
         _set ^= _marks[last.Call];
         if (last.Begin is null)
         {
-            // Back to the end before which this call of unknown fate was tried: the next of its kind is tried there.
+            // Return to the point where this pending call was chosen, and try the next pending call there.
             at = FirstEnd();
             pending = last.Pending + 1;
             return true;
@@ -164,7 +164,7 @@ internal sealed class LinearizationSearch<TState, TCall, TAnswer>
             entries.Add(begin.Partner);
         }
         Entry last = _head;
-        // Where a call begins at the moment another ends they overlap.
+        // Starts sort before ends, so a call that begins when another ends overlaps it.
         foreach (Entry entry in entries.OrderBy(entry => entry.IsEnd ? _calls[entry.Call].Ended : _calls[entry.Call].Started)
             .ThenBy(entry => entry.IsEnd))
         {

@@ -1,11 +1,11 @@
 namespace RaftKv.Testing.Checkers;
 
 /// <summary>
-/// Makes a history that nothing explains smaller, for people to read. It is worth a few times what finding the breach took and no more: when
-/// that is used up, the smallest one so far is the answer.
+/// Minimizes a non-linearizable history, so that people can read it. It spends at most a small multiple of the steps that found the violation, and
+/// then returns the smallest history so far.
 /// </summary>
-/// <param name="model">What a correct object does.</param>
-/// <param name="stepsMax">Bound on the steps of all attempts together.</param>
+/// <param name="model">The specification of a correct object.</param>
+/// <param name="stepsMax">The total step limit for all attempts.</param>
 internal sealed class SmallestBreach<TState, TCall, TAnswer>(SequentialModel<TState, TCall, TAnswer> model, long stepsMax)
     where TState : IEquatable<TState>
 {
@@ -13,15 +13,15 @@ internal sealed class SmallestBreach<TState, TCall, TAnswer>(SequentialModel<TSt
     private long _attemptMax;
     private long _steps;
 
-    /// <summary>The shortest beginning that nothing explains, without the reads that do not matter.</summary>
-    /// <param name="found">The search that ended without an explanation.</param>
+    /// <summary>Returns the shortest non-linearizable prefix, without irrelevant reads.</summary>
+    /// <param name="found">The search that found the violation.</param>
     public List<TimedCall<TCall, TAnswer>> Find(LinearizationSearch<TState, TCall, TAnswer> found)
     {
         _stepsMax = Math.Min(stepsMax, 100_000 + (16 * found.Steps));
-        // Where one attempt is hard, others may still be easy.
+        // Limit each attempt, so that one hard attempt leaves steps for the easy ones.
         _attemptMax = 10_000 + (2 * found.Steps);
         IReadOnlyList<TimedCall<TCall, TAnswer>> part = found.Calls;
-        // A longer beginning of a history that nothing explains is not explained either, so the shortest is found by halving.
+        // Every extension of a non-linearizable prefix is non-linearizable too, so binary search finds the shortest one.
         long[] ends = [.. part.Where(call => !call.IsPending).Select(call => call.Ended).Order()];
         (int good, int bad) = (-1, ends.Length - 1);
         while (bad - good > 1 && _steps < _stepsMax)
@@ -52,7 +52,7 @@ internal sealed class SmallestBreach<TState, TCall, TAnswer>(SequentialModel<TSt
         return outcome == LinearizabilityOutcome.NotLinearizable;
     }
 
-    // What an observer knew at a moment: later calls are not there, answers that came later are not known.
+    // Returns the history as of a given time. Later calls are dropped, and calls that end later become pending.
     private static List<TimedCall<TCall, TAnswer>> Until(IReadOnlyList<TimedCall<TCall, TAnswer>> part, long end) =>
     [
         .. part.Where(call => call.Started <= end).Select(call =>

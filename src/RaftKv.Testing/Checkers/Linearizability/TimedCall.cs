@@ -4,7 +4,7 @@ namespace RaftKv.Testing.Checkers;
 /// <typeparam name="TCall">The type of a request.</typeparam>
 /// <typeparam name="TAnswer">The type of a response.</typeparam>
 /// <param name="call">The request.</param>
-/// <param name="started">When it began; any number that grows with time.</param>
+/// <param name="started">When the call began, as any number that grows with time.</param>
 /// <param name="ended">When the response arrived, or <see cref="long.MaxValue"/> if there was none and the call may still take effect.</param>
 /// <param name="answer">The response. It is ignored if the call is pending.</param>
 public sealed class TimedCall<TCall, TAnswer>(TCall call, long started, long ended, TAnswer? answer)
@@ -12,7 +12,7 @@ public sealed class TimedCall<TCall, TAnswer>(TCall call, long started, long end
     /// <summary>The request.</summary>
     public TCall Call => call;
 
-    /// <summary>When it began.</summary>
+    /// <summary>When the call began.</summary>
     public long Started => started;
 
     /// <summary>When the response arrived, or <see cref="long.MaxValue"/> if there was none and the call may still take effect.</summary>

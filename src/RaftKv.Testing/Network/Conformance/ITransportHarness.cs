@@ -7,7 +7,7 @@ namespace RaftKv.Testing.Network;
 /// <summary>Opens the transports that <see cref="TransportConformance"/> tests. Each case needs a new harness.</summary>
 public interface ITransportHarness : IAsyncDisposable
 {
-    /// <summary>Where a member is reached, or will be once it runs.</summary>
+    /// <summary>Returns a member's address, even before the member runs.</summary>
     /// <param name="member">1 to 3.</param>
     EndPoint AddressOf(NodeId member);
 

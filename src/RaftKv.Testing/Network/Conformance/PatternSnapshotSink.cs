@@ -26,7 +26,7 @@ public sealed class PatternSnapshotSink(SnapshotHolding? held = null) : ISnapsho
         }
     }
 
-    /// <summary>What was announced; null before.</summary>
+    /// <summary>The snapshot's description, or null before a delivery has begun.</summary>
     public SnapshotDescription? Description
     {
         get
@@ -36,7 +36,7 @@ public sealed class PatternSnapshotSink(SnapshotHolding? held = null) : ISnapsho
         }
     }
 
-    /// <summary>What is there now; a later fetch can be given it.</summary>
+    /// <summary>The part received so far. Pass it to a new sink to resume the fetch.</summary>
     public SnapshotHolding Holding
     {
         get
@@ -46,7 +46,7 @@ public sealed class PatternSnapshotSink(SnapshotHolding? held = null) : ISnapsho
         }
     }
 
-    /// <summary>Called before each piece is taken, with the offset of its end; an exception from it fails the fetch.</summary>
+    /// <summary>Called with the end offset of each piece before the piece is accepted. If it throws, the fetch fails.</summary>
     public Action<long>? Writing { get; set; }
 
     SnapshotHolding? ISnapshotSink.Held => held;

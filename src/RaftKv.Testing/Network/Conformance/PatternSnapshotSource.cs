@@ -6,9 +6,9 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Testing.Network;
 
 /// <summary>Provides snapshots whose bytes are computed from their ID and offset, so they use no memory.</summary>
-/// <param name="id">The identity of the state.</param>
-/// <param name="position">The position it includes; a request for more is refused.</param>
-/// <param name="length">Bytes; 0 or more.</param>
+/// <param name="id">The snapshot's ID.</param>
+/// <param name="position">The log position that the snapshot includes. A request for a later position is refused.</param>
+/// <param name="length">The snapshot's length in bytes, which may be 0.</param>
 public sealed class PatternSnapshotSource(long id, LogPosition position, long length) : ISnapshotSource
 {
     private const int BlockBytes = 64 * 1024;
@@ -18,10 +18,10 @@ public sealed class PatternSnapshotSource(long id, LogPosition position, long le
     private int _opened;
     private int _open;
 
-    /// <summary>How many states were opened.</summary>
+    /// <summary>How many snapshots were opened in total.</summary>
     public int Opened => Volatile.Read(ref _opened);
 
-    /// <summary>How many states are open.</summary>
+    /// <summary>How many snapshots are open.</summary>
     public int Open => Volatile.Read(ref _open);
 
     /// <summary>Whether the length is announced in advance.</summary>
@@ -31,10 +31,10 @@ public sealed class PatternSnapshotSource(long id, LogPosition position, long le
     /// <summary>Called before each read with its offset; an exception from it fails the read.</summary>
     public Action<long>? Reading { get; set; }
 
-    /// <summary>The bytes of a state.</summary>
-    /// <param name="id">The state's identity.</param>
-    /// <param name="offset">Where they begin.</param>
-    /// <param name="destination">Filled whole.</param>
+    /// <summary>Computes the bytes of a snapshot.</summary>
+    /// <param name="id">The snapshot's ID.</param>
+    /// <param name="offset">The offset of the first byte.</param>
+    /// <param name="destination">The buffer to fill completely.</param>
     public static void Fill(long id, long offset, Span<byte> destination)
     {
         Span<byte> number = stackalloc byte[sizeof(long)];

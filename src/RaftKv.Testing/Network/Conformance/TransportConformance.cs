@@ -77,7 +77,7 @@ public sealed class TransportConformance
             payloads.Add(noise);
             payloads.Add(new byte[length]);
         }
-        // A transport may lose messages, so each is sent until it has come.
+        // A transport may lose messages, so each is resent until it arrives.
         foreach (byte[] payload in payloads)
         {
             await UntilAsync(
@@ -217,7 +217,7 @@ public sealed class TransportConformance
     {
         await StartAsync(One).ConfigureAwait(false);
         await StartAsync(Two).ConfigureAwait(false);
-        // Far more than may wait; every call returns, and some of it is said to be dropped.
+        // Send far more than a transport may queue. Every call must return, and the loss must be reported.
         byte[] payload = new byte[100_000];
         for (int i = 0; i < 2000; i++)
             Send(Append(One, Three, payload));
@@ -271,7 +271,7 @@ public sealed class TransportConformance
         _transports[Two].UpdatePeers(Peers(Two, Three));
         await UntilAsync(() => _received[One].Unreachable > lost, "the sender hears of it", () => Send(Beat(One, Two, 1)))
             .ConfigureAwait(false);
-        // What was sent before may still be on its way to who receives it.
+        // Use a new round number, because earlier messages may still be in flight.
         for (int i = 0; i < 10; i++)
             Send(Beat(One, Two, 4001));
         await ReachesAsync(One, Three).ConfigureAwait(false);
@@ -416,7 +416,7 @@ public sealed class TransportConformance
         }
     }
 
-    // A reason is expected by a part of it; null expects success.
+    // Expects the fetch to fail with a reason that contains the given text, or to succeed if the text is null.
     private static async Task EndsAsync(PatternSnapshotSink sink, string? reason)
     {
         string? ended = await sink.Ended.WaitAsync(Patience).ConfigureAwait(false);

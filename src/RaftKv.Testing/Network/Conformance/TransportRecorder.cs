@@ -13,22 +13,22 @@ public sealed class TransportRecorder : ITransportReceiver
     private volatile TaskCompletionSource? _closed;
     private int _unreachable;
 
-    /// <summary>The messages, in the order they came.</summary>
+    /// <summary>The messages, in arrival order.</summary>
     public ConcurrentQueue<Message> Messages { get; } = new();
 
     /// <summary>The latest progress of each peer's groups.</summary>
     public ConcurrentDictionary<(NodeId Peer, GroupId Group), LogIndex> Progress { get; } = new();
 
-    /// <summary>The notices of members, in the order they came.</summary>
+    /// <summary>The membership notices, in arrival order.</summary>
     public ConcurrentQueue<(NodeId From, MemberNotice Notice)> Notices { get; } = new();
 
-    /// <summary>The notices about slices of states, in the order they came.</summary>
+    /// <summary>The attestation notices, in arrival order.</summary>
     public ConcurrentQueue<AttestationNotice> Attestations { get; } = new();
 
-    /// <summary>The datagrams, in the order they came.</summary>
+    /// <summary>The datagrams, in arrival order.</summary>
     public ConcurrentQueue<(NodeId From, GroupId Group, ReadOnlyMemory<byte> Datagram)> Datagrams { get; } = new();
 
-    /// <summary>The notices about damaged logs, in the order they came.</summary>
+    /// <summary>The log repair notices, in arrival order.</summary>
     public ConcurrentQueue<RepairNotice> Repairs { get; } = new();
 
     /// <summary>How often the transport reported a peer as unreachable.</summary>
@@ -37,7 +37,7 @@ public sealed class TransportRecorder : ITransportReceiver
     /// <summary>Stops accepting messages until <see cref="OpenDoor"/>, like an overloaded node.</summary>
     public void CloseDoor() => _closed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <summary>Takes messages again.</summary>
+    /// <summary>Accepts messages again.</summary>
     public void OpenDoor() => _closed?.TrySetResult();
 
     /// <inheritdoc/>

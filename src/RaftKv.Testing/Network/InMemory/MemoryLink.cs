@@ -5,7 +5,7 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Testing.Network;
 
-/// <summary>What one member sends to another: a bounded queue and the task that empties it. What does not fit is dropped.</summary>
+/// <summary>The link from one member to another: a bounded queue and the task that drains it. Messages are dropped when the queue is full.</summary>
 internal sealed class MemoryLink(MemoryNetwork network, MemoryTransport from, NodeId to)
 {
     private const int Bound = 4096;
@@ -15,7 +15,7 @@ internal sealed class MemoryLink(MemoryNetwork network, MemoryTransport from, No
 
     public void Send(Message message)
     {
-        // Every message crosses the wire format, so that what one side may change the other does not see.
+        // Encode and decode every message, so that sender and receiver share no mutable state.
         ArrayBufferWriter<byte> wire = new();
         MessageCodec.Write(message, wire);
         if (MessageCodec.TryRead(wire.WrittenSpan, out Message? read) != OperationStatus.Done)
@@ -25,14 +25,14 @@ internal sealed class MemoryLink(MemoryNetwork network, MemoryTransport from, No
             from.Receiver.PeerUnreachable(to);
     }
 
-    /// <summary>Queues what is told beside messages; lost when there is no room.</summary>
+    /// <summary>Queues a notice other than a Raft message. It is dropped if the queue is full.</summary>
     public void Post(Action<MemoryTransport> tell) => _queue.Writer.TryWrite((member, _) =>
     {
         tell(member);
         return ValueTask.CompletedTask;
     });
 
-    /// <summary>Ends the task; what waits is dropped.</summary>
+    /// <summary>Ends the task, and drops the queued messages.</summary>
     public void Close()
     {
         _queue.Writer.TryComplete();

@@ -38,7 +38,7 @@ public sealed class MemoryNetwork(TimeProvider? time = null)
 
     internal void Close(MemoryTransport transport) => _members.TryRemove(KeyValuePair.Create(transport.Self, transport));
 
-    // The addressee, when it is open, knows the sender as its peer, and can be reached.
+    // Returns the receiver's transport if it is open, has the sender as a peer, and is reachable.
     internal MemoryTransport? Find(NodeId from, NodeId to) =>
         !_cut.ContainsKey((from, to)) && _members.TryGetValue(to, out MemoryTransport? member) && member.IsPeer(from) ? member : null;
 

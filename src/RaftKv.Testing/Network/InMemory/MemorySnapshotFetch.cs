@@ -3,7 +3,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Testing.Network;
 
-/// <summary>One fetch of a state over a <see cref="MemoryNetwork"/>; it goes on after interruptions as the real transport does.</summary>
+/// <summary>One snapshot fetch over a <see cref="MemoryNetwork"/>. Like the real transport, it resumes after interruptions.</summary>
 internal sealed class MemorySnapshotFetch(
     MemoryNetwork network, MemoryTransport to, GroupId group, SnapshotOrder order, ISnapshotSink sink, TimeProvider time)
 {
@@ -28,14 +28,14 @@ internal sealed class MemorySnapshotFetch(
         }
         catch (Exception e)
         {
-            // The sink's failure.
+            // The sink threw.
             reason = e.Message;
         }
         if (reason is not null)
             sink.Abort(reason);
     }
 
-    // Null when the state is there, else why not.
+    // Returns null on success, or the reason for the failure.
     private async Task<string?> FetchAsync(CancellationToken stopping)
     {
         long progressAt = time.GetTimestamp();

@@ -3,7 +3,9 @@ using RaftKv.Raft;
 
 namespace RaftKv.Testing.Network;
 
-/// <summary>The states that one member has open for others: one for each member and group, kept a while for those who come back.</summary>
+/// <summary>
+/// The snapshots that a member has open for its peers, one per peer and group. They stay open for a while, so that a fetch can resume.
+/// </summary>
 internal sealed class MemorySnapshotShelf(ISnapshotSource? source, TimeProvider time) : IDisposable
 {
     private static readonly TimeSpan KeepTime = TimeSpan.FromSeconds(60);
@@ -11,7 +13,7 @@ internal sealed class MemorySnapshotShelf(ISnapshotSource? source, TimeProvider 
     private readonly Lock _lock = new();
     private readonly SortedList<(NodeId Peer, GroupId Group), (ISnapshotReader Reader, long UsedAt)> _open = [];
 
-    /// <summary>Opens the newest state, or finds the one that a member began to take; null when there is none.</summary>
+    /// <summary>Returns the snapshot that the peer has begun to fetch, or else opens the newest one. Returns null if there is none.</summary>
     public SnapshotDescription? Open(NodeId peer, GroupId group, LogPosition atLeast, SnapshotHolding held)
     {
         lock (_lock)
@@ -31,7 +33,7 @@ internal sealed class MemorySnapshotShelf(ISnapshotSource? source, TimeProvider 
         }
     }
 
-    /// <summary>Reads; null when the state is not open any more.</summary>
+    /// <summary>Reads from a snapshot. Returns null if it is no longer open.</summary>
     public int? Read(NodeId peer, GroupId group, long id, long offset, Span<byte> destination)
     {
         lock (_lock)

@@ -28,7 +28,7 @@ public sealed class MemoryTransport : ITransport, IAsyncDisposable
         Snapshots = new MemorySnapshotShelf(snapshots, time);
     }
 
-    /// <summary>The member's number.</summary>
+    /// <summary>The member's ID.</summary>
     public NodeId Self { get; }
 
     internal ITransportReceiver Receiver { get; }
@@ -39,7 +39,7 @@ public sealed class MemoryTransport : ITransport, IAsyncDisposable
     public bool KeepsMessages => false;
 
     /// <inheritdoc/>
-    /// <value>Of the peers that are open and can be reached, as their receivers say it (<see cref="ITransportReceiver.Formats"/>).</value>
+    /// <value>The formats that the open, reachable peers report in <see cref="ITransportReceiver.Formats"/>.</value>
     public IReadOnlyDictionary<NodeId, LogFormatRange> PeerFormats
     {
         get
@@ -101,7 +101,7 @@ public sealed class MemoryTransport : ITransport, IAsyncDisposable
     /// <inheritdoc/>
     public void Flush()
     {
-        // What was sent is on its way already.
+        // Nothing is buffered.
     }
 
     /// <inheritdoc/>

@@ -5,22 +5,22 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Testing.Network;
 
-/// <summary>A simulated member, as the network between the members knows it.</summary>
+/// <summary>A simulated member, as the network sees it.</summary>
 internal interface INetworkMember
 {
-    /// <summary>Whether the member gives its state to others at the moment.</summary>
+    /// <summary>Whether the member currently serves snapshots.</summary>
     bool ServesSnapshots { get; }
 
-    /// <summary>Opens a snapshot, which is null if the member has none that includes the position. One of the callbacks runs later.</summary>
+    /// <summary>Opens a snapshot asynchronously, and calls one of the callbacks. The reader is null if no snapshot includes the position.</summary>
     void OpenSnapshot(GroupId group, LogPosition atLeast, Action<ISnapshotReader?> opened, Action failed);
 
-    /// <summary>Hands an input to the driver, after a pause if there is one.</summary>
+    /// <summary>Passes an input to the driver. A paused member gets it when it resumes.</summary>
     void Take(NodeInput input);
 
-    /// <summary>Hands a message to the driver, after a pause if there is one.</summary>
+    /// <summary>Passes a message to the driver. A paused member gets it when it resumes.</summary>
     void Receive(Message message);
 
-    /// <summary>Hands a datagram to the node, after a pause if there is one.</summary>
+    /// <summary>Passes a datagram to the node. A paused member gets it when it resumes.</summary>
     void Hear(NodeId from, GroupId group, ReadOnlyMemory<byte> datagram);
 
     /// <summary>Runs work that reads this member's disk on behalf of another.</summary>

@@ -3,7 +3,7 @@ using RaftKv.Testing.World;
 
 namespace RaftKv.Testing.Network;
 
-/// <summary>Limits how many bytes a second the links of a member carry. Each connection has the full rate, and a bounded queue.</summary>
+/// <summary>Limits the bandwidth of a member's links. Each connection has the full rate and a bounded queue.</summary>
 internal sealed class LinkBandwidth(EventQueue events)
 {
     private const long QueueMicrosMax = 1_000_000;
@@ -15,7 +15,7 @@ internal sealed class LinkBandwidth(EventQueue events)
 
     public void Restore() => _bytesPerSecond.Clear();
 
-    /// <summary>How long bytes take on an idle connection, in microseconds.</summary>
+    /// <summary>Returns the time to send the given number of bytes on an idle connection, in microseconds.</summary>
     public long Transfer(NodeId from, NodeId to, int bytes) => _bytesPerSecond.Count == 0
         ? 0
         : bytes * 1_000_000L / Math.Min(_bytesPerSecond.GetValueOrDefault(from, long.MaxValue), _bytesPerSecond.GetValueOrDefault(to, long.MaxValue));

@@ -18,7 +18,7 @@ public sealed class NetworkFaults
     /// <value>Microseconds; default 100.</value>
     public long DelayMicrosMin { get; init; } = 100;
 
-    /// <summary>The longest time a message takes, unless it is delayed more; messages overtake each other within it.</summary>
+    /// <summary>The longest time a message takes, unless it is late. Messages are reordered within this range.</summary>
     /// <value>Microseconds; default 500.</value>
     public long DelayMicrosMax { get; init; } = 500;
 

@@ -2,7 +2,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Testing.Network;
 
-/// <summary>The bytes of one copy of a message on their way; used again once it has arrived or was lost.</summary>
+/// <summary>One encoded message in flight. The object is reused after the message arrives or is lost.</summary>
 internal sealed class Parcel
 {
     private byte[] _bytes = new byte[256];
@@ -16,7 +16,7 @@ internal sealed class Parcel
 
     public ReadOnlySpan<byte> Bytes => _bytes.AsSpan(0, _length);
 
-    /// <summary>Made once, so that a message costs the queue of events nothing.</summary>
+    /// <summary>The arrival callback. It is created once, so that scheduling a message allocates nothing.</summary>
     public Action Arrive { get; }
 
     public void Fill(NodeId from, NodeId to, ReadOnlySpan<byte> bytes)

@@ -13,7 +13,7 @@ namespace RaftKv.Testing.Network;
 /// </summary>
 public sealed class SimulatedNetwork
 {
-    // The pauses between a member's attempts to connect.
+    // The backoff between a member's connection attempts.
     private const long RedialMicrosMin = 20_000;
     private const long RedialMicrosMax = 1_000_000;
 
@@ -41,21 +41,21 @@ public sealed class SimulatedNetwork
     /// <summary>How messages are treated from now on.</summary>
     public NetworkFaults Faults { get; set; } = NetworkFaults.None;
 
-    /// <summary>A member that for now reaches one other and nobody else, that one surely; null for none.</summary>
+    /// <summary>A member that is connected only to one other member, or null. That link ignores cuts and clogs.</summary>
     internal (NodeId Member, NodeId Only)? Quarantine { get; set; }
 
-    /// <summary>Asked before a member opens its state for another, when set: whether it may.</summary>
+    /// <summary>If set, decides whether a member may send its snapshot to another.</summary>
     internal Func<NodeId, NodeId, bool>? MayGive { get; set; }
 
     internal LinkBandwidth Bandwidth { get; }
 
-    /// <summary>Messages that arrived.</summary>
+    /// <summary>The number of messages that arrived.</summary>
     public long Delivered { get; private set; }
 
-    /// <summary>Messages that were lost, by chance or on a cut link.</summary>
+    /// <summary>The number of messages that were lost, at random or on a cut link.</summary>
     public long Lost { get; private set; }
 
-    /// <summary>Cuts the link from one member to another; the way back stays as it is.</summary>
+    /// <summary>Cuts the link from one member to another, in that direction only.</summary>
     public void Cut(NodeId from, NodeId to) => _cut.Add((from, to));
 
     /// <summary>Cuts all links between a member and the others given, both ways.</summary>
@@ -71,7 +71,7 @@ public sealed class SimulatedNetwork
         }
     }
 
-    /// <summary>Holds back everything from one member to another; <see cref="Heal"/> lets it all arrive at once.</summary>
+    /// <summary>Holds back all traffic from one member to another. <see cref="Heal"/> delivers it all at once.</summary>
     public void Clog(NodeId from, NodeId to) => _clogged.TryAdd((from, to), []);
 
     /// <summary>Restores every link, and delivers the messages that were held back.</summary>
@@ -84,8 +84,10 @@ public sealed class SimulatedNetwork
         _clogged.Clear();
     }
 
-    /// <summary>A process has ended, but not its machine: its connection to a member closes, and new ones are refused while it is down.</summary>
-    /// <remarks>As with TCP, the end of the connection follows its last message. Only a message that is late may come after it.</remarks>
+    /// <summary>
+    /// Simulates the end of a process whose machine stays up. Its connection to a member closes, and new ones are refused while it is down.
+    /// </summary>
+    /// <remarks>As with TCP, the connection closes after its last message. Only a late message can arrive afterwards.</remarks>
     internal void Close(NodeId ended, NodeId other, Func<bool> isDown) => _events.After(
         Faults.DelayMicrosMax,
         () => Redial(isDown, RedialMicrosMin, () => Transmit(ended, other, () => _member(other).Take(new PeerGoneInput(ended)))));
@@ -159,7 +161,7 @@ public sealed class SimulatedNetwork
         Transmit(from, to, () => _member(to).Hear(from, group, datagram));
     }
 
-    /// <summary>Begins to fetch a state; whatever the fetch does on the member that takes it runs as that member's work.</summary>
+    /// <summary>Starts a snapshot fetch. The sink's calls run as work of the receiving member.</summary>
     internal void Fetch(NodeId to, GroupId group, SnapshotOrder order, ISnapshotSink sink, Action<Action> run)
     {
         StopFetching(to, group);
@@ -174,10 +176,10 @@ public sealed class SimulatedNetwork
             fetch.Abort("the fetch was cancelled");
     }
 
-    /// <summary>A fetch has ended in the hands of who takes it.</summary>
+    /// <summary>Forgets a fetch that its receiver has ended.</summary>
     internal void Forget(NodeId to, GroupId group) => _fetches.Remove((to, group));
 
-    /// <summary>A member's power went: what it fetched ends without a word, and what it had opened for others is gone.</summary>
+    /// <summary>Handles a member's crash: its fetches end silently, and the snapshots that it had open for others are gone.</summary>
     internal void Crashed(NodeId member)
     {
         foreach ((NodeId To, GroupId Group) key in _fetches.Keys.Where(key => key.To == member).ToList())
@@ -196,7 +198,7 @@ public sealed class SimulatedNetwork
             _fetches.Remove((fetch.To, fetch.Group));
     }
 
-    /// <summary>One step of a connection: it works after the delay of a message, or breaks as a message is lost.</summary>
+    /// <summary>Simulates one exchange on a connection. After a message's delay, it either succeeds or breaks the connection.</summary>
     internal void Step(NodeId from, NodeId to, int bytes, Action works, Action breaks)
     {
         bool isLost = _random.Chance(Faults.LossChance);
@@ -209,7 +211,7 @@ public sealed class SimulatedNetwork
         });
     }
 
-    /// <summary>Runs work on the member that a state is fetched from, if it runs.</summary>
+    /// <summary>Runs work on the member that serves a snapshot. Returns false if that member is not serving.</summary>
     internal bool Serve(NodeId from, Action<INetworkMember> work)
     {
         bool served = false;
@@ -283,7 +285,7 @@ public sealed class SimulatedNetwork
         return true;
     }
 
-    // A link that is cut while a message is on its way loses it, as a broken connection does.
+    // A message in flight is lost if its link is cut, as on a broken connection.
     private bool Passes(NodeId from, NodeId to)
     {
         bool passes = Quarantine is { } only && IsQuarantined(from, to)
@@ -294,7 +296,7 @@ public sealed class SimulatedNetwork
         return passes;
     }
 
-    // The frame's checksum drops it in production; the decoder behind must bear it all the same.
+    // In production, the frame's checksum drops a corrupt message. The decoder must still not crash on it.
     private void Damage(byte[] bytes)
     {
         Lost++;

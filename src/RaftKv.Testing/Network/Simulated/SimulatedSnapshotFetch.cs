@@ -6,13 +6,13 @@ using RaftKv.Testing.World;
 namespace RaftKv.Testing.Network;
 
 /// <summary>
-/// One fetch of a state in virtual time: piece by piece, over a connection that breaks when the network loses a piece, and that is
-/// then opened again and goes on, as the real transport does.
+/// One snapshot fetch in virtual time. The connection breaks when the network loses a piece. Like the real transport, the fetch then reconnects and
+/// resumes.
 /// </summary>
 internal sealed class SimulatedSnapshotFetch(
     SimulatedNetwork network, EventQueue events, NodeId to, GroupId group, SnapshotOrder order, ISnapshotSink sink, Action<Action> run)
 {
-    // Small, so that faults fall between pieces of small states too.
+    // Pieces are small, so that faults also hit the transfer of small snapshots.
     private const int PieceBytes = 4096;
 
     private const long RetryMicros = 100_000;

@@ -4,7 +4,7 @@ using RaftKv.Testing.World;
 
 namespace RaftKv.Testing.Network;
 
-/// <summary>The states that simulated members have open for others, closed a while after the last of their bytes was read.</summary>
+/// <summary>The snapshots that simulated members have open for their peers. Each is closed after it has been unused for a minute.</summary>
 internal sealed class SimulatedSnapshotShelf(EventQueue events)
 {
     private const long KeepMicros = 60_000_000;
@@ -32,7 +32,7 @@ internal sealed class SimulatedSnapshotShelf(EventQueue events)
             place.Reader.Dispose();
     }
 
-    /// <summary>The member that had them open has lost its memory.</summary>
+    /// <summary>Drops the snapshots of a member that has crashed.</summary>
     public void Forget(NodeId from)
     {
         foreach ((NodeId From, NodeId To, GroupId Group) key in _open.Keys.Where(key => key.From == from).ToList())

@@ -2,18 +2,18 @@ using RaftKv.Raft;
 
 namespace RaftKv.Testing.Scenarios;
 
-/// <summary>
-/// The builds that members of a simulated cluster may be of, by number: each speaks the log formats of the one before and a newer one.
-/// </summary>
+/// <summary>The numbered builds that simulated members can run. Each supports the log formats of the previous build, and a newer one.</summary>
 internal static class Builds
 {
     public const int First = 1;
     public const int Last = 3;
 
-    /// <summary>The newest format that <see cref="KeyValueStateMachine"/> speaks.</summary>
+    /// <summary>The newest format that <see cref="KeyValueStateMachine"/> supports.</summary>
     public const int KeyValueFormatMax = Commands.MachineFormat.Newest;
 
-    /// <summary>What a build speaks: the first the machine's oldest format alone, the last all that the library and the machine speak.</summary>
+    /// <summary>
+    /// Returns a build's formats. The first build supports only the state machine's oldest format, and the last supports all formats.
+    /// </summary>
     public static LogFormatRange Formats(int build, int machineMin, int machineMax)
     {
         if (machineMin < 1 || machineMax < machineMin || machineMax > LogFormat.NumberMax)
@@ -26,7 +26,7 @@ internal static class Builds
         return new LogFormatRange(new LogFormat(First, machineMin), new LogFormat(build, machine));
     }
 
-    /// <summary>Which build speaks as much as given.</summary>
+    /// <summary>Returns the build that supports the given formats.</summary>
     public static int Number(LogFormatRange formats) => formats.Max.Library;
 
     /// <summary>Whether members of a build compare their states.</summary>

@@ -7,25 +7,25 @@ using RaftKv.Testing.World;
 
 namespace RaftKv.Testing.Scenarios;
 
-/// <summary>The words of a scenario that destroy what a member has stored, as far as the atlas allows it.</summary>
+/// <summary>The scenario steps that damage a member's stored data, as far as the fault atlas allows.</summary>
 /// <remarks>
-/// Only what can be noticed is done to a log: its last batch, damaged or lost, looks like a write that a crash interrupted, and a
-/// member that has lost what it acknowledged without knowing it is more than any replication bears.
+/// Only detectable damage is done to a log. A damaged or lost last batch looks like a write that a crash interrupted. No replication protocol
+/// tolerates a member that has unknowingly lost what it acknowledged.
 /// </remarks>
 /// <param name="cluster">The cluster.</param>
-/// <param name="atlas">Knows what the cluster bears.</param>
+/// <param name="atlas">Decides how much damage the cluster tolerates.</param>
 internal sealed class DamageActions(SimulatedCluster cluster, FaultAtlas atlas)
 {
     private const string StoreFile = "store/store.db";
     private const string LogDirectory = "wal";
 
-    // A member that works hears of the leader's commit index within a few ticks.
+    // A working member learns the leader's commit index within a few ticks.
     private const int RecogniseTicksMax = 40;
 
     private readonly SortedDictionary<NodeId, OldCopy> _copies = [];
 
-    /// <summary>Carries out a word that takes a member.</summary>
-    /// <returns>False when it is none.</returns>
+    /// <summary>Runs a step whose argument is a member.</summary>
+    /// <returns>False if the verb is not a damage step.</returns>
     public bool TryDo(string verb, SimulatedNode node, DiskPlan plan)
     {
         switch (verb)
@@ -50,8 +50,8 @@ internal sealed class DamageActions(SimulatedCluster cluster, FaultAtlas atlas)
         }
     }
 
-    /// <summary>Carries out a word that takes a member and a number.</summary>
-    /// <returns>False when it is none.</returns>
+    /// <summary>Runs a step whose arguments are a member and a number.</summary>
+    /// <returns>False if the verb is not a damage step.</returns>
     public bool TryDo(string verb, SimulatedNode node, DiskPlan plan, long number)
     {
         switch (verb)
@@ -73,7 +73,7 @@ internal sealed class DamageActions(SimulatedCluster cluster, FaultAtlas atlas)
         }
     }
 
-    // Flips a bit of the machine's file.
+    // Flips a bit in the state machine's file.
     private void RotStore(SimulatedNode node, long place)
     {
         if (!node.Disk.Files().Contains(StoreFile) || node.Disk.ReadFile(StoreFile).Length is not (> 0 and var length))
@@ -82,7 +82,7 @@ internal sealed class DamageActions(SimulatedCluster cluster, FaultAtlas atlas)
             node.Disk.Corrupt(StoreFile, place % length);
     }
 
-    // Flips a bit of the next command on its way to the machine: the log is sound, and what the machine makes of it is not.
+    // Flips a bit in the next command before it is applied. The log stays correct, but the member's state diverges.
     private void Distort(SimulatedNode node, long bit) => node.Distortion = command =>
     {
         if (command.Payload.IsEmpty || !atlas.TryDistort(node.Id, command.Position.Index))
@@ -112,7 +112,7 @@ internal sealed class DamageActions(SimulatedCluster cluster, FaultAtlas atlas)
         }
     }
 
-    // Flips a bit of the log store's file. At its next start the store silently lacks every flush from there on.
+    // Flips a bit in the log store's file. At its next start, the store silently loses every flush from that point on.
     private void RotLogStore(SimulatedNode node, long place)
     {
         (long from, long to) = SimulatedLogStore.DetectableRange(node.Disk.Flushed());
@@ -127,7 +127,7 @@ internal sealed class DamageActions(SimulatedCluster cluster, FaultAtlas atlas)
             node.Wipe(waits: atlas.HasChanged);
     }
 
-    // Copies what a member's disk shows, for later: what is wrong there would be called new.
+    // Copies a member's disk for a later "restore" step. A damaged disk is skipped, because restoring it would bring back untracked damage.
     private void Copy(SimulatedNode node)
     {
         if (!node.IsWorking || node.IsPaused || atlas.AreFilesDamaged(node.Id))
@@ -137,8 +137,9 @@ internal sealed class DamageActions(SimulatedCluster cluster, FaultAtlas atlas)
             node.Disk.Files().ToDictionary(path => path, node.Disk.ReadFile), status.Term, status.Leader, status.Last.Index, node.Incarnation);
     }
 
-    // Puts the copy back, if the leader of then leads now and knows that the member has acknowledged more: only then is it noticed
-    // (docs/internals/divergence.md). The member hears nobody else until it has noticed; then it gets an empty disk.
+    // Rolls a member's disk back to the copy. A rollback is detectable only if the same leader still leads, and knows that the member has
+    // acknowledged more (docs/internals/divergence.md). The member can reach only that leader until it detects the rollback. It then gets an empty
+    // disk.
     private void Restore(SimulatedNode node)
     {
         bool isKnown = _copies.TryGetValue(node.Id, out OldCopy? copy) && copy.Incarnation == node.Incarnation;
@@ -158,14 +159,14 @@ internal sealed class DamageActions(SimulatedCluster cluster, FaultAtlas atlas)
         }
         catch (RaftKvException refused) when (refused.Error == RaftKvError.Storage)
         {
-            // What was copied was damaged already.
+            // The copy was already damaged.
             cluster.Note(node.Id, $"cannot start: {refused.Message}");
         }
         Await(node, acknowledged, leader, status.Term, RecogniseTicksMax);
     }
 
-    // A member whose copy is so old that it does not know its own disk to be on record takes all it lacks from the leader instead.
-    // Meanwhile whoever guards the copy takes it away again when the leader it would be noticed by is lost.
+    // Checks the member on every tick. If the copy predates the recording of the member's incarnation, the member just catches up from the leader. If
+    // that leader is lost first, the rollback becomes undetectable, so the disk is wiped.
     private void Await(SimulatedNode node, LogIndex acknowledged, SimulatedNode leader, Term term, int ticks) =>
         cluster.Events.After(cluster.Options.TickMicros, () => Guard(node, acknowledged, leader, term, ticks));
 
@@ -190,11 +191,11 @@ internal sealed class DamageActions(SimulatedCluster cluster, FaultAtlas atlas)
             Await(node, acknowledged, leader, term, ticks - 1);
     }
 
-    // Whether it has heard the leader and has its own disk on record: then it must have noticed.
+    // Whether the member has heard from the leader and has its own incarnation in its configuration. It must then have detected the rollback.
     private static bool KnowsBetter(SimulatedNode node, SimulatedNode leader) => node.IsWorking && node.Driver!.Leader == leader.Id
         && node.Driver.Status.Configuration.IncarnationOf(node.Id) == node.Incarnation;
 
-    // Whole segments before the last one, and that one from behind its header up to where its last batch begins.
+    // Returns the ranges where damage is detectable: all earlier segments, and the last segment up to the start of its last batch.
     private static IEnumerable<(string File, long Bytes)> BeforeLastBatch(SimulatedNode node, DiskPlan plan)
     {
         SimulatedDisk flushed = node.Disk.Flushed();
@@ -219,7 +220,7 @@ internal sealed class DamageActions(SimulatedCluster cluster, FaultAtlas atlas)
         }
         catch (StorageException)
         {
-            return null;     // what was damaged before is bad enough
+            return null;     // The log is already damaged, so add no more damage.
         }
     }
 

@@ -2,7 +2,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Testing.Scenarios;
 
-/// <summary>The next faults of one disk.</summary>
+/// <summary>The faults that are scheduled for one disk.</summary>
 internal sealed class DiskPlan
 {
     private const string StorePrefix = "store/";
@@ -10,13 +10,15 @@ internal sealed class DiskPlan
 
     private readonly SortedDictionary<string, List<long>> _logWrites = new(StringComparer.Ordinal);
 
-    /// <summary>The operation at which the power goes; 0 for none.</summary>
+    /// <summary>The number of the operation at which the power fails, or 0 for none.</summary>
     public long FatalOperation { get; set; }
 
-    /// <summary>At how many more operations on the machine's files the power goes; 0 for never.</summary>
+    /// <summary>The number of operations on the state machine's files until the power fails, or 0 for never.</summary>
     public long StoreOperationsLeft { get; set; }
 
-    /// <summary>At how many more flushes of the machine's files the power goes, before they take effect; 0 for never.</summary>
+    /// <summary>
+    /// The number of flushes of the state machine's files until the power fails, or 0 for never. The last flush does not take effect.
+    /// </summary>
     public long StoreFlushesLeft { get; set; }
 
     /// <summary>Whether the next flush fails.</summary>
@@ -25,19 +27,19 @@ internal sealed class DiskPlan
     /// <summary>Whether the next write fails.</summary>
     public bool WriteFails { get; set; }
 
-    /// <summary>Asked when the next write to the machine's files could be lost, or go astray, without a word.</summary>
+    /// <summary>If set, decides whether the next write to the state machine's files is silently lost or misdirected.</summary>
     public Func<bool>? MayDamageStore { get; set; }
 
-    /// <summary>Asked when the next write to the log could be lost, or go astray, without a word.</summary>
+    /// <summary>If set, decides whether the next write to the log is silently lost or misdirected.</summary>
     public Func<bool>? MayDamageLog { get; set; }
 
-    /// <summary>Whether the write to the machine's files goes to another place.</summary>
+    /// <summary>Whether the damaged write to the state machine's files is misdirected instead of lost.</summary>
     public bool StoreStrays { get; set; }
 
-    /// <summary>Whether the write to the log goes to another place.</summary>
+    /// <summary>Whether the damaged write to the log is misdirected instead of lost.</summary>
     public bool LogStrays { get; set; }
 
-    /// <summary>Whether the disk ever failed to do what it was told, and said so or not. That the power went is no failure of a disk.</summary>
+    /// <summary>Whether the disk has ever failed an operation, visibly or silently. A power failure does not count.</summary>
     public bool HasFailed { get; private set; }
 
     public DiskFault Next(DiskOperation operation)
@@ -53,7 +55,7 @@ internal sealed class DiskPlan
         (MayDamageStore, MayDamageLog) = (null, null);
     }
 
-    /// <summary>Where writes to a file of the log began since the process that writes it did.</summary>
+    /// <summary>Returns the offsets of the writes to a log file, since its header was last written.</summary>
     public IReadOnlyList<long> WritesOf(string logFile) => _logWrites.TryGetValue(logFile, out List<long>? writes) ? writes : [];
 
     private DiskFault Draw(DiskOperation operation)
@@ -90,7 +92,7 @@ internal sealed class DiskPlan
         return !ask() ? DiskFault.None : StoreStrays ? DiskFault.Stray : DiskFault.Lose;
     }
 
-    // A segment's header is no write of the log's content: without it there would be no log to notice anything in.
+    // A segment's header is never damaged, because without it the loss would be undetectable.
     private DiskFault DrawForLog(DiskOperation operation)
     {
         if (MayDamageLog is not { } ask || operation.Offset == 0)

@@ -9,37 +9,58 @@ using RaftKv.Testing.World;
 namespace RaftKv.Testing.Scenarios;
 
 /// <summary>
-/// The words of a scenario that disturb and mend. Members are numbers from 1; a step that makes no sense at its moment does nothing,
-/// so that any part of a scenario is a scenario.
+/// The scenario steps that inject and repair faults. Members are numbered from 1. A step that does not apply at its time does nothing, so any subset
+/// of a scenario's steps is a valid scenario.
 /// </summary>
 /// <remarks>
 /// <code>
-/// crash n        the power goes, unflushed writes are lost or torn     start n      (again), by a supervisor
-/// kill n         the process dies, its disk forgets nothing            stop n       in good order
-/// revive         starts every member that is down
-/// power n k      the power goes at the k-th change of the disk from now on
-/// storepower n k the same, counting only changes of the machine's files
-/// flushpower n k the same, counting only flushes of them
-/// installpower k the same for whichever member is the next to put another's state in place, counting from then on
-/// pause n, resume n                                                    transfer n   leadership away from n
-/// clock n p      ticks take p percent of their time                    jump n t     t ticks at once
-/// isolate n, cut a b (one way), part bits (those members from the others), clog a b (held back), mend
-/// reject a b     a firewall between them, until mend       refuse a b   one connection of a to b is refused, though b runs
-/// weather loss repeat late corrupt delay   per mille each, and microseconds
-/// slow n micros, hang n, unhang n          the log's disk
-/// flush n micros every flush of the log takes that much longer, until the final healing
-/// narrow n rate  the member's links carry so many bytes a second, until then; bandwidth n rate  the same, but enough for a healthy member
-/// memory n bytes the host leaves so many to entries, each for those kept, applied and written; room n  as many as usual
-/// fill n, empty n, flushfails n, writefails n
-/// loses n, strays n (a write of the machine's files is lost, or goes to another place), rot n place (a byte of them)
-/// logloses n, logstrays n, logrot n place  the same in the log, where it can be noticed
-/// wipe n         an empty disk                 copy n, restore n    what the disk had when it was copied
-/// volume n       an empty disk whatever the atlas says, and the next time its own again; never drawn
-/// come           a node more joins             leave n, replace n (by a new one), demote n, promote n
-/// learner        a new node joins as a learner
-/// upgrade n, downgrade n  the process ends and starts as the next build, or as the one before
-/// activate       the newest log format that every member speaks, where it does not come by itself
-/// distort n bit  a bit of the next command is another one as the machine sees it, where states are compared
+/// Processes
+///   crash n           cut the power; unflushed writes are lost or torn
+///   kill n            kill the process; unflushed writes are kept
+///   stop n            stop gracefully
+///   start n           start or restart, as a supervisor does
+///   revive            start every member that is down
+///   pause n, resume n
+///   transfer n        transfer leadership away from n
+///   power n k         cut the power at the k-th disk change from now
+///   storepower n k    the same, counting only operations on the state machine's files
+///   flushpower n k    the same, counting only flushes of those files
+///   installpower k    the same for the next member that installs a snapshot, counting from then
+/// Clocks and memory
+///   clock n p         ticks take p percent of their normal time
+///   jump n t          deliver t ticks at once
+///   memory n bytes    limit the memory for entries, separately for those kept, being applied and being written
+///   room n            remove that limit
+/// Network
+///   isolate n         cut all links of n
+///   cut a b           cut the link from a to b, in that direction only
+///   part bits         partition the members in the bit mask from the others
+///   clog a b          hold back the messages from a to b
+///   reject a b        a firewall rejects the traffic between a and b
+///   mend              end the five faults above
+///   refuse a b        refuse one connection from a to b, although b is running
+///   weather loss repeat late corrupt delay    four probabilities per mille, and the maximum delay in microseconds
+///   narrow n rate     limit the links of n to this many bytes per second, until the final healing
+///   bandwidth n rate  the same, but with a rate that is enough for a healthy member
+/// Disks
+///   slow n micros     set the maximum duration of a disk job
+///   flush n micros    make every flush of the log that much longer, until the final healing
+///   hang n, unhang n  block and unblock the writes of the log
+///   fill n, empty n   make the disk full, and free it again
+///   flushfails n, writefails n    fail the next flush or write
+/// Damage
+///   loses n, strays n    silently lose or misdirect the next write to the state machine's files
+///   rot n place          flip a bit in those files
+///   logloses n, logstrays n, logrot n place    the same for the log, where the damage is detectable
+///   distort n bit        flip a bit of the next command before it is applied, if the members compare their states
+///   wipe n               replace the disk with an empty one
+///   copy n, restore n    copy the disk, and later roll it back to the copy
+///   volume n             switch to an empty disk regardless of the fault atlas, and back at the next such step; never generated
+/// Membership and builds
+///   come, learner     add a new node as a member, or as a learner
+///   leave n, replace n, demote n, promote n
+///   upgrade n, downgrade n    restart the process with the next or the previous build
+///   activate          activate the newest log format that every member supports, if that is not automatic
 /// </code>
 /// </remarks>
 internal sealed class FaultActions
@@ -51,7 +72,7 @@ internal sealed class FaultActions
     private readonly Func<int, LogFormatRange> _formatsOfBuild;
     private readonly List<DiskPlan> _disks = [];
 
-    // The newest that was ever installed anywhere: where the roll-out ends.
+    // The newest build that was installed on any member. The final healing upgrades all members to it.
     private int _newestBuild;
 
     public FaultActions(SimulatedCluster cluster, FaultAtlas atlas, Func<int, LogFormatRange> formatsOfBuild)
@@ -65,11 +86,11 @@ internal sealed class FaultActions
         Plan(cluster.Nodes[0]);
     }
 
-    /// <summary>Whether a newer log format was ever asked for.</summary>
+    /// <summary>Whether a newer log format was ever requested.</summary>
     public bool HasActivated { get; private set; }
 
-    /// <summary>Carries a step out.</summary>
-    /// <exception cref="FormatException">The words are no fault.</exception>
+    /// <summary>Runs a step.</summary>
+    /// <exception cref="FormatException">The text is not a valid fault step.</exception>
     public void Do(string words)
     {
         string[] parts = words.Split(' ', StringSplitOptions.RemoveEmptyEntries);
@@ -130,15 +151,15 @@ internal sealed class FaultActions
         }
     }
 
-    /// <summary>Asks for the newest log format that every member speaks, as an operator does after a roll-out.</summary>
+    /// <summary>Requests the newest log format that every member supports, as an operator does after a rolling upgrade.</summary>
     public void ActivateFormat()
     {
         HasActivated = true;
         _membership.Activate();
     }
 
-    /// <summary>Takes every fault off a member and starts it, as the newest build, if it does not work as that.</summary>
-    /// <remarks>The power may still go when it puts a state in place: most states are given when those that were away are back.</remarks>
+    /// <summary>Clears all faults of a member, and makes sure that it runs the newest build.</summary>
+    /// <remarks>An <c>installpower</c> fault stays armed, because most snapshots are sent when absent members return.</remarks>
     public void Mend(SimulatedNode node)
     {
         Plan(node).Clear();
@@ -163,7 +184,7 @@ internal sealed class FaultActions
         DelayMicrosMax = delay,
     };
 
-    // A member that never came is as one that is down.
+    // A step for a member that was never added does nothing.
     private bool IsMember(long number) => number >= 1 && number <= _cluster.Nodes.Count;
 
     private SimulatedNode Node(long number) => _cluster.Node(new NodeId(number));
@@ -283,7 +304,7 @@ internal sealed class FaultActions
         }
     }
 
-    // A member that is down stays so: its next start is that of the other build.
+    // A stopped member stays stopped, and runs the new build at its next start.
     private void Install(SimulatedNode node, int build)
     {
         node.Formats = _formatsOfBuild(build);
@@ -294,7 +315,7 @@ internal sealed class FaultActions
         Start(node);
     }
 
-    // What was counted down to while it ran is over; a power cut at flushes of its files waits on, for a start makes few of them.
+    // Cancels the operation countdowns of the previous run. The flush countdown stays, because a start performs few flushes.
     private void Revive(SimulatedNode node)
     {
         DiskPlan disk = Plan(node);
@@ -302,7 +323,7 @@ internal sealed class FaultActions
         Start(node);
     }
 
-    // What a supervisor does: a process that stopped is ended before it is started again.
+    // Like a supervisor, kills a faulted process before starting it again.
     private void Start(SimulatedNode node)
     {
         if (node.IsUp && !node.IsWorking)
@@ -320,7 +341,7 @@ internal sealed class FaultActions
             throw new SimulationException($"Member {node.Id} cannot start although its disk did as it should: {failure.Message}", failure);
     }
 
-    // What a disk is to do next; a disk that is new to the run follows its plan from now on.
+    // Returns a disk's fault plan, and creates the plans for new members.
     private DiskPlan Plan(SimulatedNode node)
     {
         while (_disks.Count < _cluster.Nodes.Count)
@@ -331,8 +352,8 @@ internal sealed class FaultActions
         return _disks[(int)node.Id.Value - 1];
     }
 
-    /// <summary>Replaces the disk of a member that its own does not let work, as an operator does.</summary>
-    /// <returns>False when nobody could see that it is another one.</returns>
+    /// <summary>Replaces a disk that prevents its member from working, as an operator would.</summary>
+    /// <returns>False if the fault atlas does not allow the disk to be wiped.</returns>
     public bool TryReplaceDisk(SimulatedNode node)
     {
         if (!_atlas.TryWipe(node))
@@ -342,9 +363,13 @@ internal sealed class FaultActions
         return true;
     }
 
-    /// <summary>Whether a member's storage may fail: it was damaged, or its disk is full or has refused something.</summary>
+    /// <summary>
+    /// Whether a storage failure is expected, because the member's files were damaged, or its disk is full or has failed an operation.
+    /// </summary>
     /// <param name="node">The member.</param>
-    /// <param name="reason">How it failed. Files are damaged only when somebody damaged them: a refusal leaves them as they were.</param>
+    /// <param name="reason">
+    /// The failure. Corruption is expected only after injected damage, because a failed operation leaves the files intact.
+    /// </param>
     public bool IsExcused(SimulatedNode node, StorageException? reason) => _atlas.AreFilesDamaged(node.Id)
         || (reason is not StorageCorruptException && (node.Disk.CapacityBytes != long.MaxValue || Plan(node).HasFailed));
 }

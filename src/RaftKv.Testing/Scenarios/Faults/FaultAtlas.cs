@@ -6,13 +6,12 @@ using RaftKv.Testing.World;
 namespace RaftKv.Testing.Scenarios;
 
 /// <summary>
-/// What was destroyed where, and who belongs to the cluster meanwhile. Damage that no quorum could outlive is not done, nor a change
-/// that would leave too few whole members: so whatever is lost in the end is a bug, not bad luck.
+/// Tracks the injected damage and the cluster's membership. It refuses any damage or membership change that would leave no intact quorum. So any data
+/// loss in a run is a bug.
 /// </summary>
 /// <remarks>
-/// The membership is known while it is settled: when the leader of the latest term has committed all it holds, with something of its
-/// own term among it. Between a change that was asked for and the next such moment nothing more is destroyed, for nobody could tell
-/// what a quorum is.
+/// The membership is known only while it is settled: the latest leader has committed its whole log, including an entry of its own term. From a
+/// requested change until the membership settles again, no further member is damaged, because the quorum is unclear.
 /// </remarks>
 internal sealed class FaultAtlas
 {
@@ -20,21 +19,21 @@ internal sealed class FaultAtlas
     private readonly bool _givesState;
     private readonly bool _comparesStates;
 
-    // Each with whether its disk was replaced since.
+    // The damaged members, each with whether its disk was replaced afterwards.
     private readonly SortedDictionary<NodeId, bool> _damaged = [];
     private readonly HashSet<NodeId> _lostDisks = [];
 
-    // Members whose machine was shown something else than the log has, and the first entry where it was.
+    // The members whose state machine applied a corrupted command, each with the first such index.
     private readonly SortedDictionary<NodeId, LogIndex> _distorted = [];
 
-    // Members that fetch the state of a distorted one.
+    // The members that are fetching a snapshot from a distorted member.
     private readonly SortedSet<NodeId> _infected = [];
     private readonly SortedDictionary<NodeId, long> _distortions = [];
     private readonly SortedSet<NodeId> _leaving = [];
     private readonly SortedSet<NodeId> _wereMembers = [];
     private readonly List<(SimulatedMembership Wish, SimulatedNode Node, long Boot)> _wishes = [];
 
-    // Members of which every voter had some disk's identity in its configuration, so that another disk shows.
+    // The members whose incarnation is in every voter's configuration, so that a replaced disk is detected.
     private readonly SortedSet<NodeId> _recorded = [];
     private Configuration _settled;
     private Configuration _latest;
@@ -49,51 +48,51 @@ internal sealed class FaultAtlas
         _wereMembers.UnionWith(_settled.Members());
     }
 
-    /// <summary>Members whose stored state was damaged or lost. They may refuse to work, and must not work wrongly.</summary>
+    /// <summary>The members whose stored state was damaged or lost. They may refuse to work, but must never give wrong results.</summary>
     public IReadOnlyCollection<NodeId> Damaged => _damaged.Keys;
 
     /// <summary>Whether a member's stored state was damaged or lost, and it has not been admitted with another disk since.</summary>
     public bool IsDamaged(NodeId member) => _damaged.ContainsKey(member) || _distorted.ContainsKey(member);
 
-    /// <summary>Whether what a member's present disk holds is not what was written there; a disk that was lost says nothing of the new one.</summary>
+    /// <summary>Whether the files on a member's current disk are damaged. A replacement disk starts out undamaged.</summary>
     public bool AreFilesDamaged(NodeId member) =>
         (_damaged.TryGetValue(member, out bool isReplaced) && !isReplaced) || _distorted.ContainsKey(member);
 
-    /// <summary>Whether a member's machine has made something else of the log than it should, and nothing has put that right.</summary>
+    /// <summary>Whether a member's state has diverged through a corrupted command, and has not been repaired.</summary>
     public bool IsDistorted(NodeId member) => _distorted.ContainsKey(member);
 
-    /// <summary>Whether there is a member of which that is so.</summary>
+    /// <summary>Whether any member's state has diverged.</summary>
     public bool AreDistorted => _distorted.Count > 0;
 
-    /// <summary>How often a member's state became another than it should be, or was put right again.</summary>
+    /// <summary>How often a member's state has diverged or been repaired.</summary>
     public long Distortions(NodeId member) => _distortions.GetValueOrDefault(member);
 
     /// <summary>
-    /// Whether so many voters' states were another than they should be, one after the other, or cannot be read, that what they told of them then may
-    /// leave no majority for a slice: the word of one that was put right since counts until its next one arrives.
+    /// Whether so many voters were ever distorted or damaged that their digests of a slice may have no majority. A repaired member's old digest stays
+    /// in effect until its next one arrives.
     /// </summary>
     public bool MayBeDisputed
     {
         get
         {
-            // That of the leader is news while the membership changes.
+            // During a membership change, the leader's configuration is newer than the settled one.
             Configuration present = _cluster.Leader?.Driver?.Status.Configuration ?? _settled;
             return _distortions.Keys.Union(_damaged.Keys).Count(member => _settled.IsVoter(member) || present.IsVoter(member))
                 > (Math.Min(_settled.Voters.Length, present.Voters.Length) - 1) / 2;
         }
     }
 
-    /// <summary>Whether a member's disk was replaced, and not everybody knows of the new one yet.</summary>
+    /// <summary>Whether a member's disk was replaced, and not all voters know the new one yet.</summary>
     public bool IsReplaced(NodeId member) => _damaged.GetValueOrDefault(member);
 
-    /// <summary>The same, also when the new disk was damaged since.</summary>
+    /// <summary>Like <c>IsReplaced</c>, but also true if the new disk was damaged afterwards.</summary>
     public bool HasLostDisk(NodeId member) => _lostDisks.Contains(member);
 
-    /// <summary>Members whose disks were replaced and that were not admitted with the new ones yet.</summary>
+    /// <summary>The members whose disks were replaced, and that have not been admitted with the new ones yet.</summary>
     public IEnumerable<NodeId> Awaited => _damaged.Where(member => member.Value).Select(member => member.Key)
         .Where(member => _settled.IncarnationOf(member) != _cluster.Node(member).Incarnation);
 
-    /// <summary>Whether a change of the membership may be under way.</summary>
+    /// <summary>Whether a membership change may be in progress.</summary>
     public bool IsChanging
     {
         get
@@ -103,34 +102,36 @@ internal sealed class FaultAtlas
         }
     }
 
-    /// <summary>Whether others than the founders may belong to the cluster, or not all of them.</summary>
+    /// <summary>Whether the membership may differ from the initial one.</summary>
     public bool HasChanged { get; private set; }
 
-    /// <summary>The quorum that has to serve while all others stand still. None of it may be given a distorted state meanwhile.</summary>
+    /// <summary>
+    /// The quorum that must stay available while all other members are stopped. None of its members may be distorted in the meantime.
+    /// </summary>
     public IReadOnlyList<NodeId> Spared { get; set; } = [];
 
-    /// <summary>What was damaged, in words.</summary>
+    /// <summary>A description of the damage.</summary>
     public string Words => string.Join(' ', _damaged.Select(member => $"{member.Key}{(member.Value ? " (new disk)" : "")}")
         .Concat(_distorted.Select(member => $"{member.Key} (distorted at {member.Value})")));
 
-    /// <summary>Whether a node belonged to the cluster when that was last certain.</summary>
+    /// <summary>Whether a node is a member in the last settled configuration.</summary>
     public bool IsMember(NodeId node) => _settled.IsMember(node);
 
-    /// <summary>Whether a node was a voter when that was last certain.</summary>
+    /// <summary>Whether a node is a voter in the last settled configuration.</summary>
     public bool IsVoter(NodeId node) => _settled.IsVoter(node);
 
-    /// <summary>Whether a member was to leave at some time, so that it may find itself removed.</summary>
+    /// <summary>Whether a member's removal was ever requested.</summary>
     public bool MayHaveLeft(NodeId node) => _leaving.Contains(node);
 
     /// <summary>
-    /// Whether a node surely belonged to the cluster at some time. One whose addition was replaced in the log may think that it did.
+    /// Whether a node was a member in any settled configuration. A node whose addition was overwritten in the log may wrongly believe so.
     /// </summary>
     public bool WasMember(NodeId node) => _wereMembers.Contains(node);
 
-    /// <summary>Voters when that was last certain.</summary>
+    /// <summary>The number of voters in the last settled configuration.</summary>
     public int Voters => _settled.Voters.Length;
 
-    /// <summary>Whether a member's stored state may be damaged: a quorum must be left that never was.</summary>
+    /// <summary>Marks a member as damaged, provided that an undamaged quorum remains.</summary>
     public bool TryDamage(NodeId member)
     {
         bool isBorne = IsBorne(member);
@@ -140,8 +141,7 @@ internal sealed class FaultAtlas
     }
 
     /// <summary>
-    /// Whether a member's machine may make something else of an entry than it should. Members must compare their states in the end, and as for
-    /// damage a quorum must be left: then a majority of the voters holds the right state.
+    /// Marks a member as distorted. This requires that the members eventually compare their states, and that a quorum keeps the correct state.
     /// </summary>
     public bool TryDistort(NodeId member, LogIndex index)
     {
@@ -153,7 +153,7 @@ internal sealed class FaultAtlas
         return true;
     }
 
-    /// <summary>Whether a member may give its state to another. A state that is not what it should be makes that one's so, too.</summary>
+    /// <summary>Whether a member may send its snapshot to another. A distorted snapshot distorts its receiver too.</summary>
     public bool MayGive(NodeId from, NodeId to)
     {
         if (!_distorted.TryGetValue(from, out LogIndex index))
@@ -165,14 +165,16 @@ internal sealed class FaultAtlas
         return true;
     }
 
-    /// <summary>Another member's state took the place of a member's own.</summary>
+    /// <summary>Records that a member has installed another member's snapshot.</summary>
     public void Replaced(NodeId member)
     {
         if (!_infected.Remove(member))
             PutRight(member);
     }
 
-    /// <summary>A member's machine begins again from its last checkpoint, and what comes later is shown to it as it is.</summary>
+    /// <summary>
+    /// Records that a member restarted from its last checkpoint. A distortion after that checkpoint is undone by replaying the log.
+    /// </summary>
     public void Opened(SimulatedNode node)
     {
         _infected.Remove(node.Id);
@@ -181,9 +183,9 @@ internal sealed class FaultAtlas
     }
 
     /// <summary>
-    /// Whether a member's disk may be lost: as for damage, and every voter must have its identity on record, since who has not cannot see
-    /// that it is another one (docs/internals/divergence.md). A machine whose state cannot travel comes back only while the log still begins at its
-    /// first entry.
+    /// Marks a member's disk as lost. As for damage, an intact quorum must remain. Every voter must also have recorded the member's incarnation, or
+    /// it could not detect the new disk (docs/internals/divergence.md). The state machine must support snapshots, because the log may no longer begin
+    /// at its first entry.
     /// </summary>
     public bool TryWipe(SimulatedNode node)
     {
@@ -196,9 +198,11 @@ internal sealed class FaultAtlas
         return true;
     }
 
-    /// <summary>Whether a voter may be taken away: the others must bear it, and what is damaged among them.</summary>
+    /// <summary>Whether a voter may be removed. The remaining voters must tolerate the damage among them.</summary>
     /// <param name="member">The voter.</param>
-    /// <param name="isReplaced">Whether another comes for it; otherwise no more than one fewer than there were at first is allowed.</param>
+    /// <param name="isReplaced">
+    /// Whether a new member replaces the voter. Otherwise the cluster may shrink to at most one voter below its initial size.
+    /// </param>
     public bool MayLeave(NodeId member, bool isReplaced)
     {
         Look();
@@ -209,13 +213,13 @@ internal sealed class FaultAtlas
         return Bears(left, NodeId.None);
     }
 
-    /// <summary>Whether a node belongs to the cluster without a vote.</summary>
+    /// <summary>Whether a node is a learner in the last settled configuration.</summary>
     public bool IsLearner(NodeId node) => _settled.IsLearner(node);
 
-    /// <summary>Whether a member more may come: it may need the others' state, if the log was given up.</summary>
+    /// <summary>Whether a member may be added. That requires snapshots, because the start of the log may be gone.</summary>
     public bool MayCome() => _givesState && !IsChanging;
 
-    /// <summary>A change was asked for.</summary>
+    /// <summary>Records that a membership change was requested.</summary>
     public void Changing(SimulatedMembership wish, SimulatedNode node, NodeId leaving)
     {
         (_isChanging, HasChanged) = (true, true);
@@ -224,7 +228,7 @@ internal sealed class FaultAtlas
             _leaving.Add(leaving);
     }
 
-    /// <summary>Takes note of what the cluster has become.</summary>
+    /// <summary>Updates the settled configuration and the damage records from the leader's status.</summary>
     public void Look()
     {
         _wishes.RemoveAll(wish => wish.Wish.IsOver || wish.Node.Boot != wish.Boot);
@@ -232,7 +236,7 @@ internal sealed class FaultAtlas
             return;
         RaftStatus status = leader.Driver!.Status;
         Configuration now = _latest = status.Configuration;
-        // The leader commits by the others' disks alone, when its own is slow.
+        // Also check the leader's own disk, because a slow leader can commit with its followers' acknowledgements alone.
         bool isHeldByAll = LogIndex.Min(status.Commit, status.Durable) >= status.ConfigurationIndex && !now.IsJoint
             && status.Peers.All(peer => !now.IsVoter(peer.Peer) || Holds(peer, status));
         foreach (MemberIncarnation disk in isHeldByAll ? now.Incarnations : [])
@@ -244,7 +248,7 @@ internal sealed class FaultAtlas
         _wereMembers.UnionWith(now.Members());
         foreach (NodeId member in _damaged.Keys.ToArray())
         {
-            // One whose new disk was admitted holds what the others hold. Who has not heard of the disk would not vote for it.
+            // A member is intact again once all voters have recorded its new disk. A voter that has not would refuse to vote for it.
             bool isWhole = _damaged[member] && isHeldByAll && _cluster.Network.Quarantine?.Member != member
                 && now.IsMember(member) && now.IncarnationOf(member) == _cluster.Node(member).Incarnation;
             if (isWhole)
@@ -264,7 +268,7 @@ internal sealed class FaultAtlas
             : !_settled.IsVoter(member) || Bears(_settled.Voters, isDamaged ? NodeId.None : member);
     }
 
-    /// <summary>A member's state is what the others' is.</summary>
+    /// <summary>Records that a member's state is correct again.</summary>
     public void PutRight(NodeId member)
     {
         if (_distorted.Remove(member))
@@ -273,7 +277,7 @@ internal sealed class FaultAtlas
 
     private void Changed(NodeId member) => _distortions[member] = Distortions(member) + 1;
 
-    // Whether a voter's present disk has the configuration, as far as the leader's word for it is about that disk.
+    // Whether a voter's current disk holds the configuration. The leader's match index counts only if it refers to that disk.
     private bool Holds(PeerStatus peer, RaftStatus status) => peer.Match >= status.ConfigurationIndex
         && status.Configuration.IncarnationOf(peer.Peer) == _cluster.Node(peer.Peer).Incarnation;
 

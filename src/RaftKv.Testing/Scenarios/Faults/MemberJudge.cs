@@ -5,10 +5,10 @@ using RaftKv.Testing.World;
 
 namespace RaftKv.Testing.Scenarios;
 
-/// <summary>Whether what members tell of themselves and of each other is excused by what befell them, as the atlas has it.</summary>
+/// <summary>Checks that every failure that a member reports is explained by a fault that the atlas has recorded.</summary>
 internal sealed class MemberJudge(SimulatedCluster cluster, FaultAtlas atlas, FaultActions faults)
 {
-    /// <summary>Listens from now on; a breach is thrown where it is told.</summary>
+    /// <summary>Subscribes to the cluster's callbacks. A violation is thrown from the callback that reports it.</summary>
     public void Attend()
     {
         cluster.Faulted = Faulted;
@@ -17,14 +17,14 @@ internal sealed class MemberJudge(SimulatedCluster cluster, FaultAtlas atlas, Fa
         cluster.StateJudged = Judge;
     }
 
-    // What a whole member gives is whole when it arrives.
+    // A snapshot between undamaged members must never be corrupt.
     private void Refused(SimulatedNode node, NodeId from, StorageException reason)
     {
         if (reason is StorageCorruptException && !faults.IsExcused(node, reason) && !faults.IsExcused(cluster.Node(from), reason))
             throw new SimulationException($"Member {node.Id} cannot take the state of member {from}: {reason.Message}", reason);
     }
 
-    // The others' help must not hide what the store itself has lost.
+    // A rebuild from the other members must not hide corruption that the store itself caused.
     private void SetAside(SimulatedNode node, StorageCorruptException damage)
     {
         if (!faults.IsExcused(node, damage))
@@ -59,13 +59,13 @@ internal sealed class MemberJudge(SimulatedCluster cluster, FaultAtlas atlas, Fa
             return;
         if (reason.Error == RaftKvError.FormatNotSpoken && !node.Speaks.Covers(cluster.Checks.NewestFormat))
             return;
-        // It was distorted again and again, or its machine met a command that nobody wrote.
+        // A distorted member may stop: it was distorted repeatedly, or its state machine threw on the corrupted command.
         bool isOfState = node.IsIsolated || (node.MachineFailure is { } failure && ReferenceEquals(reason.InnerException, failure));
         if (reason.Error == RaftKvError.Faulted && atlas.IsDistorted(node.Id) && isOfState)
             return;
         StorageException? met = reason.InnerException as StorageException;
         bool isStorage = reason.Error == RaftKvError.Storage || met is not null;
-        // Who has a new disk, or an old copy of its own, may find that it had acknowledged more; nothing on the disk is to blame then.
+        // A member with a wiped or rolled-back disk may detect that it lost acknowledged entries. That fault has no StorageException.
         bool isExcused = faults.IsExcused(node, met) || (met is null && atlas.IsDamaged(node.Id));
         if (!isStorage || !isExcused)
             throw new SimulationException($"Member {node.Id} faulted: {reason.Message}", reason);

@@ -5,15 +5,15 @@ using RaftKv.Testing.World;
 
 namespace RaftKv.Testing.Scenarios;
 
-/// <summary>The words of a scenario that change who belongs to the cluster and what its log is written in, as far as the atlas allows it.</summary>
+/// <summary>The scenario steps that change the membership or the log format, as far as the fault atlas allows.</summary>
 /// <param name="cluster">The cluster.</param>
-/// <param name="atlas">Knows what the cluster bears.</param>
+/// <param name="atlas">Decides which changes the cluster tolerates.</param>
 internal sealed class MembershipActions(SimulatedCluster cluster, FaultAtlas atlas)
 {
-    // Nodes that come in a run besides the founders.
+    // The maximum number of nodes that a run adds to the initial members.
     private const int NewNodesMax = 4;
 
-    /// <summary>A node more, which is to be a member.</summary>
+    /// <summary>Starts a new node, and asks the leader to add it.</summary>
     public void Come(bool asLearner = false)
     {
         if (!atlas.MayCome() || Leader() is not { } leader || NewNode(leader) is not { } node)
@@ -22,15 +22,15 @@ internal sealed class MembershipActions(SimulatedCluster cluster, FaultAtlas atl
         Ask(leader, asLearner ? MembershipChange.AddLearner(node.Id, address) : MembershipChange.Add(node.Id, address), NodeId.None);
     }
 
-    /// <summary>The newest log format that every member speaks is to be written from now on.</summary>
+    /// <summary>Asks the leader to activate the newest log format that every member supports.</summary>
     public void Activate()
     {
         if (Leader() is { } leader)
             _ = leader.Change(MembershipChange.ActivateFormat());
     }
 
-    /// <summary>Carries out a word that takes a member.</summary>
-    /// <returns>False when it is none.</returns>
+    /// <summary>Runs a step whose argument is a member.</summary>
+    /// <returns>False if the verb is not a membership step.</returns>
     public bool TryDo(string verb, NodeId member)
     {
         switch (verb)
@@ -58,7 +58,7 @@ internal sealed class MembershipActions(SimulatedCluster cluster, FaultAtlas atl
 
     private SimulatedNode? Leader() => cluster.Leader is { IsWorking: true, IsPaused: false } leader ? leader : null;
 
-    // Of the leader's build.
+    // A new node runs the leader's build.
     private SimulatedNode? NewNode(SimulatedNode leader) =>
         cluster.Nodes.Count < cluster.Options.Members + NewNodesMax ? cluster.AddNode(leader.Formats) : null;
 

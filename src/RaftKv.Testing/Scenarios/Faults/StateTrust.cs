@@ -4,8 +4,8 @@ using RaftKv.Testing.World;
 namespace RaftKv.Testing.Scenarios;
 
 /// <summary>
-/// What to think of what a member answers from its state: nothing, while that was silently made another one and the member does not know.
-/// Once it knows it must not answer at all.
+/// Tracks whether a member's response can be trusted. It cannot if the member's state was silently distorted during the call. A member that knows of
+/// its distortion must not respond at all.
 /// </summary>
 internal sealed class StateTrust
 {
@@ -16,18 +16,18 @@ internal sealed class StateTrust
     private readonly bool _isIsolated;
     private readonly bool _isSound;
 
-    /// <summary>Begins with a question to a member.</summary>
+    /// <summary>Starts tracking at the beginning of a call to a member.</summary>
     public StateTrust(FaultAtlas atlas, SimulatedNode node)
     {
         (_atlas, _node, _distortions, _boot, _isIsolated) = (atlas, node, atlas.Distortions(node.Id), node.Boot, node.IsIsolated);
         _isSound = !atlas.IsDistorted(node.Id);
     }
 
-    /// <summary>Whether the member's state is and was what it should be, since the question.</summary>
+    /// <summary>Whether the member's state has been correct throughout the call.</summary>
     public bool IsGiven => _isSound && _atlas.Distortions(_node.Id) == _distortions;
 
-    /// <summary>The member has answered.</summary>
-    /// <exception cref="SimulationException">It knew all the time that its state is not what it should be.</exception>
+    /// <summary>Call this when the member has responded.</summary>
+    /// <exception cref="SimulationException">The member knew throughout the call that its state had diverged.</exception>
     public void Answered()
     {
         if (_isIsolated && _node.IsIsolated && _node.Boot == _boot)

@@ -3,7 +3,7 @@ using RaftKv.Node.Driver;
 
 namespace RaftKv.Testing.World;
 
-/// <summary>A change of the membership asked for in a simulated run; read it between steps.</summary>
+/// <summary>A membership change in a simulated run. Read it between steps.</summary>
 public sealed class SimulatedMembership : MembershipInput
 {
     internal SimulatedMembership(MembershipChange change)
@@ -11,13 +11,13 @@ public sealed class SimulatedMembership : MembershipInput
     {
     }
 
-    /// <summary>Whether it has ended. One whose member crashed never does.</summary>
+    /// <summary>Whether the change has ended. If its member crashed, it never ends.</summary>
     public new bool IsOver => Succeeded || Failure is not null;
 
     /// <summary>Whether the change was made.</summary>
     public bool Succeeded { get; private set; }
 
-    /// <summary>Why it failed; null unless it did.</summary>
+    /// <summary>The failure, or null.</summary>
     public RaftKvException? Failure { get; private set; }
 
     /// <inheritdoc/>

@@ -14,10 +14,10 @@ public sealed class SimulatedProposal : ProposalInput
     /// <summary>Whether it has ended. If its member crashed, it never ends, and its outcome is unknown.</summary>
     public new bool IsOver => Result is not null || Failure is not null;
 
-    /// <summary>The machine's answer; null unless it was applied.</summary>
+    /// <summary>The state machine's result, or null if the command was not applied.</summary>
     public CommandResult? Result { get; private set; }
 
-    /// <summary>Why it failed; null unless it did.</summary>
+    /// <summary>The failure, or null.</summary>
     public RaftKvException? Failure { get; private set; }
 
     /// <inheritdoc/>

@@ -2,20 +2,20 @@ using RaftKv.Node.Driver;
 
 namespace RaftKv.Testing.World;
 
-/// <summary>A read barrier asked for in a simulated run; read it between steps.</summary>
+/// <summary>A read barrier in a simulated run. Read it between steps.</summary>
 public sealed class SimulatedRead : ReadInput
 {
     private readonly Action _serve;
 
     internal SimulatedRead(Action serve) => _serve = serve;
 
-    /// <summary>Whether it has ended. One whose member crashed never does.</summary>
+    /// <summary>Whether the read has ended. If its member crashed, it never ends.</summary>
     public new bool IsOver => Succeeded || Failure is not null;
 
     /// <summary>Whether the member had caught up, so that the read ran.</summary>
     public bool Succeeded { get; private set; }
 
-    /// <summary>Why it failed; null unless it did.</summary>
+    /// <summary>The failure, or null.</summary>
     public RaftKvException? Failure { get; private set; }
 
     /// <inheritdoc/>

@@ -11,13 +11,13 @@ public sealed class SimulatedTransfer : TransferInput
     {
     }
 
-    /// <summary>Whether it has ended. One whose member crashed never does.</summary>
+    /// <summary>Whether the transfer has ended. If its member crashed, it never ends.</summary>
     public new bool IsOver => Leader is not null || Failure is not null;
 
-    /// <summary>The new leader; null unless there is one.</summary>
+    /// <summary>The new leader, or null until the transfer has succeeded.</summary>
     public NodeId? Leader { get; private set; }
 
-    /// <summary>Why it failed; null unless it did.</summary>
+    /// <summary>The failure, or null.</summary>
     public RaftKvException? Failure { get; private set; }
 
     /// <inheritdoc/>
