@@ -4,10 +4,10 @@ using System.Net;
 
 namespace RaftKv.Samples.Cluster;
 
-/// <summary>Parses values of the command line; a mistake is one sentence.</summary>
+/// <summary>Parsers for command-line values. Each reports an invalid value in one sentence.</summary>
 internal static class CommandLineTypes
 {
-    /// <summary>A number within bounds.</summary>
+    /// <summary>Parses a number within bounds.</summary>
     public static Func<ArgumentResult, int> Number(string option, int min, int max) => result =>
     {
         string text = result.Tokens.Count == 1 ? result.Tokens[0].Value : "";
@@ -17,7 +17,7 @@ internal static class CommandLineTypes
         return min;
     };
 
-    /// <summary>A numeric address with a port.</summary>
+    /// <summary>Parses an IP address with a port.</summary>
     public static Func<ArgumentResult, IPEndPoint> Address(string option) => result =>
     {
         string text = result.Tokens.Count == 1 ? result.Tokens[0].Value : "";
@@ -27,7 +27,7 @@ internal static class CommandLineTypes
         return address;
     };
 
-    /// <summary>Numeric addresses with ports.</summary>
+    /// <summary>Parses several IP addresses with ports.</summary>
     public static Func<ArgumentResult, IPEndPoint[]> Addresses(string option) => result =>
     {
         List<IPEndPoint> addresses = [];
@@ -40,7 +40,7 @@ internal static class CommandLineTypes
         return [.. addresses];
     };
 
-    /// <summary>Members, each as number=address.</summary>
+    /// <summary>Parses members, each written as ID=address.</summary>
     public static Func<ArgumentResult, SortedDictionary<int, IPEndPoint>> Members(string option) => result =>
     {
         SortedDictionary<int, IPEndPoint> members = [];

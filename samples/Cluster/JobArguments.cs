@@ -3,10 +3,10 @@ using RaftKv.Samples.Cluster.Job;
 
 namespace RaftKv.Samples.Cluster;
 
-/// <summary>The options that every job with processes of its own has.</summary>
-/// <param name="nodes">What to say of the number of node processes.</param>
-/// <param name="writers">How many writers there are when nobody says it.</param>
-/// <param name="seed">What to say of the seed.</param>
+/// <summary>The command-line options of every job that starts node processes.</summary>
+/// <param name="nodes">The help text of <c>--nodes</c>.</param>
+/// <param name="writers">The default number of writers.</param>
+/// <param name="seed">The help text of <c>--seed</c>.</param>
 internal sealed class JobArguments(string nodes, int writers, string seed)
 {
     private Option<int> Nodes { get; } = new("--nodes")

@@ -3,7 +3,7 @@ using RaftKv.Samples.Cluster.Job;
 
 namespace RaftKv.Samples.Cluster;
 
-/// <summary>The <c>loop</c> subcommand: rounds of processes that are killed or stand still while writers write.</summary>
+/// <summary>The <c>loop</c> subcommand: kills and pauses processes in rounds while writers put keys.</summary>
 internal static class LoopCommand
 {
     public static Command Create()

@@ -5,7 +5,7 @@ using RaftKv.Samples.Cluster.Control;
 
 namespace RaftKv.Samples.Cluster;
 
-/// <summary>The <c>node</c> subcommand: one member of a cluster with its control API, until it is told to stop.</summary>
+/// <summary>The <c>node</c> subcommand: runs one member with its control API until it is stopped.</summary>
 internal static class NodeCommand
 {
     public const string Name = "node";

@@ -2,7 +2,7 @@ using System.CommandLine;
 using RaftKv.Samples.Cluster;
 using RaftKv.Samples.Cluster.Operate;
 
-// Exit codes: 0 every check held, 1 one did not or the run failed, 2 the command line is wrong, 130 interrupted.
+// Exit codes: 0 if all checks passed, 1 if a check or the run failed, 2 for an invalid command line, 130 if interrupted.
 RootCommand root = MainJobCommand.Create();
 root.Subcommands.Add(NodeCommand.Create());
 root.Subcommands.Add(LoopCommand.Create());

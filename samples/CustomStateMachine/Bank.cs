@@ -5,7 +5,7 @@ using RaftKv.Samples.Cluster.Processes;
 
 namespace RaftKv.Samples.CustomStateMachine;
 
-/// <summary>Three members of the ledger in this process, each with a directory and a socket of its own, as three hosts would have.</summary>
+/// <summary>Runs three members of the ledger in this process. Each has its own directory and socket, as it would on a separate host.</summary>
 internal sealed class Bank : IAsyncDisposable
 {
     private const int Members = 3;
@@ -16,10 +16,12 @@ internal sealed class Bank : IAsyncDisposable
     {
     }
 
-    /// <summary>Draws free addresses for the members. They stay theirs for good: a configuration that is stored names them.</summary>
+    /// <summary>
+    /// Picks free addresses for the members. They must stay the same across restarts, because the stored configuration contains them.
+    /// </summary>
     public static IPEndPoint[] DrawAddresses() => [.. FreePorts.Pick(Members)];
 
-    /// <summary>Starts the members, or starts them again.</summary>
+    /// <summary>Starts or restarts the members.</summary>
     public static async Task<Bank> OpenAsync(string directory, IPEndPoint[] addresses)
     {
         Bank bank = new();
@@ -31,7 +33,7 @@ internal sealed class Bank : IAsyncDisposable
                 NodeId = new NodeId(i + 1),
                 DataDirectory = Path.Combine(directory, $"member-{i + 1}"),
                 Listen = addresses[i],
-                // A request outlives elections and a disk that is busy: what it asks for happens once.
+                // Long enough to outlast elections and a busy disk, so that no transfer ends with an unknown outcome.
                 RequestTimeout = TimeSpan.FromSeconds(60),
                 Members = addresses.Select((address, place) => (Id: new NodeId(place + 1), address))
                     .ToDictionary(member => member.Id, member => (EndPoint)member.address),
@@ -45,12 +47,12 @@ internal sealed class Bank : IAsyncDisposable
 
     public Task<NodeId> WaitForLeaderAsync() => _members[0].Node.WaitForLeaderAsync();
 
-    /// <summary>Asks a member to move money; it passes the request on when it does not lead.</summary>
-    /// <returns>Whether the money was there.</returns>
+    /// <summary>Proposes a transfer at a member. A member that is not the leader forwards it.</summary>
+    /// <returns>Whether the transfer was made. It is refused if the funds are insufficient.</returns>
     public async Task<bool> MoveAsync(int member, Transfer transfer) =>
         (await _members[member % Members].Node.ProposeAsync(transfer.Encode())).Payload.Span[0] == 1;
 
-    /// <summary>A member's balances, at least as new as everything that was acknowledged before.</summary>
+    /// <summary>Reads a member's balances with a linearizable read, which includes every acknowledged transfer.</summary>
     public async Task<long[]> AuditAsync(int member)
     {
         await _members[member].Node.ReadBarrierAsync();

@@ -3,20 +3,19 @@ using RaftKv.Storage.Disk;
 namespace RaftKv.Samples.CustomStateMachine;
 
 /// <summary>
-/// The ledger's checkpoint, a <see cref="LedgerState"/>. It is written under another name, flushed, and renamed, so that a crash leaves
-/// either the old one or the new one.
+/// The ledger's checkpoint file, which holds a <see cref="LedgerState"/>. It is written under a temporary name, flushed and renamed, so a crash
+/// leaves either the old checkpoint or the new one.
 /// </summary>
-/// <param name="directory">Where it lies.</param>
+/// <param name="directory">The directory of the file.</param>
 /// <param name="forgetsFlush">
-/// Leaves out the flush before the rename. Nothing shows that by day: but after a power cut the new name may stand for a file whose
-/// content never reached the disk.
+/// Omits the flush before the rename. This bug is invisible in normal operation. After a power failure, the renamed file may lack its content.
 /// </param>
 internal sealed class LedgerFile(IStorageDirectory directory, bool forgetsFlush)
 {
     private const string Name = "ledger";
     private const string NewName = "ledger.new";
 
-    /// <summary>The last checkpoint; null when there is none yet.</summary>
+    /// <summary>Loads the last checkpoint. Returns null if there is none yet.</summary>
     public LedgerState? Load(int accounts)
     {
         if (!directory.Exists(Name))

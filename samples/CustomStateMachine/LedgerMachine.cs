@@ -5,12 +5,12 @@ using RaftKv.Storage.Disk;
 namespace RaftKv.Samples.CustomStateMachine;
 
 /// <summary>
-/// A bank ledger as a replicated state machine: balances in memory, changed by <see cref="Transfer"/>, and a checkpoint file from
-/// which a member starts, so that the log need not be kept for ever.
+/// A bank ledger as a replicated state machine. It keeps the balances in memory, and changes them with <see cref="Transfer"/> commands. A member
+/// starts from a checkpoint file, so old log entries can be discarded.
 /// </summary>
 /// <remarks>
-/// Everything follows from the commands and their order, nothing from clocks, chance or the machine it runs on: so all members hold
-/// the same balances. Readers lock, for the node applies on a thread of its own.
+/// The state depends only on the commands and their order, never on clocks, randomness or the host. So all members hold the same balances. Readers
+/// take a lock, because the node applies commands on its own thread.
 /// </remarks>
 internal sealed class LedgerMachine : ISnapshotMachine, IAttestedMachine
 {
@@ -45,7 +45,7 @@ internal sealed class LedgerMachine : ISnapshotMachine, IAttestedMachine
 
     public bool CheckpointDue => _sinceCheckpoint >= _transfersPerCheckpoint;
 
-    // Each command is decoded while it is applied, so the node may use its memory again.
+    // Commands are decoded during Apply and not kept, so the node may reuse their memory.
     public bool KeepsCommands => false;
 
     public void Apply(ReadOnlySpan<Command> commands, ICommandResults results)
@@ -69,10 +69,10 @@ internal sealed class LedgerMachine : ISnapshotMachine, IAttestedMachine
         _sinceCheckpoint = 0;
     }
 
-    // So that members compare their ledgers, and one that differs is found. The position is in it: equal places, equal balances.
+    // Lets the members compare their ledgers to detect divergence. The slice includes the position, because equal positions imply equal balances.
     public IMachineSlice OpenSlice(ReadOnlyMemory<byte> from, int format) => new WholeSlice(State().Encode());
 
-    // So that it is rebuilt then, or brought up to date after a long absence, from another member's ledger.
+    // Lets a member that has diverged or fallen far behind be rebuilt from another member's ledger.
     public IMachineSnapshot OpenSnapshot() => new LedgerSnapshot(State());
 
     public IMachineReceiver BeginReceive() => new LedgerReceiver(state =>
@@ -81,7 +81,7 @@ internal sealed class LedgerMachine : ISnapshotMachine, IAttestedMachine
         Take(state);
     });
 
-    /// <summary>All balances at one moment.</summary>
+    /// <summary>Returns a consistent copy of all balances.</summary>
     public long[] Audit()
     {
         lock (_lock)

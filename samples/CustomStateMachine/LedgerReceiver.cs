@@ -3,8 +3,8 @@ using RaftKv.Storage;
 
 namespace RaftKv.Samples.CustomStateMachine;
 
-/// <summary>Another member's ledger as it arrives.</summary>
-/// <param name="install">Puts it in the place of this one, durably.</param>
+/// <summary>Receives a snapshot of another member's ledger.</summary>
+/// <param name="install">Durably replaces this member's ledger with the received one.</param>
 internal sealed class LedgerReceiver(Action<LedgerState> install) : IMachineReceiver
 {
     private readonly byte[] _bytes = new byte[LedgerState.Length(LedgerMachine.Accounts)];
@@ -30,6 +30,6 @@ internal sealed class LedgerReceiver(Action<LedgerState> install) : IMachineRece
 
     public void Dispose()
     {
-        // Nothing but memory.
+        // There is nothing to release.
     }
 }

@@ -3,7 +3,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Samples.CustomStateMachine;
 
-/// <summary>The ledger on its way to another member: a few bytes in memory.</summary>
+/// <summary>A snapshot of the ledger for another member. It is small enough to keep in memory.</summary>
 internal sealed class LedgerSnapshot(LedgerState state) : IMachineSnapshot
 {
     private readonly byte[] _bytes = state.Encode();
@@ -21,6 +21,6 @@ internal sealed class LedgerSnapshot(LedgerState state) : IMachineSnapshot
 
     public void Dispose()
     {
-        // Nothing but memory.
+        // There is nothing to release.
     }
 }

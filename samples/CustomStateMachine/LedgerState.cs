@@ -3,7 +3,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Samples.CustomStateMachine;
 
-/// <summary>The whole ledger at one moment, as it lies in the checkpoint file and travels: term and index, then the balances.</summary>
+/// <summary>The whole ledger at one log position. Checkpoints and snapshots encode it as the term, the index, and then the balances.</summary>
 internal sealed class LedgerState(LogPosition position, long[] balances)
 {
     public LogPosition Position => position;

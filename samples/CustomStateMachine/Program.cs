@@ -1,7 +1,7 @@
 using System.Net;
 using RaftKv.Samples.CustomStateMachine;
 
-// Exit codes: 0 the audits agree and add up, 1 they do not.
+// Exit codes: 0 if the audits agree and the total is correct, otherwise 1.
 const int Transfers = 500;
 string directory = Directory.CreateTempSubdirectory("raftkv-ledger-").FullName;
 IPEndPoint[] addresses = Bank.DrawAddresses();

@@ -2,10 +2,10 @@ using System.Buffers.Binary;
 
 namespace RaftKv.Samples.CustomStateMachine;
 
-/// <summary>The ledger's one command: move an amount from one account to another, if it is there.</summary>
+/// <summary>The ledger's only command: moves an amount from one account to another, if the funds are sufficient.</summary>
 /// <param name="From">The account that pays.</param>
 /// <param name="To">The account that is paid.</param>
-/// <param name="Amount">How much; at least 1.</param>
+/// <param name="Amount">The amount, which must be at least 1.</param>
 internal readonly record struct Transfer(int From, int To, int Amount)
 {
     private const int Bytes = 12;
@@ -19,7 +19,7 @@ internal readonly record struct Transfer(int From, int To, int Amount)
         return bytes;
     }
 
-    /// <summary>Reads a command back; null when the bytes are none, which every member must then take the same way.</summary>
+    /// <summary>Decodes a command. Returns null for invalid bytes, which every member must handle in the same way.</summary>
     public static Transfer? Decode(ReadOnlySpan<byte> bytes)
     {
         if (bytes.Length != Bytes)

@@ -11,8 +11,8 @@ public sealed class SqliteLogStore : ILogStore
 
     private const int SqliteCorrupt = 11;
 
-    // FULL makes every commit wait for the disk; with NORMAL a power cut takes acknowledged writes. macOS needs fullfsync for that.
-    // The exclusive lock keeps a second process out.
+    // FULL makes every commit wait for the disk. With NORMAL, a power failure can lose acknowledged writes. macOS also needs fullfsync. The exclusive
+    // lock keeps a second process out.
     private const string Setup = """
         PRAGMA locking_mode = EXCLUSIVE;
         PRAGMA journal_mode = WAL;
@@ -32,7 +32,7 @@ public sealed class SqliteLogStore : ILogStore
     {
     }
 
-    /// <summary>The same with further pragmas.</summary>
+    /// <summary>Opens or creates the database, with additional pragmas.</summary>
     public SqliteLogStore(string directory, string pragmas)
     {
         SqliteConnectionStringBuilder settings = new() { DataSource = Path.Combine(directory, FileName), Pooling = false, DefaultTimeout = 1 };
@@ -78,7 +78,7 @@ public sealed class SqliteLogStore : ILogStore
         _connection.Dispose();
     }
 
-    // Damage is told apart from other failures, because the other members can make up for it.
+    // Report corruption as InvalidDataException, because the node can repair it from the other members.
     private static T Reading<T>(Func<T> read)
     {
         try
@@ -106,7 +106,7 @@ public sealed class SqliteLogStore : ILogStore
             yield return rows.GetFieldValue<byte[]>(0);
     }
 
-    // A command that is kept is compiled once.
+    // Commands are cached, so that each statement is compiled once.
     private SqliteCommand Command(string sql, params object[] values)
     {
         if (!_commands.TryGetValue(sql, out SqliteCommand? command))

@@ -20,7 +20,7 @@ internal sealed class ControlClient : IDisposable
 
     public void Dispose() => _http.Dispose();
 
-    /// <summary>Puts a key. Every failure is told apart by whether the put can have happened.</summary>
+    /// <summary>Puts a key. For a failure, the outcome says whether the put may have been applied.</summary>
     public async Task<PutOutcome> PutAsync(string key, byte[] value, TimeSpan timeout, CancellationToken cancellationToken)
     {
         using ValueContent content = new(value);
@@ -49,22 +49,22 @@ internal sealed class ControlClient : IDisposable
 
     public Task<MemberReply[]> MembersAsync(CancellationToken cancellationToken) => GetAsync<MemberReply[]>("members", cancellationToken);
 
-    /// <summary>Changes who belongs to the cluster; works on every member.</summary>
+    /// <summary>Changes the cluster's membership. Any member accepts the request.</summary>
     public Task<MemberReply[]> ChangeAsync(MemberRequest change, CancellationToken cancellationToken) =>
         PostAsync<MemberReply[]>("members", JsonContent.Create(change, options: JsonSerializerOptions.Web), cancellationToken);
 
-    /// <summary>Stops the member in good order; returns before it has stopped.</summary>
+    /// <summary>Asks the member to stop gracefully, and returns before it has stopped.</summary>
     public Task<StatusReply> StopAsync(CancellationToken cancellationToken) => PostAsync<StatusReply>("stop", null, cancellationToken);
 
     public Task<HashReply> HashAsync(long revision, CancellationToken cancellationToken) =>
         GetAsync<HashReply>($"hash?revision={revision}", cancellationToken);
 
-    /// <summary>A page of pairs from a key on; linearizable unless said otherwise.</summary>
+    /// <summary>Reads a page of pairs, starting at a key. The read is linearizable unless <c>serializable</c> is set.</summary>
     public Task<RangeReply> RangeAsync(string from, int limit, bool serializable, CancellationToken cancellationToken) =>
         GetAsync<RangeReply>($"keys?from={Uri.EscapeDataString(from)}&limit={limit}&serializable={(serializable ? "true" : "false")}",
             cancellationToken);
 
-    /// <summary>The lines of a watch from a revision on, until the connection ends.</summary>
+    /// <summary>Watches all keys from a revision on, until the connection ends.</summary>
     public async IAsyncEnumerable<WatchLine> WatchAsync(long from, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         using HttpRequestMessage request = new(HttpMethod.Get, new Uri($"watch?from={from}", UriKind.Relative));
@@ -77,7 +77,7 @@ internal sealed class ControlClient : IDisposable
     }
 
     /// <summary>Copies a backup of the whole store into a stream.</summary>
-    /// <exception cref="HttpRequestException">It ended before its end; what was written is no backup.</exception>
+    /// <exception cref="HttpRequestException">The download was interrupted, so the stream's content is not a valid backup.</exception>
     public async Task BackupAsync(Stream destination, CancellationToken cancellationToken)
     {
         using HttpRequestMessage request = new(HttpMethod.Get, new Uri("backup", UriKind.Relative));

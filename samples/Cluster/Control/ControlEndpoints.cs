@@ -9,9 +9,9 @@ using RaftKv.Watch;
 namespace RaftKv.Samples.Cluster.Control;
 
 /// <summary>
-/// The control API: <c>PUT /keys/{key}</c> with the value as body, <c>GET /keys</c> by pages, <c>GET /watch</c> as JSON lines,
-/// <c>GET /status</c>, <c>GET /hash</c>, <c>GET /backup</c>, <c>GET /members</c>, <c>POST /members</c>, <c>POST /stop</c>. What is about
-/// members ends in <see cref="StoreOperations"/>, as the same commands of <c>raftkv</c> do.
+/// The control API: <c>PUT /keys/{key}</c> with the value as the body, <c>GET /keys</c> in pages, <c>GET /watch</c> as JSON lines, <c>GET
+/// /status</c>, <c>GET /hash</c>, <c>GET /backup</c>, <c>GET /members</c>, <c>POST /members</c> and <c>POST /stop</c>. The member endpoints call
+/// <see cref="StoreOperations"/>, as the <c>raftkv</c> commands do.
 /// </summary>
 internal static class ControlEndpoints
 {
@@ -141,7 +141,7 @@ internal static class ControlEndpoints
         }
         catch (OperationCanceledException) when (context.RequestAborted.IsCancellationRequested)
         {
-            // the client has left; there is nobody to answer
+            // The client has disconnected.
         }
     }
 

@@ -7,7 +7,7 @@ internal sealed record StatusReply(
 /// <summary>A put that was acknowledged.</summary>
 internal sealed record PutReply(long Revision);
 
-/// <summary>A request that failed; the outcome is that of a write.</summary>
+/// <summary>A failed request. The outcome is the name of a <c>WriteOutcome</c>.</summary>
 internal sealed record ErrorReply(string Outcome, string Error, string Message);
 
 /// <summary>One pair of a page.</summary>
@@ -16,14 +16,14 @@ internal sealed record PairReply(string Key, string Value, long ModRevision);
 /// <summary>A page of pairs in key order.</summary>
 internal sealed record RangeReply(long Revision, bool More, IReadOnlyList<PairReply> Items);
 
-/// <summary>One change of a watch; no value for a deletion.</summary>
+/// <summary>One watch event. The value is null for a deletion.</summary>
 internal sealed record EventReply(long Revision, string Key, string? Value);
 
-/// <summary>A line of a watch: the changes of whole revisions.</summary>
+/// <summary>One line of a watch response, which contains complete revisions.</summary>
 internal sealed record WatchLine(long Revision, IReadOnlyList<EventReply> Events);
 
-/// <summary>One member, as the member that was asked knows it.</summary>
+/// <summary>One member, as the responding member sees it.</summary>
 internal sealed record MemberReply(long Node, string Kind, string Address, bool Leads, long? Lag);
 
-/// <summary>The fingerprint of everything a member holds.</summary>
+/// <summary>The hash of a member's data at a revision.</summary>
 internal sealed record HashReply(long Revision, string Hash);

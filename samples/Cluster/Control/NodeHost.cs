@@ -13,10 +13,10 @@ using RaftKv.Storage;
 
 namespace RaftKv.Samples.Cluster.Control;
 
-/// <summary>Runs one member and its control API until the process is told to stop, its parent ends or the member faults.</summary>
+/// <summary>Runs one member and its control API until it is asked to stop, its parent process exits, or the member faults.</summary>
 internal static class NodeHost
 {
-    /// <summary>What the process writes to standard output, followed by the address of its control API, once both are up.</summary>
+    /// <summary>The prefix of the line that the process prints when it is ready. The address of its control API follows.</summary>
     public const string ReadyPrefix = "ready ";
 
     public static async Task<int> RunAsync(NodeHostOptions options, CancellationToken cancellationToken)
@@ -96,9 +96,9 @@ internal static class NodeHost
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel =>
         {
-            // Keys travel in the path: the longest there is, written in escapes, fits.
+            // Keys are part of the path, so the request line must fit the longest key in percent-encoding.
             kestrel.Limits.MaxRequestLineSize = 128 * 1024;
-            // A client that stands still for a while, or a member that did, is not cut off in the middle of a request.
+            // Do not abort a request because the client or this member was paused for a while.
             kestrel.Limits.MinRequestBodyDataRate = null;
             kestrel.Limits.MinResponseDataRate = null;
             kestrel.Listen(control);

@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging;
 
 namespace RaftKv.Samples.Cluster.Control;
 
-/// <summary>How one node process is set up, as its command line says.</summary>
+/// <summary>The command-line options of one node process.</summary>
 internal sealed class NodeHostOptions
 {
     public required int Id { get; init; }

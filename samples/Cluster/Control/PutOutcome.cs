@@ -5,12 +5,12 @@ internal enum PutOutcomeKind
 {
     Acknowledged,
 
-    /// <summary>It has not happened and never will: it may be sent again.</summary>
+    /// <summary>The put was not applied and never will be, so it is safe to retry.</summary>
     NotApplied,
 
-    /// <summary>It may have happened: sending it again could do it twice.</summary>
+    /// <summary>The put may have been applied, so a retry could apply it twice.</summary>
     Unknown,
 }
 
-/// <summary>The end of one put, with its revision when it was acknowledged and the reason when it was not.</summary>
+/// <summary>The result of one put: the revision if it was acknowledged, otherwise the reason.</summary>
 internal sealed record PutOutcome(PutOutcomeKind Kind, long Revision, string Reason);

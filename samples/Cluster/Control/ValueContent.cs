@@ -3,8 +3,8 @@ using System.Net;
 namespace RaftKv.Samples.Cluster.Control;
 
 /// <summary>
-/// The body of a put, which remembers whether any of it was handed to a connection. While it was not, the server cannot have
-/// seen the put, so a failure is certain to have changed nothing.
+/// The body of a put, which records whether sending has started. Until then the server cannot have seen the put, so a failure means that it was not
+/// applied.
 /// </summary>
 internal sealed class ValueContent(byte[] value) : HttpContent
 {

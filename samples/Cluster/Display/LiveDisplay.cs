@@ -7,7 +7,7 @@ using Spectre.Console.Rendering;
 
 namespace RaftKv.Samples.Cluster.Display;
 
-/// <summary>A table of the nodes that is drawn anew a few times a second, with the writers, the watch and the phase below it.</summary>
+/// <summary>A table of the nodes that is redrawn several times a second, with the writers, the watch and the phase below it.</summary>
 internal sealed class LiveDisplay(IAnsiConsole console) : IDisplay
 {
     private static readonly TimeSpan Redraw = TimeSpan.FromMilliseconds(150);
@@ -25,13 +25,13 @@ internal sealed class LiveDisplay(IAnsiConsole console) : IDisplay
             }
             catch (OperationCanceledException)
             {
-                // the job has ended; the summary takes the table's place
+                // The job has ended, and the summary replaces the table.
             }
         });
 
     public void Event(JobState state, string phase)
     {
-        // the phase is part of the table
+        // The table already shows the phase.
     }
 
     public void Summarize(JobReport report)

@@ -3,7 +3,7 @@ using RaftKv.Samples.Cluster.Job;
 
 namespace RaftKv.Samples.Cluster.Display;
 
-/// <summary>One line for every event and one a second while puts go on, for logs and pipes.</summary>
+/// <summary>Plain output for logs and pipes: one line per event, and one per second while puts make progress.</summary>
 internal sealed class PlainDisplay(TextWriter output) : IDisplay
 {
     public async Task ShowAsync(JobState state, CancellationToken cancellationToken)
@@ -21,7 +21,7 @@ internal sealed class PlainDisplay(TextWriter output) : IDisplay
         }
         catch (OperationCanceledException)
         {
-            // the job has ended
+            // The job has ended.
         }
     }
 

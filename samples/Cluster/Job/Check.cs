@@ -1,6 +1,6 @@
 namespace RaftKv.Samples.Cluster.Job;
 
-/// <summary>One thing that must hold at the end of the job, and what spoke against it.</summary>
+/// <summary>One check at the end of the job, with its violations.</summary>
 internal sealed record Check(string Name, IReadOnlyList<string> Faults)
 {
     public bool Held => Faults.Count == 0;

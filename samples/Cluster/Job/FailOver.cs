@@ -1,6 +1,6 @@
 namespace RaftKv.Samples.Cluster.Job;
 
-/// <summary>Measures from the kill to the first acknowledgement of a put that was begun after the killed process was gone.</summary>
+/// <summary>Measures the failover: the time from the kill until the first acknowledgement of a put that began after the process had exited.</summary>
 internal sealed class FailOver(TimeProvider time)
 {
     private long _killedAt;
@@ -10,13 +10,13 @@ internal sealed class FailOver(TimeProvider time)
     /// <summary>The time from the kill to the first acknowledged put after it; null until there is one.</summary>
     public TimeSpan? Duration => Volatile.Read(ref _acknowledgedAt) is not 0 and long end ? time.GetElapsedTime(_killedAt, end) : null;
 
-    /// <summary>The kill is about to be sent.</summary>
+    /// <summary>Call this just before the kill.</summary>
     public void Killing() => _killedAt = time.GetTimestamp();
 
-    /// <summary>The process is gone: what is acknowledged for puts that begin now is the work of the others.</summary>
+    /// <summary>Call this when the process has exited. Only the surviving members can acknowledge puts that begin later.</summary>
     public void Gone() => Volatile.Write(ref _goneAt, time.GetTimestamp());
 
-    /// <summary>A put that was begun at the given moment was acknowledged.</summary>
+    /// <summary>Records the acknowledgement of a put that began at the given timestamp.</summary>
     public void Acknowledged(long begunAt)
     {
         long gone = Volatile.Read(ref _goneAt);

@@ -2,13 +2,10 @@ using RaftKv.Samples.Cluster.Control;
 
 namespace RaftKv.Samples.Cluster.Job;
 
-/// <summary>What surrounds every job: the folder of its data directories, what ends it early, and the exit code.</summary>
+/// <summary>The code that all jobs share: the data folder, the handling of interruptions and errors, and the exit code.</summary>
 internal static class JobFrame
 {
-    /// <summary>
-    /// Runs a job in a folder and says with its exit code whether everything held. A folder of its own is taken away again, unless there is
-    /// something to look at in it.
-    /// </summary>
+    /// <summary>Runs a job in a folder, and returns the exit code. A temporary folder is deleted afterwards, unless the job failed.</summary>
     public static async Task<int> RunAsync(JobOptions options, Func<string, Task<bool>> job, CancellationToken cancellationToken)
     {
         string root = options.DataDirectory ?? Directory.CreateTempSubdirectory("raftkv-cluster-").FullName;
@@ -20,7 +17,7 @@ internal static class JobFrame
         }
         catch (Exception ended) when (cancellationToken.IsCancellationRequested && ended is OperationCanceledException or IOException)
         {
-            // From a terminal the node processes hear of it too, and one may have ended before this job looked.
+            // Ctrl+C also reaches the node processes, so one may exit first and cause an IOException.
             tidy = true;
             await Console.Error.WriteLineAsync("Interrupted; the node processes were stopped.");
             return ExitCodes.Interrupted;

@@ -1,6 +1,6 @@
 namespace RaftKv.Samples.Cluster.Job;
 
-/// <summary>What every job with processes of its own is given.</summary>
+/// <summary>The options of every job that starts node processes.</summary>
 internal sealed class JobOptions
 {
     public required int Nodes { get; init; }

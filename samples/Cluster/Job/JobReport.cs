@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace RaftKv.Samples.Cluster.Job;
 
-/// <summary>The end of a job in numbers and checks.</summary>
+/// <summary>The final figures and checks of a job.</summary>
 internal sealed class JobReport
 {
     public required int Seed { get; init; }
@@ -19,7 +19,7 @@ internal sealed class JobReport
 
     public bool Held => Checks.All(check => check.Held);
 
-    /// <summary>The numbers, each with its name.</summary>
+    /// <summary>The figures, each with its label.</summary>
     public IEnumerable<(string Name, string Value)> Numbers()
     {
         yield return ("puts acknowledged",

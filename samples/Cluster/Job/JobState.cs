@@ -2,7 +2,7 @@ using RaftKv.Samples.Cluster.Processes;
 
 namespace RaftKv.Samples.Cluster.Job;
 
-/// <summary>What a display shows of a job while it runs. Everything may be read from any thread at any time.</summary>
+/// <summary>The live state of a job, for the display. Any thread may read it at any time.</summary>
 internal sealed class JobState(
     int keys, ProcessCluster cluster, Ledger ledger, RevisionWatcher watcher, FailOver failOver, TimeProvider time)
 {

@@ -1,8 +1,8 @@
 namespace RaftKv.Samples.Cluster.Job;
 
 /// <summary>What the writers know about each key. A key is written once, so each entry is set once.</summary>
-/// <param name="keys">How many there are.</param>
-/// <param name="free">How many of them are given out before <see cref="Release"/>.</param>
+/// <param name="keys">The number of keys.</param>
+/// <param name="free">The number of keys that writers may take before <see cref="Release"/>.</param>
 internal sealed class Ledger(int keys, int free)
 {
     /// <summary>The entry of a key whose put may or may not have happened.</summary>
@@ -20,18 +20,18 @@ internal sealed class Ledger(int keys, int free)
 
     public int UnknownCount => Volatile.Read(ref _unknown);
 
-    /// <summary>Puts that were certain not to have happened and were sent again.</summary>
+    /// <summary>The number of puts that were definitely not applied, and were retried.</summary>
     public int Retried => Volatile.Read(ref _retried);
 
     /// <summary>The highest revision that was acknowledged.</summary>
     public long HighestRevision => Volatile.Read(ref _highest);
 
-    /// <summary>Puts that have ended, whether or not it is known how.</summary>
+    /// <summary>The number of finished puts, including those with an unknown outcome.</summary>
     public int Ended => Acknowledged + UnknownCount;
 
     public bool IsComplete => Ended == _revisions.Length;
 
-    /// <summary>The next key to write, once it may be; -1 when all were taken.</summary>
+    /// <summary>Takes the next key to write, waiting for <see cref="Release"/> if necessary. Returns -1 if no key is left.</summary>
     public async ValueTask<int> TakeAsync(CancellationToken cancellationToken)
     {
         int number = Interlocked.Increment(ref _next);
@@ -40,10 +40,10 @@ internal sealed class Ledger(int keys, int free)
         return number < _revisions.Length ? number : -1;
     }
 
-    /// <summary>Gives out the other keys too.</summary>
+    /// <summary>Lets the writers take the remaining keys.</summary>
     public void Release() => _released.TrySetResult();
 
-    /// <summary>The revision at which a key was acknowledged, <see cref="Unknown"/>, or 0 while it was not written.</summary>
+    /// <summary>Returns the revision at which a key was acknowledged, <see cref="Unknown"/>, or 0 if its put has not finished.</summary>
     public long Revision(int number) => Volatile.Read(ref _revisions[number]);
 
     public void Acknowledge(int number, long revision)

@@ -6,8 +6,8 @@ using RaftKv.Samples.Cluster.Processes;
 namespace RaftKv.Samples.Cluster.Job;
 
 /// <summary>
-/// Real processes that are killed and frozen round after round while writers write; at the end everything that was acknowledged is there,
-/// once, on every member, and a watch has seen every revision once and in order.
+/// Kills and pauses real processes in rounds while writers put keys. It then checks that every member has each acknowledged write exactly once, and
+/// that a watch saw every revision once and in order.
 /// </summary>
 internal sealed class LoopJob
 {
@@ -30,7 +30,7 @@ internal sealed class LoopJob
         _rounds = rounds;
         _options = options;
         _cluster = cluster;
-        // As many as writers that rest can write in the time that the rounds may take.
+        // Enough keys for the writers to continue even if every round reaches its deadline.
         int keys = (int)Math.Min(KeysMax, RoundDeadline / Rest * rounds * options.Writers);
         _workload = new Workload(options.Seed, keys);
         _ledger = new Ledger(keys, free: keys);
@@ -38,7 +38,7 @@ internal sealed class LoopJob
         _random = new SplittableRandom((ulong)options.Seed).Fork("rounds");
     }
 
-    /// <summary>Runs the loop and prints it; leaves nothing behind unless something did not hold.</summary>
+    /// <summary>Runs the loop and prints its progress. The temporary data is deleted unless a check failed.</summary>
     public static Task<int> RunAsync(int rounds, JobOptions options, CancellationToken cancellationToken) => JobFrame.RunAsync(options, async root =>
     {
         ClusterLayout layout = new($"loop-{options.Seed}", root, options.Nodes, options.TickMilliseconds) { CheckpointKib = 64 };
@@ -108,7 +108,7 @@ internal sealed class LoopJob
             await ProcessCluster.PauseAsync(cancellationToken);
     }
 
-    // Every member and the watch have everything that is there now; a put may still be under way.
+    // Waits until every member and the watch have reached the current revision. Puts may still be in flight.
     private async Task<RangeReply> SettleAsync(CancellationToken cancellationToken)
     {
         using CancellationTokenSource deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);

@@ -3,31 +3,31 @@ using RaftKv.Samples.Cluster.Processes;
 
 namespace RaftKv.Samples.Cluster.Job;
 
-/// <summary>What is done to which members in one round, as the seed decides.</summary>
+/// <summary>The faults of one round, which the seed determines.</summary>
 internal sealed class LoopRound
 {
     private LoopRound(string name, Member[] killed, Member[] paused, int before, int during) =>
         (Name, Killed, Paused, WritesBefore, WritesDuring) = (name, killed, paused, before, during);
 
-    /// <summary>In a few words.</summary>
+    /// <summary>A short description.</summary>
     public string Name { get; }
 
-    /// <summary>Members that are ended by SIGKILL, after they were paused when they are among those too.</summary>
+    /// <summary>The members that get SIGKILL. A member that is also in <c>Paused</c> is paused first.</summary>
     public Member[] Killed { get; }
 
-    /// <summary>Members that are stopped by SIGSTOP.</summary>
+    /// <summary>The members that get SIGSTOP.</summary>
     public Member[] Paused { get; }
 
-    /// <summary>Whether the rest is a majority.</summary>
+    /// <summary>Whether the unaffected members form a quorum.</summary>
     public bool MajorityStays(int members) => Killed.Union(Paused).Count() <= (members - 1) / 2;
 
-    /// <summary>Acknowledged puts to wait for before it.</summary>
+    /// <summary>The number of acknowledged puts to wait for before the faults.</summary>
     public int WritesBefore { get; }
 
-    /// <summary>Acknowledged puts to wait for before the members come back, if there is a majority.</summary>
+    /// <summary>The number of acknowledged puts to wait for during the faults, if a quorum remains.</summary>
     public int WritesDuring { get; }
 
-    /// <summary>Draws a round.</summary>
+    /// <summary>Generates a random round.</summary>
     public static LoopRound Draw(SplittableRandom random, IReadOnlyList<Member> members)
     {
         Member first = members[random.Next(members.Count)];

@@ -5,8 +5,8 @@ using RaftKv.Samples.Cluster.Processes;
 namespace RaftKv.Samples.Cluster.Job;
 
 /// <summary>
-/// The main job: write through every member, kill the leader in the middle, start it again, and check that what was acknowledged
-/// is there, that nothing else is, and that a watch saw every revision once and in order.
+/// The main job. It writes through every member, kills the leader halfway, and restarts it. It then checks that every acknowledged write is present,
+/// that no unexpected data is, and that a watch saw every revision once and in order.
 /// </summary>
 internal sealed class MainJob
 {
@@ -36,7 +36,7 @@ internal sealed class MainJob
         _state = new JobState(keys, cluster, _ledger, _watcher, _failOver, _time);
     }
 
-    /// <summary>Runs the job with its processes and its display; leaves nothing behind unless a check failed.</summary>
+    /// <summary>Runs the job with its processes and its display. The temporary data is deleted unless a check failed.</summary>
     public static Task<int> RunAsync(int keys, JobOptions options, CancellationToken cancellationToken) => JobFrame.RunAsync(options, async root =>
     {
         IDisplay display = Displays.ForThisConsole();
@@ -202,7 +202,7 @@ internal sealed class MainJob
         }
         catch (OperationCanceledException)
         {
-            // the job has ended
+            // The job has ended.
         }
     }
 

@@ -9,7 +9,7 @@ internal sealed class ReadBack(Workload workload, Ledger ledger)
     private const int PageKeys = 1000;
     private const int FaultsMax = 10;
 
-    /// <summary>What does not fit; empty when all is as it must be.</summary>
+    /// <summary>Returns the differences. The list is empty if there are none.</summary>
     public async Task<IReadOnlyList<string>> CheckAsync(Member member, CancellationToken cancellationToken)
     {
         ControlClient client = member.Client ?? throw new IOException($"Node {member.Id} is not running.");

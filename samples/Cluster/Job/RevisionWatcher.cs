@@ -4,8 +4,8 @@ using RaftKv.Samples.Cluster.Processes;
 namespace RaftKv.Samples.Cluster.Job;
 
 /// <summary>
-/// Watches everything from revision 2, the first, on one member; goes on at another where it stopped when the connection ends.
-/// Each put is a revision of its own, so every revision must come exactly once and in order.
+/// Watches all keys from the first write, which has revision 2. When the connection ends, it resumes at the next member. Each put has its own
+/// revision, so every revision must arrive exactly once and in order.
 /// </summary>
 internal sealed class RevisionWatcher(ProcessCluster cluster, Workload workload)
 {
@@ -21,20 +21,22 @@ internal sealed class RevisionWatcher(ProcessCluster cluster, Workload workload)
     /// <summary>The last revision that was delivered.</summary>
     public long LastRevision => Volatile.Read(ref _last);
 
-    /// <summary>How often the watch went on with a new connection.</summary>
+    /// <summary>How often the watch resumed on a new connection.</summary>
     public int Resumed => Volatile.Read(ref _resumed);
 
-    /// <summary>The member that is watched on.</summary>
+    /// <summary>The member that currently serves the watch.</summary>
     public int MemberId => Volatile.Read(ref _member);
 
-    /// <summary>What was out of order, missing, repeated or never written; complete once <see cref="RunAsync"/> has ended.</summary>
+    /// <summary>
+    /// The events that were out of order, missing, repeated or never written. The list is complete once <see cref="RunAsync"/> has ended.
+    /// </summary>
     public IReadOnlyList<string> Faults => _faults;
 
-    /// <summary>The revision at which a key was delivered; 0 when it was not.</summary>
+    /// <summary>Returns the revision at which a key was delivered, or 0 if it was not.</summary>
     public long RevisionOf(int number) => _seen.GetValueOrDefault(number);
 
-    /// <summary>Watches until cancelled.</summary>
-    /// <param name="first">The member to begin with, as a place in the list.</param>
+    /// <summary>Watches until the token is canceled.</summary>
+    /// <param name="first">The list index of the member to start with.</param>
     public async Task RunAsync(int first, CancellationToken cancellationToken)
     {
         for (int member = first; !cancellationToken.IsCancellationRequested; member++)

@@ -3,7 +3,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Samples.Cluster.Job;
 
-/// <summary>Everything the seed decides: the keys, their values, and when the leader dies and comes back.</summary>
+/// <summary>Everything that the seed determines: the keys, their values, and when the leader is killed and restarted.</summary>
 internal sealed class Workload
 {
     private const int SuffixDigits = 8;
@@ -21,13 +21,13 @@ internal sealed class Workload
 
     public int Keys { get; }
 
-    /// <summary>Puts after which the leader is killed.</summary>
+    /// <summary>The number of puts after which the leader is killed.</summary>
     public int KillAfter { get; }
 
-    /// <summary>Puts after which it is started again; no others begin before the kill, so that some do after it, however fast they are.</summary>
+    /// <summary>The number of puts after which the leader is restarted. Later puts wait for the kill, so that some always follow it.</summary>
     public int RestartAfter { get; }
 
-    /// <summary>The key of a number: scattered by the seed, and the number at its end.</summary>
+    /// <summary>Returns the key for a number: a seeded random prefix, followed by the number.</summary>
     public string Key(int number) => $"{(uint)_seeded.Fork($"key {number}").NextUInt64():x8}-{number:d8}";
 
     /// <summary>The number of a key, or -1 for one that this workload never writes.</summary>

@@ -5,15 +5,12 @@ using RaftKv.Samples.Cluster.Processes;
 namespace RaftKv.Samples.Cluster.Job;
 
 /// <summary>
-/// Puts keys, one at a time, through one member after the other. What is certain not to have happened is sent again, through the
-/// next member; what may have happened is written down as unknown and left alone.
+/// Puts keys one at a time, rotating through the members. A put that was definitely not applied is retried at the next member. A put that may have
+/// been applied is recorded as unknown, and is never retried.
 /// </summary>
 internal sealed class Writer(ProcessCluster cluster, Workload workload, Ledger ledger, FailOver failOver, TimeProvider time)
 {
-    /// <summary>
-    /// Whether each put begins with the same member; else with the one after that which served the last. Where members freeze, only
-    /// those writers wait whose own it is.
-    /// </summary>
+    /// <summary>Whether each put starts at the same member instead of rotating. A paused member then blocks only its own writers.</summary>
     public bool HasHome { get; init; }
 
     /// <summary>How long to rest after each put.</summary>
@@ -57,7 +54,7 @@ internal sealed class Writer(ProcessCluster cluster, Workload workload, Ledger l
                 switch (outcome.Kind)
                 {
                     case PutOutcomeKind.Acknowledged:
-                        // Whoever sees that all keys were put sees the fail-over too.
+                        // Record the failover first, so that it is visible as soon as the ledger is complete.
                         failOver.Acknowledged(begunAt);
                         ledger.Acknowledge(number, outcome.Revision);
                         return member;

@@ -3,7 +3,7 @@ using System.Net;
 
 namespace RaftKv.Samples.Cluster.Operate;
 
-/// <summary>The <c>backup</c> subcommand: a file with the whole store of a running cluster.</summary>
+/// <summary>The <c>backup</c> subcommand: saves the store of a running cluster to a file.</summary>
 internal static class BackupCommand
 {
     public static Command Create()

@@ -2,7 +2,7 @@ using System.CommandLine;
 
 namespace RaftKv.Samples.Cluster.Operate;
 
-/// <summary>The subcommands <c>authority</c> and <c>certify</c>: certificates to try TLS with.</summary>
+/// <summary>The subcommands <c>authority</c> and <c>certify</c>, which create certificates for trying out TLS.</summary>
 internal static class CertificateCommands
 {
     public static IEnumerable<Command> All() => [Authority(), Certify()];

@@ -8,15 +8,15 @@ using RaftKv.Storage.Disk;
 namespace RaftKv.Samples.Cluster.Operate;
 
 /// <summary>
-/// A folder with an authority and the certificates that it has signed for members: enough to try things. In earnest the authority's key
-/// lies elsewhere, and each machine has its own member's files only.
+/// A folder with a certificate authority and the member certificates that it has signed, for experiments. In production, keep the authority's key
+/// elsewhere, and give each machine only its own member's files.
 /// </summary>
 internal sealed class CertificateFolder(string path)
 {
     private const string Authority = "authority";
     private static readonly TimeSpan Validity = TimeSpan.FromDays(365);
 
-    /// <summary>What a member shows, read again when the files change.</summary>
+    /// <summary>Opens a member's certificate, which is reloaded when its files change.</summary>
     public static PemCertificateSource Open(string path, int id, ILoggerFactory logging)
     {
         CertificateFolder folder = new(path);
@@ -28,7 +28,7 @@ internal sealed class CertificateFolder(string path)
         };
     }
 
-    /// <summary>Makes an authority that is trusted beside those before it.</summary>
+    /// <summary>Creates an authority, which is trusted in addition to the earlier ones.</summary>
     public void MakeAuthority()
     {
         OsDirectory.Open(path).Dispose();
@@ -44,7 +44,7 @@ internal sealed class CertificateFolder(string path)
         Write("trusted.pem", certificate.ExportCertificatePem() + "\n" + before);
     }
 
-    /// <summary>Trusts the newest authority alone.</summary>
+    /// <summary>Stops trusting all authorities except the newest.</summary>
     public void Forget() => Write("trusted.pem", System.IO.File.ReadAllText(File($"{Authority}.pem")));
 
     /// <summary>Makes a key and a certificate for one member, signed by the newest authority.</summary>
@@ -63,7 +63,7 @@ internal sealed class CertificateFolder(string path)
         Write($"node-{id}.pem", signed.ExportCertificatePem() + "\n");
     }
 
-    // Nothing only when there is no file: one that cannot be read must not be replaced.
+    // Only a missing file counts as empty. An unreadable one must not be overwritten.
     private string Trusted()
     {
         try

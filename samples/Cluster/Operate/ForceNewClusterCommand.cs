@@ -4,7 +4,7 @@ using Command = System.CommandLine.Command;
 
 namespace RaftKv.Samples.Cluster.Operate;
 
-/// <summary>The <c>force-new-cluster</c> subcommand: a survivor's directory becomes a cluster of its own.</summary>
+/// <summary>The <c>force-new-cluster</c> subcommand: turns a surviving member's directory into a one-member cluster.</summary>
 internal static class ForceNewClusterCommand
 {
     public static Command Create()

@@ -5,7 +5,7 @@ using RaftKv.Samples.Cluster.Control;
 
 namespace RaftKv.Samples.Cluster.Operate;
 
-/// <summary>The subcommands <c>put</c> and <c>get</c>, and <c>stop</c>, which is as short.</summary>
+/// <summary>The subcommands <c>put</c>, <c>get</c> and <c>stop</c>.</summary>
 internal static class KeyCommands
 {
     private static readonly TimeSpan PutTimeout = TimeSpan.FromSeconds(90);

@@ -4,7 +4,7 @@ using RaftKv.Samples.Cluster.Control;
 
 namespace RaftKv.Samples.Cluster.Operate;
 
-/// <summary>The subcommands <c>members</c> and <c>member</c>: who belongs to the cluster. They work on every member.</summary>
+/// <summary>The subcommands <c>members</c> and <c>member</c>, which list and change the membership through any member.</summary>
 internal static class MemberCommands
 {
     public static IEnumerable<Command> All() => [List(), Change()];

@@ -2,7 +2,7 @@ using RaftKv.Storage;
 
 namespace RaftKv.Samples.Cluster.Operate;
 
-/// <summary>Runs work on the files of a member that does not run; a refusal is one line on standard error.</summary>
+/// <summary>Runs an operation on a stopped member's files, and reports a failure as one line on standard error.</summary>
 internal static class Offline
 {
     public static async Task<int> RunAsync(Action work)

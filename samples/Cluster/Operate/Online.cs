@@ -6,10 +6,10 @@ using RaftKv.Samples.Cluster.Control;
 
 namespace RaftKv.Samples.Cluster.Operate;
 
-/// <summary>Asks running members by their control API; a refusal is one line on standard error.</summary>
+/// <summary>Calls a running member's control API, and reports a failure as one line on standard error.</summary>
 internal static class Online
 {
-    /// <summary>The option that says whom to ask.</summary>
+    /// <summary>Creates the <c>--at</c> option, which selects the member.</summary>
     public static Option<IPEndPoint> At()
     {
         Option<IPEndPoint> at = new("--at") { Description = "The control address of a member.", Required = true };

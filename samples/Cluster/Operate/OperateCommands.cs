@@ -2,7 +2,7 @@ using System.CommandLine;
 
 namespace RaftKv.Samples.Cluster.Operate;
 
-/// <summary>What whoever runs a cluster does with it; docs/operating/operations.md tells when.</summary>
+/// <summary>The operator subcommands. docs/operating/operations.md explains when to use each.</summary>
 internal static class OperateCommands
 {
     public static IEnumerable<Command> All() =>

@@ -4,7 +4,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Samples.Cluster.Operate;
 
-/// <summary>The <c>restore</c> subcommand: a backup becomes the directory of one member of a new cluster.</summary>
+/// <summary>The <c>restore</c> subcommand: restores a backup into the directory of one member of a new cluster.</summary>
 internal static class RestoreCommand
 {
     public static Command Create()

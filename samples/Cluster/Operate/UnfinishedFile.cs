@@ -2,7 +2,7 @@ using RaftKv.Storage.Disk;
 
 namespace RaftKv.Samples.Cluster.Operate;
 
-/// <summary>Writes a file that holds secrets: for its owner alone, and under its name whole or not at all.</summary>
+/// <summary>Writes a file that holds secrets. The file appears atomically, and only its owner can read it.</summary>
 internal static class UnfinishedFile
 {
     private const string Ending = ".unfinished";
@@ -15,7 +15,9 @@ internal static class UnfinishedFile
         return new FileStream(path + Ending, options);
     }
 
-    /// <summary>Gives it its name, durably. The flush of a stream would report success when the disk fails; that of the library does not.</summary>
+    /// <summary>
+    /// Flushes the file and renames it durably. It uses the library's flush, because a stream's flush can report success when the disk fails.
+    /// </summary>
     public static void Finish(string path)
     {
         string name = Path.GetFileName(path);

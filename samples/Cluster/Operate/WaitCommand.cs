@@ -5,7 +5,7 @@ using RaftKv.Samples.Cluster.Processes;
 
 namespace RaftKv.Samples.Cluster.Operate;
 
-/// <summary>The <c>wait</c> subcommand: until a cluster is as it should be, with a deadline.</summary>
+/// <summary>The <c>wait</c> subcommand: waits until the members agree on their leader, voters and data, with a timeout.</summary>
 internal static class WaitCommand
 {
     public static Command Create()
@@ -51,7 +51,7 @@ internal static class WaitCommand
         }
     }
 
-    // What is not yet as it should be; when nothing is, says how it is and returns an empty text.
+    // Describes the first unmet condition. If all are met, it prints a summary and returns an empty string.
     private static async Task<string> MissingAsync(ControlClient[] clients, int voters, CancellationToken cancellationToken)
     {
         try
@@ -63,7 +63,7 @@ internal static class WaitCommand
             string[] told = [.. lists.Select(Voters)];
             if (told.Distinct().Count() > 1 || lists[0].Count(IsVoter) != voters || lists[0].Length != voters)
                 return $"the voters are {told[0]}, and {lists[0].Length} are members.";
-            // Who has just started may have applied a part of its log yet: a linearizable read waits for all that was acknowledged before.
+            // A member that has just started may have applied only part of its log. A linearizable read waits for all acknowledged writes.
             await Task.WhenAll(clients.Select(client => client.RangeAsync("", 1, serializable: false, cancellationToken)));
             all = await Task.WhenAll(clients.Select(client => client.StatusAsync(cancellationToken)));
             long revision = all.Max(status => status.Revision);

@@ -2,10 +2,10 @@ using System.Net;
 
 namespace RaftKv.Samples.Cluster.Processes;
 
-/// <summary>Who is in the cluster, where each member listens and where it keeps its data.</summary>
+/// <summary>The cluster's members, with their addresses and data directories.</summary>
 internal sealed class ClusterLayout
 {
-    // A machine that is busy, or elections that follow each other, end no request: only a bug keeps one waiting for as long.
+    // Long enough that a busy machine or repeated elections never time a request out. Only a bug causes such a wait.
     private const int RequestSeconds = 60;
 
     private readonly SortedDictionary<int, IPEndPoint> _addresses = [];
@@ -28,7 +28,7 @@ internal sealed class ClusterLayout
     /// <summary>KiB of commands between checkpoints of a member's store; the product's default unless changed.</summary>
     public int CheckpointKib { get; init; } = 65_536;
 
-    /// <summary>The program that runs a member; null for the one that runs now.</summary>
+    /// <summary>The program that runs a member, or null for the current program.</summary>
     public string? Program { get; init; }
 
     public IEnumerable<int> Ids => _addresses.Keys;

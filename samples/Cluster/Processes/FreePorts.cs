@@ -6,8 +6,8 @@ namespace RaftKv.Samples.Cluster.Processes;
 
 /// <summary>Picks ports that nobody listens on.</summary>
 /// <remarks>
-/// They lie below the range from which systems take ports for outgoing connections, so that no connection borrows the port of
-/// a member while it is being restarted. Each process begins somewhere else and picks a port once.
+/// The ports lie below the ephemeral range, so that no outgoing connection takes a member's port during its restart. Each process starts at a random
+/// port, and never picks the same one twice.
 /// </remarks>
 internal static class FreePorts
 {

@@ -2,7 +2,7 @@ using RaftKv.Samples.Cluster.Control;
 
 namespace RaftKv.Samples.Cluster.Processes;
 
-/// <summary>A place in the cluster: its process, which comes and goes, and the way to talk to it.</summary>
+/// <summary>One member of the cluster: its process, which may be killed and restarted, and the client for its control API.</summary>
 internal sealed class Member(int id, ClusterLayout layout) : IAsyncDisposable
 {
     private volatile ControlClient? _client;
@@ -12,7 +12,7 @@ internal sealed class Member(int id, ClusterLayout layout) : IAsyncDisposable
 
     public NodeProcess? Process { get; private set; }
 
-    /// <summary>Talks to the process that runs now; null while none does.</summary>
+    /// <summary>The client for the current process, or null while none is running.</summary>
     public ControlClient? Client => _client;
 
     /// <summary>The last status that was polled; null while no process runs.</summary>
@@ -33,13 +33,13 @@ internal sealed class Member(int id, ClusterLayout layout) : IAsyncDisposable
         await ForgetAsync();
     }
 
-    /// <summary>Lets the process stand still, with everything it holds, until <see cref="ContinueAsync"/>.</summary>
+    /// <summary>Pauses the process with SIGSTOP until <see cref="ContinueAsync"/>.</summary>
     public Task PauseAsync() => Process!.SignalAsync("STOP");
 
-    /// <summary>Lets the process go on.</summary>
+    /// <summary>Resumes the process with SIGCONT.</summary>
     public Task ContinueAsync() => Process!.SignalAsync("CONT");
 
-    /// <summary>Asks the member how it is; a member that does not answer has no status.</summary>
+    /// <summary>Polls the member's status. Returns null if the member does not respond.</summary>
     public async Task<StatusReply?> PollAsync(CancellationToken cancellationToken)
     {
         ControlClient? client = _client;

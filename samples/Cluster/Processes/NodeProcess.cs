@@ -3,7 +3,7 @@ using RaftKv.Samples.Cluster.Control;
 
 namespace RaftKv.Samples.Cluster.Processes;
 
-/// <summary>A member that runs as a process of its own, started from this very program.</summary>
+/// <summary>A member that runs as a child process of this program.</summary>
 internal sealed class NodeProcess : IAsyncDisposable
 {
     private const int OutputLinesMax = 200;
@@ -27,7 +27,7 @@ internal sealed class NodeProcess : IAsyncDisposable
 
     public int ExitCode => _process.ExitCode;
 
-    /// <summary>What the process wrote to standard error, its first lines.</summary>
+    /// <summary>The first lines that the process wrote to standard error.</summary>
     public string Errors
     {
         get
@@ -42,7 +42,7 @@ internal sealed class NodeProcess : IAsyncDisposable
     {
         ProcessStartInfo start = new()
         {
-            RedirectStandardInput = true,       // its end tells the child that this process is gone, however it went
+            RedirectStandardInput = true,       // The child detects this process's exit, for any cause, by the end of its input.
             RedirectStandardOutput = true,
             RedirectStandardError = true,
             UseShellExecute = false,
@@ -60,7 +60,7 @@ internal sealed class NodeProcess : IAsyncDisposable
     /// <exception cref="IOException">The process ended first; the message is what it wrote to standard error.</exception>
     public Task<Uri> ReadyAsync(CancellationToken cancellationToken) => _ready.Task.WaitAsync(cancellationToken);
 
-    /// <summary>Ends the process at once, as a power cut would: it gets no chance to do anything.</summary>
+    /// <summary>Kills the process immediately, without letting it clean up.</summary>
     public async Task KillAsync()
     {
         _process.Kill();

@@ -22,7 +22,7 @@ internal sealed class ProcessCluster : IAsyncDisposable
     public Task StartAsync(CancellationToken cancellationToken) =>
         Task.WhenAll(_members.Select(member => member.StartAsync(cancellationToken)));
 
-    /// <summary>Polls until a running member says that it leads, and others agree with it.</summary>
+    /// <summary>Polls until a member reports itself as the leader, and a majority agrees.</summary>
     public async Task<Member> LeaderAsync(CancellationToken cancellationToken)
     {
         while (true)
@@ -38,7 +38,7 @@ internal sealed class ProcessCluster : IAsyncDisposable
         }
     }
 
-    /// <summary>The number of the member that the running ones follow at this moment; null when they know none.</summary>
+    /// <summary>Returns the ID of the leader that the running members currently know, or null.</summary>
     public async Task<long?> LeaderNowAsync(CancellationToken cancellationToken)
     {
         StatusReply?[] statuses = await PollAsync(cancellationToken);
@@ -55,7 +55,7 @@ internal sealed class ProcessCluster : IAsyncDisposable
     public Task<StatusReply?[]> PollAsync(CancellationToken cancellationToken) =>
         Task.WhenAll(_members.Select(member => member.PollAsync(cancellationToken)));
 
-    /// <summary>Throws when a process has ended that nobody ended, with what it said.</summary>
+    /// <summary>Throws if a process has exited unexpectedly. The message includes its error output.</summary>
     public void RequireRunning()
     {
         foreach (Member member in _members)

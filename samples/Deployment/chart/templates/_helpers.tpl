@@ -1,4 +1,4 @@
-{{/* A pod's label for its revision has the name and 11 more characters, and may have 63. */}}
+{{/* A pod's revision label is the name plus 11 characters, and is limited to 63. */}}
 {{- define "raftkv.name" -}}
 {{ .Release.Name | trunc 52 | trimSuffix "-" }}
 {{- end }}

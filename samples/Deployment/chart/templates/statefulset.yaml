@@ -26,7 +26,7 @@ spec:
       labels: {{- include "raftkv.selector" . | nindent 8 }}
     spec:
       automountServiceAccountToken: false
-      # A service called "etcd" would give variables that look like settings.
+      # A service named "etcd" would inject ETCD_ variables that look like settings.
       enableServiceLinks: false
       securityContext:
         runAsNonRoot: true
@@ -72,7 +72,7 @@ spec:
             - --peer-key-file=/etc/raftkv/peer/tls.key
             - --peer-trusted-ca-file=/etc/raftkv/peer/ca.crt
             - --peer-client-cert-auth=true
-            # A certificate with a wildcard names no address that a pod connects from.
+            # A wildcard certificate does not contain the address that a pod connects from.
             - --peer-skip-client-san-verification=true
             {{- end }}
             {{- with .Values.autoCompactionRetention }}
