@@ -10,4 +10,11 @@ namespace RaftKv.Node.Driver;
 /// <param name="IsCommitted">Whether the sender knows that the configuration is committed.</param>
 /// <param name="Configuration">The configuration.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record MemberNotice(GroupId Group, LogIndex Index, bool IsCommitted, Configuration Configuration);
+public sealed record MemberNotice(GroupId Group, LogIndex Index, bool IsCommitted, Configuration Configuration)
+{
+    /// <summary>
+    /// Whether the sender has a committed configuration without the given node. A sender that has an empty log, or has discarded a damaged one, knows
+    /// no members. Its notice proves nothing, whatever its index.
+    /// </summary>
+    internal bool Excludes(NodeId node) => IsCommitted && !Configuration.Voters.IsEmpty && !Configuration.IsMember(node);
+}

@@ -118,7 +118,7 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
         Emptied.Heard(from, notice, Configuration);
         if (notice.Index < _index || (notice.Index == _index && !notice.IsCommitted))
             Tell(from);
-        bool isRemoved = notice.IsCommitted && IsRemovedBy(notice.Index, notice.Configuration)
+        bool isRemoved = notice.Excludes(_options.Self) && IsRemovedBy(notice.Index, notice.Configuration)
             && (notice.Index > _index || !Configuration.IsMember(_options.Self));
         if (!isRemoved)
             return false;
@@ -137,8 +137,7 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
     public bool FindsNotAdmitted(MemberNotice notice)
     {
         bool isNews = _options.Voters == 0
-            && !_hasReportedNotAdmitted && _admittedAt is null && notice.IsCommitted && Configuration.IsMember(_options.Self)
-            && !notice.Configuration.Voters.IsEmpty && !notice.Configuration.IsMember(_options.Self);
+            && !_hasReportedNotAdmitted && _admittedAt is null && Configuration.IsMember(_options.Self) && notice.Excludes(_options.Self);
         _hasReportedNotAdmitted |= isNews;
         return isNews;
     }

@@ -83,12 +83,11 @@ internal sealed class LogRepair(DriverContext context, Configuration configurati
 
     /// <summary>
     /// Detects this member's removal. A member that a leader contacts was not removed, even if the sender does not know of its admission yet. A
-    /// notice with index zero proves nothing, because a node with an empty log knows no members.
+    /// notice with index zero proves nothing, because it lists only the initial members.
     /// </summary>
     public override void Heard(NodeId from, MemberNotice notice)
     {
-        bool isRemoved = notice.IsCommitted && notice.Index > LogIndex.Zero && notice.Index >= _damage.ConfigurationsThrough
-            && !notice.Configuration.IsMember(_options.Self);
+        bool isRemoved = notice.Excludes(_options.Self) && notice.Index > LogIndex.Zero && notice.Index >= _damage.ConfigurationsThrough;
         if (isRemoved && Leader.Node == NodeId.None && _options.Voters == 0)
             Refusal = StopReasons.Removed(_options.Self);
     }
