@@ -1,23 +1,42 @@
 #!/usr/bin/env bash
-# Builds a release into artifacts/release: the packages, validated against those of the last release, and raftkv as one file for each platform.
-# Arguments go to dotnet pack, such as -p:RepositoryUrl=... where the checkout has no remote.
+# Builds what users download into artifacts/release, and tests it with eng/verify-release: the packages, validated against those of the last release,
+# an archive of raftkv for each platform, and their checksums. It runs on Linux, and needs clang or gcc, zlib's headers, curl, zip and unzip.
+# Arguments go to dotnet pack, such as -p:NuGetAudit=true, or -p:RepositoryUrl=... where the checkout has no remote.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 last_release=dc9170f0
 output=$PWD/artifacts/release
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
-export CI=true
+export CI=true DOTNET_NOLOGO=1 MSBUILDDISABLENODEREUSE=1
 
-git archive "$last_release" | tar -x -C "$scratch"
-dotnet pack "$scratch" --output "$scratch/packages" -p:RunAnalyzers=false -p:PackageVersion=0.0.0
+for program in curl zip unzip sha256sum; do
+  command -v "$program" >/dev/null || { echo "The release needs $program. Install it, and run this script again." >&2; exit 1; }
+done
+rm -rf "$output"
+
+mkdir "$scratch/last"
+git archive "$last_release" | tar -x -C "$scratch/last"
+dotnet pack "$scratch/last" --output "$scratch/packages" -p:RunAnalyzers=false -p:PackageVersion=0.0.0
 dotnet pack --output "$output" -p:Lint=true -p:LastReleasePackages="$scratch/packages" "$@"
 
+version=$(dotnet msbuild src/RaftKv.Cli -getProperty:Version)
 own=$(dotnet msbuild src/RaftKv.Cli -getProperty:NETCoreSdkPortableRuntimeIdentifier)
 for platform in linux-x64 linux-arm64 win-x64 osx-arm64; do
-  # Native code is compiled for the platform that builds. The others get a file with the runtime inside.
+  # Native code can be compiled only for the build machine's platform. The others get one file with the runtime inside.
   if [ "$platform" = "$own" ]; then form=PublishAot; else form=PublishSingleFile; fi
   dotnet publish src/RaftKv.Cli --runtime "$platform" --self-contained -p:$form=true --output "$scratch/$platform"
-  mkdir -p "$output/$platform"
-  cp "$scratch/$platform"/raftkv* "$output/$platform"
+  name=raftkv-$version-$platform
+  mkdir "$scratch/$name"
+  if [ "$platform" = win-x64 ]; then program=raftkv.exe; else program=raftkv; fi
+  cp "$scratch/$platform/$program" LICENSE "$scratch/$name"
+  eng/notices "src/RaftKv.Cli/bin/Release/net10.0/$platform/RaftKv.Cli.deps.json" >"$scratch/$name/THIRD-PARTY-NOTICES.txt"
+  if [ "$platform" = win-x64 ]; then
+    (cd "$scratch" && zip -qr "$output/$name.zip" "$name")
+  else
+    tar -czf "$output/$name.tar.gz" -C "$scratch" --owner=0 --group=0 --numeric-owner "$name"
+  fi
 done
+(cd "$output" && sha256sum -- * >SHA256SUMS)
+
+eng/verify-release "$output"

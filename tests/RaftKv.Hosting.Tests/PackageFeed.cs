@@ -15,8 +15,9 @@ internal static class PackageFeed
             .Where(package => File.Exists(Path.Combine(AppContext.BaseDirectory, $"{package}.dll"))),
     ];
 
-    // Packed once for all tests of a run.
-    private static readonly Lazy<Task<string>> Feed = new(PackAllAsync);
+    // Packed once for all tests of a run, unless eng/verify-release supplies the packages of a release.
+    private static readonly Lazy<Task<string>> Feed =
+        new(() => Environment.GetEnvironmentVariable("RAFTKV_PACKAGES") is { } release ? Task.FromResult(release) : PackAllAsync());
 
     /// <summary>The folder of the repository.</summary>
     public static string Root { get; } = FindRoot();
