@@ -8,7 +8,7 @@ namespace RaftKv.Client.Tests;
 public sealed class AdministrationTests(Homes homes)
 {
     [Theory, MemberData(nameof(Homes.Remote), MemberType = typeof(Homes))]
-    public async Task Members_and_their_state_are_told(Home home)
+    public async Task The_client_lists_the_members_and_reports_the_status_of_each_endpoint(Home home)
     {
         Uri live = await homes.AddressAsync(home);
         await using RaftKvClient client = new($"{live.Authority},127.0.0.1:{Etcd.Tests.Support.TestServer.FreePort()}");
@@ -23,7 +23,7 @@ public sealed class AdministrationTests(Homes homes)
     }
 
     [Theory, MemberData(nameof(Homes.Remote), MemberType = typeof(Homes))]
-    public async Task A_backup_arrives_whole(Home home)
+    public async Task A_backup_returns_the_number_of_bytes_that_it_wrote_to_the_stream(Home home)
     {
         await using RaftKvClient client = new((await homes.AddressAsync(home)).Authority);
         using MemoryStream backup = new();
@@ -32,7 +32,7 @@ public sealed class AdministrationTests(Homes homes)
     }
 
     [Theory, MemberData(nameof(Homes.Remote), MemberType = typeof(Homes))]
-    public async Task Users_have_roles_and_roles_have_keys(Home home)
+    public async Task Users_roles_and_key_permissions_can_be_added_changed_and_removed(Home home)
     {
         await using RaftKvClient client = new((await homes.AddressAsync(home)).Authority);
         UserAdministration users = client.Administration.Users;

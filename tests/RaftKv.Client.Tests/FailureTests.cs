@@ -13,7 +13,7 @@ public sealed class FailureTests(Homes homes)
     private static readonly TimeSpan Short = TimeSpan.FromSeconds(1);
 
     [Fact]
-    public async Task What_was_never_sent_has_not_happened()
+    public async Task A_write_that_was_never_sent_fails_as_not_applied()
     {
         string nobody = $"http://127.0.0.1:{TestServer.FreePort()}";
         await using RaftKvClient client = new(new RaftKvClientOptions { EndPoints = nobody, RequestTimeout = Short });
@@ -23,7 +23,7 @@ public sealed class FailureTests(Homes homes)
     }
 
     [Theory, MemberData(nameof(Homes.Remote), MemberType = typeof(Homes))]
-    public async Task A_dead_endpoint_costs_no_request(Home home)
+    public async Task Requests_succeed_when_one_of_the_endpoints_is_down(Home home)
     {
         Uri live = await homes.AddressAsync(home);
         await using RaftKvClient client = new($"127.0.0.1:{TestServer.FreePort()},{live.Authority}");
@@ -32,7 +32,7 @@ public sealed class FailureTests(Homes homes)
     }
 
     [Theory, MemberData(nameof(Homes.Remote), MemberType = typeof(Homes))]
-    public async Task A_lost_answer_leaves_a_write_unknown_and_sends_a_read_elsewhere(Home home)
+    public async Task A_lost_response_makes_a_write_unknown_and_a_read_is_retried_on_another_endpoint(Home home)
     {
         Uri live = await homes.AddressAsync(home);
         await using FaultProxy proxy = new(new IPEndPoint(IPAddress.Loopback, live.Port), seed: 1);
@@ -48,7 +48,7 @@ public sealed class FailureTests(Homes homes)
     }
 
     [Fact]
-    public async Task A_quiet_watch_that_has_missed_nothing_outlives_a_compaction_and_its_connection()
+    public async Task An_idle_watch_that_is_up_to_date_survives_a_compaction_and_a_reconnect()
     {
         // With the default of ten minutes between reports to each watch.
         await using TestServer server = await TestServer.StartAsync();
@@ -75,7 +75,7 @@ public sealed class FailureTests(Homes homes)
     }
 
     [Theory, MemberData(nameof(Homes.Remote), MemberType = typeof(Homes))]
-    public async Task A_watch_outlives_its_connections_and_a_consumer_who_takes_his_time(Home home)
+    public async Task A_watch_delivers_every_event_despite_broken_connections_and_a_slow_consumer(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         Uri live = await homes.AddressAsync(home);
@@ -100,7 +100,7 @@ public sealed class FailureTests(Homes homes)
     }
 
     [Theory, MemberData(nameof(Homes.Remote), MemberType = typeof(Homes))]
-    public async Task An_answer_beyond_the_limit_is_refused_and_says_that_the_write_has_happened(Home home)
+    public async Task A_response_over_the_size_limit_fails_the_call_and_reports_the_write_as_applied(Home home)
     {
         Uri live = await homes.AddressAsync(home);
         await using RaftKvClient client = new(new RaftKvClientOptions { EndPoints = live.Authority, AnswerBytesMax = 1000 });
@@ -114,7 +114,7 @@ public sealed class FailureTests(Homes homes)
     }
 
     [Fact]
-    public async Task A_closed_client_ends_its_watches_and_refuses_requests()
+    public async Task A_disposed_client_ends_its_watches_and_rejects_requests()
     {
         Uri live = await homes.AddressAsync(Home.Server);
         RaftKvClient client = new(live.Authority);
@@ -133,7 +133,7 @@ public sealed class FailureTests(Homes homes)
     [InlineData("ftp://a", "endpoint 'ftp://a'")]
     [InlineData("", "EndPoints is empty")]
     [InlineData("a:2379/path", "endpoint 'a:2379/path'")]
-    public void Wrong_options_are_named_at_once(string endPoints, string named)
+    public void Invalid_endpoints_fail_validation_with_an_error_that_names_the_problem(string endPoints, string named)
     {
         RaftKvException wrong = Assert.Throws<RaftKvException>(() => new RaftKvClientOptions { EndPoints = endPoints }.Check());
         Assert.Equal(RaftKvError.InvalidOptions, wrong.Error);
@@ -141,7 +141,7 @@ public sealed class FailureTests(Homes homes)
     }
 
     [Fact]
-    public void Endpoints_are_read_with_and_without_scheme_and_port()
+    public void Endpoints_are_parsed_with_and_without_a_scheme_and_a_port()
     {
         RaftKvClientOptions options = new() { EndPoints = "a, b:1, http://c, https://d:443, [::1]:5, [::1], http://e:80/" };
         string[] expected = ["http://a:2379/", "http://b:1/", "http://c:2379/", "https://d/", "http://[::1]:5/", "http://[::1]:2379/", "http://e/"];
@@ -149,7 +149,7 @@ public sealed class FailureTests(Homes homes)
     }
 
     [Fact]
-    public void A_connection_string_sets_what_it_names()
+    public void A_connection_string_sets_endpoints_credentials_and_options()
     {
         RaftKvClientOptions given = new()
         {
@@ -170,7 +170,7 @@ public sealed class FailureTests(Homes homes)
     [InlineData("etcd://user:secret@a/b", "endpoint 'a/b'")]
     [InlineData("http://user:secret@a", "endpoint 'a'")]
     [InlineData("etcd://", "EndPoints is empty")]
-    public void A_wrong_connection_string_is_refused_without_telling_its_password(string text, string named)
+    public void An_invalid_connection_string_is_rejected_without_revealing_its_password(string text, string named)
     {
         RaftKvException wrong = Assert.Throws<RaftKvException>(() => new RaftKvClient(text));
         Assert.Equal(RaftKvError.InvalidOptions, wrong.Error);

@@ -32,7 +32,7 @@ public sealed class FaultTests(ITestOutputHelper output) : IAsyncDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Every_watch_is_complete_no_lock_has_two_holders_and_no_write_counts_twice(bool isEtcd)
+    public async Task Under_faults_watches_miss_nothing_locks_stay_exclusive_and_no_write_is_applied_twice(bool isEtcd)
     {
         await using TestServer server = isEtcd ? await RealEtcd.StartAsync() : await TestServer.StartAsync();
         EndPoint target = new IPEndPoint(IPAddress.Loopback, server.Port);

@@ -30,7 +30,7 @@ public sealed class HeaderTests(Homes homes)
     }
 
     [Fact]
-    public async Task A_hash_of_the_newest_revision_has_the_revision_that_was_hashed()
+    public async Task The_header_of_a_hash_response_has_the_revision_that_was_hashed()
     {
         IKeyValueStore store = await homes.OpenAsync(Home.Server);
         using GrpcChannel channel = GrpcChannel.ForAddress(await homes.AddressAsync(Home.Server));

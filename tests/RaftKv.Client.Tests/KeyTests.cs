@@ -7,7 +7,7 @@ namespace RaftKv.Client.Tests;
 public sealed class KeyTests(Homes homes)
 {
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
-    public async Task A_put_is_read_back_with_its_history_in_numbers(Home home)
+    public async Task A_put_is_read_back_with_its_revisions_version_and_previous_value(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         PutResult first = await store.PutAsync("put/a", "1");
@@ -26,7 +26,7 @@ public sealed class KeyTests(Homes homes)
     }
 
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
-    public async Task Reads_at_the_same_time_find_each_key_as_it_was_last_written(Home home)
+    public async Task Concurrent_reads_return_the_last_written_value_of_each_key(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         await Task.WhenAll(Enumerable.Range(0, 100).Select(async caller =>
@@ -60,7 +60,7 @@ public sealed class KeyTests(Homes homes)
     }
 
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
-    public async Task A_range_is_bounded_sorted_and_counted(Home home)
+    public async Task A_range_read_supports_bounds_sorting_limits_and_counts(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         KeyRange all = KeyRange.Prefix("range/");
@@ -92,7 +92,7 @@ public sealed class KeyTests(Homes homes)
     }
 
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
-    public async Task Pages_show_one_revision_whatever_is_written_meanwhile(Home home)
+    public async Task A_paged_enumeration_reads_one_revision_despite_concurrent_writes(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         for (int i = 0; i < 10; i++)
@@ -109,7 +109,7 @@ public sealed class KeyTests(Homes homes)
     }
 
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
-    public async Task A_deletion_tells_what_it_deleted_and_changes_no_revision_without_keys(Home home)
+    public async Task A_delete_returns_the_deleted_keys_and_creates_no_revision_if_none_match(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         await store.PutAsync("delete/a", "1");
@@ -122,7 +122,7 @@ public sealed class KeyTests(Homes homes)
     }
 
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
-    public async Task Each_result_of_a_transaction_has_the_revision_after_it(Home home)
+    public async Task Each_result_of_a_transaction_has_the_revision_after_its_operation(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         long before = (await store.PutAsync("txn/a", "1")).Revision;
@@ -149,7 +149,7 @@ public sealed class KeyTests(Homes homes)
     }
 
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
-    public async Task What_can_never_succeed_is_refused_with_its_reason(Home home)
+    public async Task An_invalid_request_is_rejected_with_its_specific_error(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         Operation put = Operation.Put("wrong/a", "1");
@@ -166,7 +166,7 @@ public sealed class KeyTests(Homes homes)
     }
 
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
-    public async Task Revisions_that_are_not_there_are_named_with_those_that_are(Home home)
+    public async Task A_read_of_a_compacted_or_future_revision_reports_the_available_revision(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         long old = (await store.PutAsync("past/a", "1")).Revision;

@@ -10,7 +10,7 @@ namespace RaftKv.Client.Tests;
 public sealed class MirrorTests(Homes homes)
 {
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
-    public async Task A_mirror_shows_whole_revisions_also_after_a_compaction(Home home)
+    public async Task A_mirror_shows_complete_revisions_before_and_after_a_compaction(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         await store.PutAsync("mirror/a", "1");
@@ -26,7 +26,7 @@ public sealed class MirrorTests(Homes homes)
     }
 
     [Fact]
-    public async Task A_mirror_whose_watch_has_failed_reports_it_and_one_that_was_closed_keeps_its_last_view()
+    public async Task A_mirror_throws_after_its_watch_fails_and_keeps_its_last_view_after_disposal()
     {
         IKeyValueStore store = await homes.OpenAsync(Home.Embedded);
         await using Mirror failed = await Mirror.OpenAsync(new Interposed(store) { RefusesWatches = true }, KeyRange.Prefix("stale/"));
@@ -40,7 +40,7 @@ public sealed class MirrorTests(Homes homes)
     }
 
     [Fact]
-    public async Task The_configuration_sets_a_client_up()
+    public async Task A_client_is_created_from_configuration_and_an_invalid_setting_is_named()
     {
         Uri live = await homes.AddressAsync(Home.Server);
         await using ServiceProvider services = Build(("EndPoints", live.Authority), ("RequestTimeout", "00:00:05"));

@@ -27,7 +27,7 @@ public sealed class OutcomeTests(Homes homes)
     [Theory]
     [InlineData("too many connections", RaftKvError.Busy, WriteOutcome.Unknown)]
     [InlineData("grpc: trying to send message larger than max (9 vs. 8)", RaftKvError.AnswerTooLarge, WriteOutcome.Applied)]
-    public async Task An_exhausted_resource_means_that_a_write_has_happened_only_if_it_is_about_the_answer(
+    public async Task ResourceExhausted_reports_a_write_as_applied_only_if_the_response_was_too_large(
         string text, RaftKvError error, WriteOutcome outcome)
     {
         await using ScriptedKeys server = await ScriptedKeys.StartAsync(_ => Task.FromResult(new Status(StatusCode.ResourceExhausted, text)));
@@ -39,7 +39,7 @@ public sealed class OutcomeTests(Homes homes)
     }
 
     [Theory, MemberData(nameof(Homes.Remote), MemberType = typeof(Homes))]
-    public async Task A_conditional_transaction_whose_response_the_client_refuses_is_unknown(Home home)
+    public async Task A_conditional_transaction_whose_response_is_too_large_has_an_unknown_outcome(Home home)
     {
         await (await homes.OpenAsync(home)).PutAsync("refused/large", new string('x', 200_000));
         Uri address = await homes.AddressAsync(home);
@@ -53,7 +53,7 @@ public sealed class OutcomeTests(Homes homes)
     }
 
     [Fact]
-    public async Task Writes_pass_endpoints_by_that_drop_attempts_to_connect_or_stand_still()
+    public async Task Writes_skip_endpoints_that_drop_connection_attempts_or_are_frozen()
     {
         Uri live = await homes.AddressAsync(Home.Server);
         using DeafPort deaf = new();
@@ -66,7 +66,7 @@ public sealed class OutcomeTests(Homes homes)
     }
 
     [Fact]
-    public async Task A_write_that_nobody_was_there_for_has_not_happened_however_short_its_time()
+    public async Task A_write_that_times_out_before_any_endpoint_responds_is_not_applied()
     {
         using DeafPort deaf = new();
         using TcpListener frozen = new(IPAddress.Loopback, 0);
@@ -80,7 +80,7 @@ public sealed class OutcomeTests(Homes homes)
     }
 
     [Fact]
-    public async Task An_address_of_a_name_that_drops_attempts_does_not_hold_up_the_next()
+    public async Task An_unresponsive_address_of_a_host_name_does_not_block_dialing_the_next_address()
     {
         using DeafPort deaf = new();
         IPAddress other = IPAddress.Parse("127.0.0.2");

@@ -23,7 +23,7 @@ public sealed class SecurityTests
         Assert.EndsWith("User = root }", new EtcdCredentials { User = "root", Password = "secret" }.ToString(), StringComparison.Ordinal);
 
     [Fact]
-    public async Task Certificates_are_checked_and_shown()
+    public async Task A_TLS_client_presents_its_certificate_and_rejects_an_untrusted_server()
     {
         using CertificateFolder files = new();
         await using TestServer server = await TestServer.StartSecureAsync(files);
@@ -49,7 +49,7 @@ public sealed class SecurityTests
     [InlineData(null, "it presented no certificate")]
     [InlineData("foreign", "its certificate does not lead to a trusted root")]
     [InlineData("expired", "its certificate, or one in its chain, is not valid now")]
-    public async Task A_client_whose_certificate_is_refused_is_told_why_and_is_served_nothing(string? shown, string reason)
+    public async Task A_client_with_a_rejected_certificate_gets_the_reason_and_no_service(string? shown, string reason)
     {
         using CertificateFolder files = new();
         new CertificateChain("foreign").Write(files["foreign"]);
@@ -81,7 +81,7 @@ public sealed class SecurityTests
     [Theory]
     [InlineData("root")]
     [InlineData("intermediate")]
-    public async Task Clients_show_their_intermediates_and_everybody_may_trust_one_in_place_of_its_root(string trusted)
+    public async Task TLS_works_with_intermediate_certificates_whether_the_root_or_the_intermediate_is_trusted(string trusted)
     {
         using CertificateFolder files = new();
         CertificateChain root = new("root", isAuthority: true);
@@ -114,7 +114,7 @@ public sealed class SecurityTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task A_user_gets_tokens_whenever_he_needs_one(bool isEtcd)
+    public async Task A_client_with_a_password_gets_a_new_token_whenever_it_needs_one(bool isEtcd)
     {
         await using TestServer server = isEtcd ? await RealEtcd.StartAsync() : await TestServer.StartAsync();
         using GrpcChannel channel = GrpcChannel.ForAddress(server.Url);
@@ -143,7 +143,7 @@ public sealed class SecurityTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task A_quiet_watch_goes_on_when_another_one_needs_a_new_token(bool isEtcd)
+    public async Task An_idle_watch_continues_when_another_watch_needs_a_new_token(bool isEtcd)
     {
         await using TestServer server = isEtcd ? await RealEtcd.StartAsync() : await TestServer.StartAsync();
         using GrpcChannel channel = GrpcChannel.ForAddress(server.Url);

@@ -22,7 +22,7 @@ public sealed class SessionWriteTests(Homes homes)
     [Theory]
     [InlineData(1)]
     [InlineData(30_000)]
-    public async Task A_put_whose_answer_is_lost_is_answered_on_the_next_connection(int bytes)
+    public async Task A_put_whose_response_is_lost_is_applied_once_and_succeeds_on_the_next_connection(int bytes)
     {
         string key = $"once/{bytes}";
 
@@ -33,7 +33,7 @@ public sealed class SessionWriteTests(Homes homes)
     }
 
     [Fact]
-    public async Task A_deletion_and_a_transaction_are_answered_with_what_they_did_the_first_time()
+    public async Task A_retried_delete_or_transaction_returns_its_original_result()
     {
         DeleteResult deleted = await LoseAnswerAsync("once/gone", static client => client.DeleteAsync("once/gone"));
         Transaction swap = Transaction.When(Transactions.Compare.Version("once/swap").Equal(1))
@@ -44,7 +44,7 @@ public sealed class SessionWriteTests(Homes homes)
     }
 
     [Fact]
-    public async Task A_lost_answer_that_was_too_large_to_be_kept_says_that_the_write_has_happened()
+    public async Task A_lost_response_that_was_too_large_to_cache_reports_the_write_as_applied()
     {
         RaftKvException failed = await Assert.ThrowsAsync<RaftKvException>(() => LoseAnswerAsync(
             "once/large", static client => client.PutAsync("once/large", "new", new PutOptions { ReturnPrevious = true })));
@@ -78,7 +78,7 @@ public sealed class SessionWriteTests(Homes homes)
     }
 
     [Fact]
-    public async Task A_transaction_whose_large_response_is_lost_is_applied_only_if_it_has_written()
+    public async Task A_transaction_whose_large_response_is_lost_reports_Applied_only_if_it_wrote()
     {
         static Func<RaftKvClient, Func<Task>, Task<TransactionResult>> Swap(string key, int version) => async (client, stall) =>
         {
@@ -111,7 +111,7 @@ public sealed class SessionWriteTests(Homes homes)
     }
 
     [Fact]
-    public async Task A_write_in_doubt_whose_session_is_forgotten_is_unknown_and_not_applied_again()
+    public async Task A_write_in_doubt_whose_session_is_evicted_is_unknown_and_not_applied_again()
     {
         RaftKvException failed = await Assert.ThrowsAsync<RaftKvException>(
             () => LoseAnswerAsync("once/doubt", static client => client.PutAsync("once/doubt", "new"), ForgetSessionsAsync));
@@ -125,7 +125,7 @@ public sealed class SessionWriteTests(Homes homes)
 
     [Long]
     [Fact]
-    public async Task Writes_of_many_callers_count_once_while_members_lose_their_connections_and_one_is_killed()
+    public async Task Concurrent_writes_are_applied_once_while_connections_break_and_a_member_is_killed()
     {
         TestServer[] servers = await TestServer.StartThreeAsync();
         FaultProxy[] proxies = [.. servers.Select(static server => new FaultProxy(new IPEndPoint(IPAddress.Loopback, server.Port), seed: 1))];
@@ -160,7 +160,7 @@ public sealed class SessionWriteTests(Homes homes)
     }
 
     [Fact]
-    public async Task Writes_share_one_stream_and_are_counted_as_the_calls_that_they_stand_for()
+    public async Task Writes_share_one_stream_and_appear_in_the_metrics_as_individual_calls()
     {
         await using TestServer server = await TestServer.StartAsync();
         await using RaftKvClient client = new(new RaftKvClientOptions { EndPoints = server.Url, RequestTimeout = Until.Patience });
@@ -179,7 +179,7 @@ public sealed class SessionWriteTests(Homes homes)
     }
 
     [Fact]
-    public async Task Rights_are_judged_for_each_write_of_a_stream()
+    public async Task Permissions_are_checked_for_each_write_of_a_stream()
     {
         await using TestServer server = await TestServer.StartAsync("--bcrypt-cost=4");
         await using RaftKvClient root = new(new RaftKvClientOptions { EndPoints = server.Url, User = "root", Password = "r" });
@@ -211,7 +211,7 @@ public sealed class SessionWriteTests(Homes homes)
     }
 
     [Fact]
-    public async Task A_write_without_a_place_fails_alone_and_one_that_asks_for_pairs_ends_its_stream()
+    public async Task A_write_with_an_invalid_session_slot_fails_alone_and_one_with_PrevKv_ends_the_stream()
     {
         using GrpcChannel channel = GrpcChannel.ForAddress(await homes.AddressAsync(Home.Server));
         using AsyncDuplexStreamingCall<WriteBatch, ResultBatch> call = new Writes.WritesClient(channel).Stream();

@@ -14,7 +14,7 @@ public sealed class SharedReadTests
     private TaskCompletionSource _answers = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     [Fact]
-    public async Task Reads_that_come_while_others_are_under_way_go_together()
+    public async Task Reads_that_arrive_while_others_are_in_flight_are_batched()
     {
         await using ScriptedKeys server = await ScriptedKeys.StartAsync(AnswerLaterAsync);
         await using RaftKvClient client = new(server.Address);
@@ -33,7 +33,7 @@ public sealed class SharedReadTests
     [Theory]
     [InlineData(StatusCode.PermissionDenied, "etcdserver: permission denied", RaftKvError.AccessDenied)]
     [InlineData(StatusCode.ResourceExhausted, "trying to send message larger than max", RaftKvError.AnswerTooLarge)]
-    public async Task What_one_read_is_refused_for_concerns_no_other(StatusCode code, string reason, RaftKvError error)
+    public async Task An_error_for_one_read_does_not_fail_the_other_reads_of_its_batch(StatusCode code, string reason, RaftKvError error)
     {
         string wrong = Keys[^1];
         await using ScriptedKeys server = await ScriptedKeys.StartAsync(async keys =>
@@ -49,7 +49,7 @@ public sealed class SharedReadTests
     }
 
     [Fact]
-    public async Task A_server_that_takes_fewer_operations_is_soon_asked_for_no_more()
+    public async Task Read_batches_shrink_to_fit_the_operation_limit_of_the_server()
     {
         const int OperationsMax = 10;
         await using ScriptedKeys server = await ScriptedKeys.StartAsync(async keys =>
@@ -72,7 +72,7 @@ public sealed class SharedReadTests
     }
 
     [Fact]
-    public async Task Who_gives_up_ends_only_his_own_wait()
+    public async Task Cancelling_one_read_does_not_cancel_the_other_reads_of_its_batch()
     {
         await using ScriptedKeys server = await ScriptedKeys.StartAsync(AnswerLaterAsync);
         await using RaftKvClient client = new(server.Address);
@@ -88,7 +88,7 @@ public sealed class SharedReadTests
     }
 
     [Fact]
-    public async Task Requests_without_an_answer_do_not_hold_up_other_reads()
+    public async Task Stalled_requests_do_not_block_other_reads()
     {
         await using ScriptedKeys server = await ScriptedKeys.StartAsync(
             keys => keys.Contains("stuck") ? AnswerLaterAsync(keys) : Task.FromResult(Status.DefaultSuccess));

@@ -103,7 +103,7 @@ public sealed partial class TypedTests(Homes homes)
     }
 
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
-    public async Task A_view_follows_its_prefix_and_names_what_it_cannot_read(Home home)
+    public async Task A_view_follows_its_prefix_and_lists_the_keys_that_it_cannot_deserialize(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         await store.PutAsync("view/ada", new Account(1), Type);
@@ -129,7 +129,7 @@ public sealed partial class TypedTests(Homes homes)
     }
 
     [Fact]
-    public async Task Options_of_a_put_need_no_type_name()
+    public async Task Every_put_overload_accepts_options_as_a_target_typed_new_expression()
     {
         IKeyValueStore store = await homes.OpenAsync(Home.Server);
         RaftKvClient client = (RaftKvClient)store;

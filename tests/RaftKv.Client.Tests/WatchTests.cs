@@ -9,7 +9,7 @@ namespace RaftKv.Client.Tests;
 public sealed class WatchTests(Homes homes)
 {
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
-    public async Task A_watch_delivers_each_change_once_and_transactions_whole(Home home)
+    public async Task A_watch_delivers_each_change_once_and_does_not_split_transactions(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         IAsyncEnumerable<WatchBatch> asked = store.WatchAsync(KeyRange.Prefix("watch/"), new WatchOptions { IncludePrevious = true });
@@ -30,7 +30,7 @@ public sealed class WatchTests(Homes homes)
     }
 
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
-    public async Task A_watch_says_that_its_history_is_gone(Home home)
+    public async Task A_watch_from_a_compacted_revision_throws_CompactedException(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         long old = (await store.PutAsync("gone/a", "1")).Revision;
@@ -43,7 +43,7 @@ public sealed class WatchTests(Homes homes)
     }
 
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
-    public async Task A_watch_reports_progress_when_nothing_is_for_it(Home home)
+    public async Task A_watch_reports_progress_when_none_of_its_keys_change(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         long before = (await store.PutAsync("progress/a", "1")).Revision;
@@ -64,7 +64,7 @@ public sealed class WatchTests(Homes homes)
     }
 
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
-    public async Task A_watch_ends_when_its_consumer_wants(Home home)
+    public async Task A_watch_ends_when_it_is_cancelled(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         using CancellationTokenSource enough = new();
@@ -77,7 +77,7 @@ public sealed class WatchTests(Homes homes)
     }
 
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
-    public async Task A_large_revision_comes_whole(Home home)
+    public async Task A_large_revision_is_delivered_in_one_batch(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         long first = (await store.PutAsync("large/0", "")).Revision;
