@@ -16,7 +16,7 @@ public sealed class BadInputTests
     [InlineData("--keys=none", "--keys must be a number from 100 to 10000000, not 'none'.")]
     [InlineData("--nodes=2", "--nodes must be a number from 3 to 9, not '2'.")]
     [InlineData("--seed=-1", "--seed must be a number")]
-    public async Task A_mistake_on_the_command_line_is_one_sentence(string argument, string sentence)
+    public async Task A_command_line_mistake_prints_a_single_error_line(string argument, string sentence)
     {
         SampleProgram.Outcome run = await SampleProgram.RunAsync(argument);
 
@@ -26,7 +26,7 @@ public sealed class BadInputTests
     }
 
     [Fact]
-    public async Task A_port_in_use_is_named()
+    public async Task A_node_fails_to_start_on_a_port_in_use_and_names_the_port()
     {
         using TemporaryFolder folder = new();
         using TcpListener taken = new(IPAddress.Loopback, 0);
@@ -66,7 +66,7 @@ public sealed class BadInputTests
     }
 
     [Fact]
-    public async Task A_key_over_the_limit_is_refused_and_the_node_goes_on()
+    public async Task An_oversized_key_or_value_is_rejected_and_the_node_keeps_running()
     {
         using TemporaryFolder folder = new();
         await using NodeProcess node = StartNode(folder, id: 1, cluster: "blue");
@@ -85,7 +85,7 @@ public sealed class BadInputTests
     }
 
     [Fact]
-    public async Task A_node_ends_when_its_parent_does()
+    public async Task A_node_exits_when_its_parent_does()
     {
         using TemporaryFolder folder = new();
         await using NodeProcess node = StartNode(folder, id: 1, cluster: "blue");

@@ -9,7 +9,7 @@ public sealed partial class CommandTests
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Every_command_for_a_running_cluster_does_what_it_says()
+    public async Task Every_documented_cluster_command_prints_the_documented_output()
     {
         Assert.SkipWhen(OperatingSystem.IsWindows(), "The commands are for a shell.");
         IReadOnlyList<Runbook.Step> steps = Runbook.Read(await File.ReadAllTextAsync(Path.Combine(AppContext.BaseDirectory, "Commands.txt"), Cancel));
@@ -28,7 +28,7 @@ public sealed partial class CommandTests
     }
 
     [Fact]
-    public async Task The_sample_restores_a_member_and_forces_a_new_cluster_by_itself()
+    public async Task The_sample_restores_a_member_from_a_backup_and_forces_a_new_cluster()
     {
         Assert.SkipWhen(OperatingSystem.IsWindows(), "The commands are for a shell.");
         using TemporaryFolder folder = new();

@@ -14,7 +14,7 @@ public sealed class DamageTests
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task A_bit_flipped_in_the_middle_of_the_log_that_nothing_else_holds_stops_the_start_and_is_named()
+    public async Task A_bit_flip_in_a_log_entry_that_is_not_yet_in_the_store_fails_startup_and_names_the_file()
     {
         using TemporaryFolder folder = new();
         await FillAsync(folder, checkpointKib: 65536);
@@ -25,7 +25,7 @@ public sealed class DamageTests
     }
 
     [Fact]
-    public async Task A_bit_flipped_in_what_the_store_holds_too_is_named_and_costs_nothing()
+    public async Task A_bit_flip_in_a_log_entry_that_is_already_in_the_store_is_reported_and_loses_no_data()
     {
         using TemporaryFolder folder = new();
         await FillAsync(folder, isHalfInStore: true);
@@ -37,7 +37,7 @@ public sealed class DamageTests
 
     // The file is given its full length when it is made, so that no crash can shorten it.
     [Fact]
-    public async Task A_log_file_that_was_cut_stops_the_start_and_is_named()
+    public async Task A_truncated_log_file_fails_startup_and_is_named_in_the_error()
     {
         using TemporaryFolder folder = new();
         await FillAsync(folder);
@@ -48,7 +48,7 @@ public sealed class DamageTests
     }
 
     [Fact]
-    public async Task A_bit_flipped_at_the_end_of_the_log_is_named_and_no_wrong_value_is_served()
+    public async Task A_bit_flip_at_the_end_of_the_log_is_reported_and_no_wrong_value_is_served()
     {
         using TemporaryFolder folder = new();
         await FillAsync(folder);
@@ -59,7 +59,7 @@ public sealed class DamageTests
     }
 
     [Fact]
-    public async Task A_bit_flipped_in_a_page_is_named_and_no_wrong_value_is_served()
+    public async Task A_bit_flip_in_a_store_page_is_reported_and_no_wrong_value_is_served()
     {
         using TemporaryFolder folder = new();
         await FillAsync(folder, isHalfInStore: true);

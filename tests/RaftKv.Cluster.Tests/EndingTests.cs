@@ -15,7 +15,7 @@ public sealed class EndingTests
     [Theory]
     [InlineData("-INT", ExitCodes.Interrupted)]
     [InlineData("-KILL", 128 + 9)]
-    public async Task The_nodes_end_with_the_job(string signal, int exitCode)
+    public async Task The_nodes_exit_when_their_job_gets_a_signal(string signal, int exitCode)
     {
         Assert.SkipUnless(OperatingSystem.IsLinux(), "Signals are sent with kill and set to their defaults by the env of coreutils.");
         using TemporaryFolder folder = new();

@@ -6,7 +6,7 @@ namespace RaftKv.Cluster.Tests;
 public sealed class LockTests
 {
     [Fact]
-    public async Task A_directory_is_locked_where_dotnet_is_told_to_lock_no_files()
+    public async Task A_directory_is_locked_even_if_dotnet_file_locking_is_disabled()
     {
         Assert.SkipUnless(OperatingSystem.IsLinux(), "The env of coreutils sets the switch, and Windows has none.");
         using TemporaryFolder folder = new();

@@ -6,7 +6,7 @@ public sealed class LoopTests
 {
     /// <summary><c>RAFTKV_ROUNDS</c> multiplies the rounds, <c>RAFTKV_SEED</c> chooses them.</summary>
     [Fact]
-    public async Task Any_process_may_be_killed_or_frozen_at_any_moment_and_nothing_acknowledged_is_lost_or_doubled()
+    public async Task No_acknowledged_write_is_lost_or_duplicated_when_processes_are_killed_or_frozen()
     {
         Assert.SkipWhen(OperatingSystem.IsWindows(), "Signals are sent with kill.");
         string seed = Environment.GetEnvironmentVariable("RAFTKV_SEED") ?? "1";

@@ -8,7 +8,7 @@ public sealed class MainJobTests
 
     [Long]
     [Fact]
-    public async Task The_main_job_kills_its_leader_and_every_check_holds()
+    public async Task The_main_job_passes_every_check_after_killing_the_leader()
     {
         SampleProgram.Outcome run = await SampleProgram.RunAsync(Patience, ["--keys", "2000", "--seed", "7"]);
 
@@ -20,7 +20,7 @@ public sealed class MainJobTests
     }
 
     [Fact]
-    public async Task Help_names_the_options_and_is_no_failure()
+    public async Task Help_lists_the_options_and_exits_with_zero()
     {
         SampleProgram.Outcome run = await SampleProgram.RunAsync("--help");
 
