@@ -13,7 +13,7 @@ public sealed class BrowserTests
     private static readonly string[] Names = ["chromium", "chromium-browser", "google-chrome"];
 
     [Fact]
-    public async Task The_console_shows_a_cluster_before_while_and_after_its_leader_is_killed()
+    public async Task The_console_shows_the_cluster_before_during_and_after_a_leader_failure()
     {
         await using Browser browser = await Browser.OpenAsync();
         using Shop shop = new();
@@ -63,7 +63,7 @@ public sealed class BrowserTests
     }
 
     [Fact]
-    public async Task Keys_fold_by_their_slashes_and_no_frame_surrounds_the_page()
+    public async Task The_key_browser_groups_keys_into_folders_and_draws_no_focus_outline_around_the_page()
     {
         await using ConsoleHost host = await ConsoleHost.StartAsync(settings: new() { ["RaftKv:ClusterId"] = "payments" });
         foreach (string key in (string[])["accounts/eu/1001", "accounts/eu/1002", "accounts/next", "accounts/us/2001", "limits/daily", "version"])
@@ -90,7 +90,7 @@ public sealed class BrowserTests
     }
 
     [Fact]
-    public async Task Keys_are_edited_by_keyboard_and_stay_text_whatever_they_contain()
+    public async Task Keys_can_be_edited_by_keyboard_and_HTML_in_them_is_shown_as_text()
     {
         const string Hostile = "<img src=x onerror=\"document.title='run'\"><script>document.title='run'</script>";
         await using ConsoleHost host = await ConsoleHost.StartAsync(static options => options.AllowsWrites = true);
@@ -119,7 +119,7 @@ public sealed class BrowserTests
     }
 
     [Fact]
-    public async Task Changes_appear_while_the_page_is_open_and_a_backup_is_downloaded()
+    public async Task The_console_shows_live_changes_and_downloads_a_backup()
     {
         await using ConsoleHost host = await ConsoleHost.StartAsync(static options => options.AllowsWrites = true);
         await using Browser browser = await Browser.OpenAsync();

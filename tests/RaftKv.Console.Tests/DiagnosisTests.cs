@@ -8,7 +8,7 @@ public sealed class DiagnosisTests
     private static readonly DateTimeOffset Now = new(2030, 1, 1, 0, 0, 0, TimeSpan.Zero);
 
     [Fact]
-    public void A_member_that_trails_a_busy_leader_does_not_lag_but_one_that_lacks_old_entries_does()
+    public void Lag_is_reported_for_a_member_that_lacks_old_entries_but_not_for_one_that_trails_a_busy_leader()
     {
         ClusterFacts earlier = Three(committed: 1000);
         ClusterFacts busy = Three(committed: 900_000, third => third.Applied = 1000);
@@ -20,7 +20,7 @@ public sealed class DiagnosisTests
     }
 
     [Fact]
-    public void A_member_of_an_older_release_is_judged_by_what_the_leader_knows()
+    public void The_lag_of_a_member_of_an_older_release_is_taken_from_the_leader()
     {
         ClusterFacts facts = Three(committed: 10);
         facts.Answers = [.. facts.Answers.Take(2)];
@@ -32,7 +32,7 @@ public sealed class DiagnosisTests
     }
 
     [Fact]
-    public void Without_a_majority_the_survivor_with_the_newest_term_is_named_not_the_longest_log()
+    public void After_quorum_loss_the_advice_picks_the_survivor_with_the_newest_term_over_the_longest_log()
     {
         ClusterFacts facts = new()
         {
@@ -47,7 +47,7 @@ public sealed class DiagnosisTests
     }
 
     [Fact]
-    public void Nobody_is_told_to_force_a_new_cluster_while_a_majority_answers()
+    public void Forcing_a_new_cluster_is_not_advised_while_a_quorum_responds()
     {
         ClusterFacts facts = Three(committed: 10);
         foreach (MemberFacts answer in facts.Answers)
@@ -62,7 +62,7 @@ public sealed class DiagnosisTests
     [InlineData(24, 8, null)]
     [InlineData(24, 4, "warning")]
     [InlineData(24, -1, "critical")]
-    public void A_certificate_is_due_in_its_last_month_and_a_short_lived_one_in_its_last_fifth(int lifeHours, int leftHours, string? severity)
+    public void A_certificate_is_reported_in_its_last_month_or_the_last_fifth_of_a_short_lifetime(int lifeHours, int leftHours, string? severity)
     {
         DateTimeOffset end = Now.AddHours(leftHours);
         ClusterFacts facts = Three(committed: 10);
@@ -80,7 +80,7 @@ public sealed class DiagnosisTests
     }
 
     [Fact]
-    public void A_few_slow_flushes_are_no_finding_and_what_is_critical_comes_first()
+    public void A_few_slow_flushes_are_not_reported_and_critical_findings_are_listed_first()
     {
         Assert.Empty(Diagnosis.Of(Three(committed: 10, third => (third.Flushes, third.FlushMilliseconds) = (4, 5000)), null));
         ClusterFacts both = Three(committed: 10, third => (third.Flushes, third.FlushMilliseconds, third.IsShortOfSpace) = (5, 100, true));
@@ -99,7 +99,7 @@ public sealed class DiagnosisTests
     }
 
     [Fact]
-    public void A_tolerance_that_no_finding_explains_needs_another_look()
+    public void A_diagnosis_is_inconclusive_if_no_finding_explains_the_reduced_fault_tolerance()
     {
         ClusterFacts facts = Three(committed: 10);
         Assert.True(Diagnosis.IsConclusive(facts, null));
@@ -111,7 +111,7 @@ public sealed class DiagnosisTests
     }
 
     [Fact]
-    public void Facts_of_another_release_are_read_with_what_they_lack_and_add()
+    public void Facts_from_another_release_are_parsed_despite_missing_and_unknown_fields()
     {
         ClusterFacts facts = ClusterFacts.Parse(
             """{"members":[{"id":1,"name":"a","votes":true,"zone":"x"}],"answers":[{"id":1,"leader":1,"temperature":7}]}""");

@@ -9,7 +9,7 @@ public sealed class GateTests
     private static readonly string[] Orders = ["key", "transfer", "remove", "compact", "backup"];
 
     [Fact]
-    public async Task A_console_changes_nothing_unless_the_application_allows_it()
+    public async Task The_console_rejects_writes_unless_the_application_allows_them()
     {
         await using ConsoleHost host = await ConsoleHost.StartAsync();
         await host.Store.PutAsync("a", "1");
@@ -44,7 +44,7 @@ public sealed class GateTests
     [InlineData("Sec-Fetch-Site", "cross-site", HttpStatusCode.Forbidden)]
     [InlineData("Sec-Fetch-Site", "same-site", HttpStatusCode.Forbidden)]
     [InlineData("Sec-Fetch-Site", "same-origin", HttpStatusCode.OK)]
-    public async Task Pages_of_other_sites_get_no_answer(string header, string value, HttpStatusCode expected)
+    public async Task Cross_site_requests_are_rejected(string header, string value, HttpStatusCode expected)
     {
         await using ConsoleHost host = await ConsoleHost.StartAsync(static options => options.AllowsWrites = true);
         using HttpRequestMessage request = new(HttpMethod.Get, "api/keys");
@@ -58,7 +58,7 @@ public sealed class GateTests
     }
 
     [Fact]
-    public async Task A_form_that_says_nothing_of_its_origin_changes_nothing()
+    public async Task A_post_without_an_origin_header_is_forbidden()
     {
         await using ConsoleHost host = await ConsoleHost.StartAsync(static options => options.AllowsWrites = true);
         using StringContent order = new("""{"key":"YQ","text":"1","revision":0}""");
@@ -70,7 +70,7 @@ public sealed class GateTests
     }
 
     [Fact]
-    public async Task The_page_runs_nothing_but_its_own_files()
+    public async Task The_content_security_policy_allows_only_the_scripts_of_the_console()
     {
         await using ConsoleHost host = await ConsoleHost.StartAsync();
 
@@ -92,7 +92,7 @@ public sealed class GateTests
     [InlineData("key", "")]
     [InlineData("remove", """{"member":7}""")]
     [InlineData("compact", """{"revision":1000000}""")]
-    public async Task A_wrong_order_is_refused_with_a_reason(string path, string order)
+    public async Task An_invalid_request_is_rejected_with_a_reason(string path, string order)
     {
         await using ConsoleHost host = await ConsoleHost.StartAsync(static options => options.AllowsWrites = true);
         using HttpRequestMessage request = new(HttpMethod.Post, $"api/{path}") { Content = new StringContent(order) };

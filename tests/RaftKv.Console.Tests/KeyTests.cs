@@ -10,7 +10,7 @@ namespace RaftKv.WebConsole.Tests;
 public sealed class KeyTests
 {
     [Fact]
-    public async Task Keys_come_in_pages_and_a_search_finds_what_lies_far_behind()
+    public async Task Keys_are_listed_in_pages_and_a_search_finds_keys_beyond_the_first_page()
     {
         await using ConsoleHost host = await ConsoleHost.StartAsync();
         await host.Store.TransactAsync(Transaction.Always([.. Enumerable.Range(0, 120).Select(n => Operation.Put($"user/{n:000}", $"{n}"))]));
@@ -31,7 +31,7 @@ public sealed class KeyTests
     }
 
     [Fact]
-    public async Task Folders_are_jumped_over_however_many_keys_they_have()
+    public async Task A_listing_skips_over_a_folder_without_scanning_all_of_its_keys()
     {
         await using ConsoleHost host = await ConsoleHost.StartAsync();
         await Task.WhenAll(Enumerable.Range(0, 30_000).Chunk(125).Select(numbers =>
@@ -59,7 +59,7 @@ public sealed class KeyTests
     }
 
     [Fact]
-    public async Task Text_is_told_from_bytes_that_are_none()
+    public async Task Binary_data_is_shown_as_hex_and_long_text_is_truncated()
     {
         await using ConsoleHost host = await ConsoleHost.StartAsync();
         await host.Store.PutAsync(new byte[] { 0x62, 0xFF }, new byte[] { 0, 1, 2 });
@@ -76,7 +76,7 @@ public sealed class KeyTests
     }
 
     [Fact]
-    public async Task A_value_is_saved_only_over_the_one_that_was_read()
+    public async Task An_edit_is_rejected_if_the_value_changed_since_it_was_read()
     {
         await using ConsoleHost host = await ConsoleHost.StartAsync(static options => options.AllowsWrites = true);
         string key = Base64Url.EncodeToString("colour"u8);
@@ -94,7 +94,7 @@ public sealed class KeyTests
     }
 
     [Fact]
-    public async Task History_goes_back_to_the_creation_or_to_where_it_was_compacted()
+    public async Task The_history_of_a_key_goes_back_to_its_creation_or_to_the_last_compaction()
     {
         await using ConsoleHost host = await ConsoleHost.StartAsync();
         long third = 0;
@@ -115,7 +115,7 @@ public sealed class KeyTests
     }
 
     [Fact]
-    public async Task A_watch_tells_changes_of_its_keys_as_they_happen()
+    public async Task A_watch_streams_the_changes_under_its_prefix()
     {
         await using ConsoleHost host = await ConsoleHost.StartAsync();
         using Stream stream = await host.Client.GetStreamAsync("api/watch?prefix=a/", TestContext.Current.CancellationToken);

@@ -11,7 +11,7 @@ namespace RaftKv.WebConsole.Tests;
 public sealed class OperatorTests
 {
     [Fact]
-    public async Task The_status_names_members_leader_and_events()
+    public async Task The_status_lists_the_members_the_leader_and_events()
     {
         await using ConsoleHost host = await ConsoleHost.StartAsync();
         JsonNode status = await host.GetAsync("api/status");
@@ -25,7 +25,7 @@ public sealed class OperatorTests
     }
 
     [Fact]
-    public async Task The_disk_of_a_member_is_all_of_its_directories()
+    public async Task The_disk_usage_of_a_member_includes_its_data_and_log_directories()
     {
         using TemporaryFolder folder = new();
         await using ConsoleHost host = await ConsoleHost.StartAsync(settings: new()
@@ -42,7 +42,7 @@ public sealed class OperatorTests
     }
 
     [Fact]
-    public async Task The_charts_have_rate_latency_and_size_and_looking_writes_nothing()
+    public async Task The_charts_sample_rate_latency_and_size_without_writing_to_the_store()
     {
         await using ConsoleHost host = await ConsoleHost.StartAsync(settings: new() { ["RaftKv:ClusterId"] = "charted" });
 
@@ -60,7 +60,7 @@ public sealed class OperatorTests
     }
 
     [Fact]
-    public async Task A_lock_names_the_member_that_holds_it_and_one_that_has_gone_is_not_made_leader()
+    public async Task A_lock_shows_the_member_that_holds_it_and_an_unreachable_member_cannot_be_made_leader()
     {
         string members = string.Join(',', FreePorts.Pick(3).Select((address, at) => $"{at + 1}={address}"));
         ConsoleHost[] hosts = await Task.WhenAll(Enumerable.Range(1, 2).Select(member => ConsoleHost.StartAsync(
@@ -105,7 +105,7 @@ public sealed class OperatorTests
     }
 
     [Fact]
-    public async Task A_backup_makes_a_store_again()
+    public async Task A_downloaded_backup_can_be_restored()
     {
         await using ConsoleHost host = await ConsoleHost.StartAsync(static options => options.AllowsWrites = true);
         await host.Store.PutAsync("kept", "yes");
@@ -123,7 +123,7 @@ public sealed class OperatorTests
     }
 
     [Fact]
-    public async Task A_removal_that_costs_the_majority_is_refused_and_can_be_forced()
+    public async Task A_removal_that_would_lose_the_quorum_is_rejected_unless_forced()
     {
         string members = string.Join(',', FreePorts.Pick(3).Select((address, at) => $"{at + 1}={address}"));
         ConsoleHost[] hosts = await Task.WhenAll(StartAsync(1), StartAsync(2));

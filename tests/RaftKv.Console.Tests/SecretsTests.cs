@@ -35,7 +35,7 @@ public sealed class SecretsTests : IAsyncDisposable
     private KeyValueStore Store => _app!.Services.GetRequiredService<KeyValueStore>();
 
     [Fact]
-    public async Task A_visitor_of_the_console_finds_no_secret_by_any_route()
+    public async Task No_console_route_reveals_confidential_keys_to_an_anonymous_visitor()
     {
         await StartAsync(static app => app.MapRaftKvConsole("/raftkv", static console => console.AllowsWrites = true));
         string master = (await Store.RangeAsync(KeyRange.Prefix("ring/"))).Items[0].KeyText;
@@ -65,7 +65,7 @@ public sealed class SecretsTests : IAsyncDisposable
     [InlineData("authorized", true)]
     [InlineData("everybody", true)]
     [InlineData("reader", false)]
-    public async Task Those_whom_the_application_lets_change_everything_see_everything(string how, bool sees)
+    public async Task Confidential_keys_are_shown_only_to_authorized_writers_or_when_explicitly_enabled(string how, bool sees)
     {
         await StartAsync(app => _ = how switch
         {
@@ -84,7 +84,7 @@ public sealed class SecretsTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task An_unknown_client_of_the_etcd_api_finds_no_secret_by_any_route()
+    public async Task No_etcd_API_call_reveals_confidential_keys_to_an_unauthenticated_client()
     {
         await StartAsync(static app => app.MapEtcdApi());
         await using RaftKvClient client = new($"http://{_address}");
@@ -129,7 +129,7 @@ public sealed class SecretsTests : IAsyncDisposable
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task The_etcd_api_serves_secrets_if_it_is_told_to_or_knows_the_client(bool isTold)
+    public async Task The_etcd_API_serves_confidential_keys_if_enabled_or_if_the_client_is_authorized(bool isTold)
     {
         await StartAsync(app => (isTold ? app.MapGroup("") : app.MapGroup("").RequireAuthorization()).MapEtcdApi(), servesSecrets: isTold);
         if (!isTold)
@@ -141,7 +141,7 @@ public sealed class SecretsTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task What_is_open_warns_at_the_start()
+    public async Task An_unprotected_console_or_etcd_API_logs_a_warning_at_startup()
     {
         await StartAsync(static app => app.MapEtcdApi().MapRaftKvConsole("/raftkv"));
 
@@ -153,7 +153,7 @@ public sealed class SecretsTests : IAsyncDisposable
     [Theory]
     [InlineData("Development", false)]
     [InlineData("Production", true)]
-    public async Task Nothing_warns_in_development_or_behind_authorization(string environment, bool isGuarded)
+    public async Task No_warning_is_logged_in_development_or_behind_authorization(string environment, bool isGuarded)
     {
         await StartAsync(
             app => (isGuarded ? app.MapGroup("").RequireAuthorization() : app.MapGroup("")).MapEtcdApi().MapRaftKvConsole("/raftkv"), environment);
