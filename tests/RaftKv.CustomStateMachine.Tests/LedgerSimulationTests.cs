@@ -8,11 +8,11 @@ public sealed class LedgerSimulationTests
 {
     [Long]
     [Fact]
-    public void Money_is_neither_made_nor_lost_whatever_fails() => new Simulation(() => new LedgerWorkload()).Check(1, 100);
+    public void The_ledger_conserves_money_under_random_faults() => new Simulation(() => new LedgerWorkload()).Check(1, 100);
 
     [Long]
     [Fact]
-    public void A_forgotten_flush_is_found_and_its_story_told_in_a_few_steps()
+    public void The_simulator_finds_a_missing_flush_and_prints_the_shortest_failing_scenario()
     {
         Simulation simulation = new(() => new LedgerWorkload(forgetsFlush: true));
 

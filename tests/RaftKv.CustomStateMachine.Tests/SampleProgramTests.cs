@@ -7,7 +7,7 @@ namespace RaftKv.CustomStateMachine.Tests;
 public sealed class SampleProgramTests
 {
     [Fact]
-    public async Task The_program_ends_with_audits_that_agree()
+    public async Task The_sample_program_exits_with_matching_audits()
     {
         ProcessStartInfo start = new("dotnet", typeof(LedgerMachine).Assembly.Location) { RedirectStandardOutput = true };
         using Process program = Process.Start(start)!;
