@@ -49,7 +49,7 @@ public sealed class ApplicationUrlsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Calls_of_gRPC_are_not_served_at_the_applications_urls()
+    public async Task Grpc_calls_are_not_served_at_the_URLs_of_the_application()
     {
         await using WebApplication app = await StartAsync(
             [$"--urls=http://127.0.0.1:{_own}"],
@@ -63,7 +63,7 @@ public sealed class ApplicationUrlsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task An_url_with_https_has_the_applications_certificate()
+    public async Task An_HTTPS_URL_uses_the_certificate_of_the_application()
     {
         using CertificateFolder files = new();
         await using WebApplication app = await StartAsync(
@@ -73,7 +73,7 @@ public sealed class ApplicationUrlsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task An_url_at_the_APIs_port_is_served_by_that()
+    public async Task An_application_URL_on_the_API_port_serves_the_API()
     {
         await using WebApplication app = await StartAsync([$"--urls=http://127.0.0.1:{_etcd}"], null);
         Assert.Equal(HttpStatusCode.OK, await PostAsync(_etcd, "/v3/kv/range", 0));
@@ -82,7 +82,7 @@ public sealed class ApplicationUrlsTests : IAsyncLifetime
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Endpoints_that_the_application_names_itself_still_go_before_its_urls(bool isInCode)
+    public async Task Explicit_Kestrel_endpoints_take_precedence_over_the_urls_setting(bool isInCode)
     {
         string url = $"http://127.0.0.1:{_own}";
         await using WebApplication app = await (isInCode
@@ -98,7 +98,7 @@ public sealed class ApplicationUrlsTests : IAsyncLifetime
     [InlineData("configuration", false)]
     [InlineData("code", true)]
     [InlineData("code", false)]
-    public async Task The_applications_endpoints_keep_their_limits_and_the_APIs_port_has_none(string namedBy, bool limitsFirst)
+    public async Task Kestrel_limits_apply_to_application_endpoints_but_not_to_the_API_port(string namedBy, bool limitsFirst)
     {
         string url = $"http://127.0.0.1:{_own}";
         void Configure(KestrelServerOptions kestrel)
@@ -123,7 +123,7 @@ public sealed class ApplicationUrlsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Where_the_API_has_the_only_port_a_limit_that_is_set_after_it_applies()
+    public async Task A_limit_set_after_the_API_is_added_applies_if_the_API_has_the_only_port()
     {
         await using WebApplication app = await StartAsync([], null, static kestrel => kestrel.Limits.Http2.MaxStreamsPerConnection = 7);
         Assert.Equal(7, await StreamsMaxAsync(_etcd));

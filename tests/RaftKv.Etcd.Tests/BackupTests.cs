@@ -17,10 +17,10 @@ public sealed class BackupTests : IAsyncDisposable
     private string[] Saving => [$"--backup-folder={Backups}", "--backup-interval=100ms"];
 
     [Fact]
-    public Task Every_command_of_the_page_prints_what_the_page_says() => MigrationPageTests.FollowAsync("backups.md", 8, "etcdctl", "bash");
+    public Task The_backups_page_commands_print_the_documented_output() => MigrationPageTests.FollowAsync("backups.md", 8, "etcdctl", "bash");
 
     [Fact]
-    public async Task After_killed_leaders_a_deleted_prefix_and_the_loss_of_all_disks_one_command_restores_the_revision_before_the_deletion()
+    public async Task After_leader_kills_and_the_loss_of_all_disks_a_restore_recovers_the_revision_before_a_deletion()
     {
         Seat[] seats = Seats("old");
         ServerRun Start(Seat seat) => Keep(ServerRun.Apart(
@@ -59,7 +59,7 @@ public sealed class BackupTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Empty_servers_with_the_flag_begin_with_keys_and_users_and_with_their_own_members()
+    public async Task Empty_servers_with_a_restore_folder_start_with_the_saved_keys_and_users_and_new_members()
     {
         await SaveOneKeyAndOneUserAsync();
         Seat[] seats = Seats("new");
@@ -74,7 +74,7 @@ public sealed class BackupTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task The_tool_makes_the_directories_of_applications_and_names_what_is_wrong()
+    public async Task An_embedded_restore_creates_an_application_directory_and_reports_invalid_input()
     {
         await SaveOneKeyAndOneUserAsync();
         string data = Path.Combine(_folder.Path, "application");

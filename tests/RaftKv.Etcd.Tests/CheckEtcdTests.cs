@@ -10,7 +10,7 @@ namespace RaftKv.Etcd.Tests;
 public sealed class CheckEtcdTests
 {
     [Fact]
-    public async Task A_stopped_etcd_is_tried_and_stays_as_it_is()
+    public async Task Checking_a_stopped_etcd_leaves_its_files_unchanged()
     {
         using EtcdSample sample = new("single-3.5.30");
         string[] Listing() => [.. new DirectoryInfo(sample.Root).EnumerateFileSystemInfos("*", SearchOption.AllDirectories)
@@ -24,7 +24,7 @@ public sealed class CheckEtcdTests
     }
 
     [Fact]
-    public async Task An_etcd_is_tried_while_it_writes()
+    public async Task An_etcd_can_be_checked_while_it_writes()
     {
         await using EtcdLife life = new(seed: 1);
         await life.BeginAsync();
@@ -41,7 +41,7 @@ public sealed class CheckEtcdTests
     }
 
     [Fact]
-    public async Task What_would_be_refused_is_named_while_etcd_runs()
+    public async Task Checking_a_running_etcd_reports_what_would_prevent_a_takeover()
     {
         using TemporaryFolder data = new();
         await using TestServer etcd = await TestServer.StartEtcdAsync(Programs.Require("etcd"), [$"--data-dir={data.Path}"]);

@@ -7,7 +7,7 @@ namespace RaftKv.Etcd.Tests;
 public sealed partial class ClusterTests
 {
     [Fact]
-    public async Task Members_serve_alike_survive_a_death_and_take_a_new_one()
+    public async Task A_cluster_serves_on_every_member_changes_its_membership_and_survives_a_member_failure()
     {
         TestServer[] members = await TestServer.StartThreeAsync();
         try
@@ -38,7 +38,7 @@ public sealed partial class ClusterTests
     }
 
     [Fact]
-    public async Task Every_member_refuses_to_promote_a_learner_that_never_ran_and_to_remove_a_voter_that_the_majority_needs()
+    public async Task Every_member_refuses_to_promote_an_unstarted_learner_or_to_remove_a_voter_needed_for_quorum()
     {
         Programs.Require("etcdctl");
         TestServer[] members = await TestServer.StartThreeAsync();

@@ -37,7 +37,7 @@ public sealed class CommandLineTests
     [InlineData("--enable-log-rotation --log-rotation-config-json={", 1, "invalid log rotation config")]
     [InlineData("--enable-distributed-tracing --distributed-tracing-sampling-rate=-1", 1, "must be between 0 and 1000000")]
     [InlineData("--version", 0, "etcd Version: 3.5.30")]
-    public async Task A_command_line_is_refused_as_etcd_refuses_it(string argument, int exitCode, string said)
+    public async Task An_invalid_command_line_fails_with_the_message_and_exit_code_of_etcd(string argument, int exitCode, string said)
     {
         (int code, string output) = await TestServer.RunAsync(Nothing, argument.Split(' '));
         Assert.Contains(said, output, StringComparison.Ordinal);
@@ -45,7 +45,7 @@ public sealed class CommandLineTests
     }
 
     [Fact]
-    public async Task A_variable_that_a_flag_shadows_and_one_with_a_wrong_value_are_refused()
+    public async Task An_environment_variable_that_is_invalid_or_shadowed_by_a_flag_is_rejected()
     {
         (int code, string output) = await TestServer.RunAsync(new Dictionary<string, string> { ["ETCD_NAME"] = "x" }, "--name=y");
         Assert.Equal(1, code);
@@ -61,7 +61,7 @@ public sealed class CommandLineTests
     [InlineData("\uFEFFheartbeat-interval: '900'\r\nunknown: 1\r\n")]
     [InlineData("{\"heartbeat-interval\": 900}")]
     [InlineData("# comment\nname:\t\"x\"\nheartbeat-interval:\t900\n")]
-    public async Task A_configuration_file_reads_the_same_however_it_was_saved(string text)
+    public async Task A_configuration_file_is_parsed_the_same_regardless_of_how_it_was_saved(string text)
     {
         string file = Path.GetTempFileName();
         try

@@ -9,7 +9,7 @@ namespace RaftKv.Etcd.Tests;
 public sealed class ConsoleTests
 {
     [Fact]
-    public async Task A_server_shows_its_console_to_whoever_may_read_everything()
+    public async Task With_authentication_the_console_admits_only_users_who_may_read_all_keys()
     {
         await using TestServer server = await TestServer.StartAsync("--enable-console");
         // Each browser has cookies of its own.
@@ -34,7 +34,7 @@ public sealed class ConsoleTests
     }
 
     [Fact]
-    public async Task A_cookie_from_before_a_role_changed_is_as_none()
+    public async Task A_console_cookie_is_invalid_after_roles_change()
     {
         using CertificateFolder files = new();
         await using TestServer server =
@@ -56,7 +56,7 @@ public sealed class ConsoleTests
     }
 
     [Fact]
-    public async Task A_server_has_no_console_unless_it_is_told_to()
+    public async Task The_console_is_disabled_by_default()
     {
         await using TestServer server = await TestServer.StartAsync();
         using HttpClient browser = new();

@@ -29,7 +29,7 @@ public sealed class DirectCallsTests : IDisposable
     private readonly HttpClient _http = new();
 
     [Fact]
-    public async Task Valid_and_malformed_requests_get_the_same_response_both_ways()
+    public async Task Direct_and_library_handlers_respond_identically_to_valid_and_malformed_requests()
     {
         await using TestServer server = await TestServer.StartAsync();
         foreach ((string key, int bytes) in (ValueTuple<string, int>[])[("k", 10), ("medium", 5000), ("large", 1 << 20)])
@@ -48,7 +48,7 @@ public sealed class DirectCallsTests : IDisposable
     }
 
     [Fact]
-    public async Task A_put_that_is_incomplete_at_its_deadline_fails_and_is_not_written_both_ways()
+    public async Task A_put_that_is_incomplete_at_its_deadline_fails_and_is_not_written_by_either_handler()
     {
         await using TestServer server = await TestServer.StartAsync();
         static byte[] Put(int bytes) =>

@@ -9,7 +9,7 @@ public sealed class DocumentTests
     [InlineData("troubleshooting")]
     [InlineData("runbook")]
     [InlineData("backup")]
-    public async Task What_is_done_to_a_cluster_works(string document)
+    public async Task The_documented_cluster_operations_work(string document)
     {
         using CertificateFolder files = new();
         TestServer[] members = await TestServer.StartThreeAsync(files);
@@ -36,7 +36,7 @@ public sealed class DocumentTests
     }
 
     [Fact]
-    public async Task The_API_as_JSON_and_the_settings_that_are_tuned_work()
+    public async Task The_documented_JSON_API_calls_and_tuning_settings_work()
     {
         using CertificateFolder files = new();
         await using TestServer server = await TestServer.StartAsync();

@@ -11,7 +11,7 @@ namespace RaftKv.Etcd.Tests;
 public sealed class DotnetClientTests
 {
     [Fact]
-    public async Task It_puts_reads_watches_transacts_leases_locks_and_elects()
+    public async Task The_dotnet_client_can_use_keys_watches_transactions_leases_locks_and_elections()
     {
         await using TestServer server = await TestServer.StartAsync();
         using EtcdClient client = new(server.Url, configureChannelOptions: channel => channel.Credentials = ChannelCredentials.Insecure);

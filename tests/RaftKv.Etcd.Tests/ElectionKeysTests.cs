@@ -10,7 +10,7 @@ public sealed class ElectionKeysTests
     private static readonly byte[] Name = "invoices"u8.ToArray();
 
     [Fact]
-    public async Task Data_below_a_name_neither_holds_a_lock_nor_leads()
+    public async Task Ordinary_keys_under_a_lock_or_election_name_are_not_treated_as_contenders()
     {
         await using TestServer server = await TestServer.StartAsync();
         using HttpClient client = new() { BaseAddress = new Uri($"{server.Url}/v3/") };

@@ -16,7 +16,7 @@ public sealed class EmbeddedToolTests
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task One_address_is_enough_to_see_all_members_move_the_leader_and_change_who_belongs()
+    public async Task The_tool_lists_members_moves_the_leader_and_changes_membership_through_one_address()
     {
         await using EmbeddedMembers cluster = await new EmbeddedMembers().StartAsync(3);
         async Task<JsonNode> StatusAsync() => JsonNode.Parse(await cluster.SucceedAsync("status", "--voters=3", "-o", "json"))!;
@@ -51,7 +51,7 @@ public sealed class EmbeddedToolTests
     }
 
     [Fact]
-    public async Task A_member_without_a_majority_tells_how_it_is_and_gives_what_it_has()
+    public async Task A_member_without_quorum_serves_its_status_serializable_reads_and_a_snapshot()
     {
         await using EmbeddedMembers cluster = await new EmbeddedMembers().StartAsync(2);
         await cluster.SucceedAsync("put", "kept", "1");
@@ -70,7 +70,7 @@ public sealed class EmbeddedToolTests
     }
 
     [Fact]
-    public async Task Keys_of_any_bytes_are_put_read_listed_and_deleted()
+    public async Task The_tool_puts_gets_lists_and_deletes_keys_with_arbitrary_bytes()
     {
         await using EmbeddedMembers cluster = await new EmbeddedMembers().StartAsync(1);
         await KeyCommandSteps.FollowAsync(cluster.RunAsync, cluster.Folder);
@@ -78,7 +78,7 @@ public sealed class EmbeddedToolTests
     }
 
     [Fact]
-    public async Task A_backup_and_a_list_of_many_messages_arrive_whole()
+    public async Task A_backup_and_a_listing_that_span_many_messages_arrive_complete()
     {
         await using EmbeddedMembers cluster = await new EmbeddedMembers().StartAsync(1);
         KeyValueStore store = cluster.Stores[0];
@@ -99,7 +99,7 @@ public sealed class EmbeddedToolTests
     }
 
     [Fact]
-    public async Task The_secret_comes_from_a_file_or_a_variable_and_each_mistake_is_named()
+    public async Task The_secret_is_read_from_a_file_or_a_variable_and_each_connection_mistake_is_reported()
     {
         await using EmbeddedMembers cluster = await new EmbeddedMembers().StartAsync(1);
         string file = Path.Combine(cluster.Folder, "secret");
@@ -119,7 +119,7 @@ public sealed class EmbeddedToolTests
     }
 
     [Fact]
-    public async Task A_cluster_without_secret_or_certificates_lets_no_operator_in()
+    public async Task A_cluster_without_a_secret_or_certificates_rejects_all_operators()
     {
         await using EmbeddedMembers cluster = await new EmbeddedMembers { SharedSecret = null }.StartAsync(1);
         await cluster.FailAsync("neither a shared secret nor certificates", "put", "a", "1");
@@ -127,14 +127,14 @@ public sealed class EmbeddedToolTests
     }
 
     [Fact]
-    public async Task An_application_may_keep_operators_out()
+    public async Task An_application_can_disable_operator_access()
     {
         await using EmbeddedMembers cluster = await new EmbeddedMembers { ServesOperators = false }.StartAsync(1);
         await cluster.FailAsync("serves no operators on this port", "status");
     }
 
     [Fact]
-    public async Task A_certificate_of_the_clusters_root_lets_an_operator_in_and_another_does_not()
+    public async Task An_operator_is_accepted_only_with_a_certificate_from_the_root_CA_of_the_cluster()
     {
         using CertificateFolder own = new(), other = new();
         PemCertificateSource Members(int member) => new(own["peer.crt"], own["peer.key"], own["ca.crt"]) { AcceptsUnnamed = true };

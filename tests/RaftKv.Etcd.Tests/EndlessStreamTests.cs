@@ -14,7 +14,7 @@ public sealed class EndlessStreamTests
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task A_server_that_stops_tells_those_who_watch_keep_alive_or_observe()
+    public async Task A_stopping_server_ends_watch_keepalive_and_observe_streams_with_an_error()
     {
         await using TestServer server = await TestServer.StartAsync();
         using GrpcChannel channel = GrpcChannel.ForAddress(server.Url);

@@ -16,7 +16,7 @@ public sealed class ErrorMapTests
     }
 
     [Fact]
-    public void A_write_that_was_refused_as_busy_is_reported_so() => Assert.Equal(
+    public void A_write_rejected_as_busy_maps_to_TooManyRequests() => Assert.Equal(
         EtcdStatus.TooManyRequests,
         ErrorMap.Translate(new RaftKvException("Busy.", WriteOutcome.NotApplied) { Error = RaftKvError.Busy }, isRead: false));
 }

@@ -10,7 +10,7 @@ public sealed class EtcdctlTests
 
     [Theory]
     [MemberData(nameof(Stories))]
-    public async Task Commands_answer_as_they_do_with_etcd(string name)
+    public async Task Etcdctl_commands_print_the_same_output_as_with_etcd(string name)
     {
         string version = await Etcdctl.VersionAsync();
         Story story = new(name);

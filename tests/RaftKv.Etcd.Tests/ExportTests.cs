@@ -12,7 +12,7 @@ public sealed class ExportTests
     [InlineData("single-3.5.30", true)]
     [InlineData("single-3.4.23", false)]
     [InlineData("replay-3.5.30", false)]
-    public async Task An_etcd_starts_on_what_was_taken_over_from_one(string name, bool isRunning)
+    public async Task Etcd_starts_on_the_export_of_data_that_was_taken_over_from_etcd(string name, bool isRunning)
     {
         Programs.Require("etcd");
         using EtcdSample sample = new(name);
@@ -30,7 +30,7 @@ public sealed class ExportTests
     }
 
     [Fact]
-    public async Task An_alarm_goes_there_and_back()
+    public async Task An_alarm_survives_an_export_and_a_new_takeover()
     {
         using EtcdSample sample = new("single-3.4.23");
         string exported = Path.Combine(sample.Root, "exported");

@@ -9,7 +9,7 @@ public sealed class FileSafetyTests
 {
     [Long]
     [Fact]
-    public async Task A_snapshot_is_not_called_saved_when_any_of_its_flushes_fails()
+    public async Task Saving_a_snapshot_fails_if_any_flush_fails()
     {
         using EtcdSample sample = new("snapshot-3.5.30");
         await using TestServer server = await TestServer.StartAsync();
@@ -25,7 +25,7 @@ public sealed class FileSafetyTests
     [Theory]
     [InlineData("fdatasync", 2)]
     [InlineData("fsync", 7)]
-    public async Task A_directory_is_not_called_restored_when_any_of_its_flushes_fails(string call, int flushes)
+    public async Task Restoring_a_snapshot_fails_if_any_flush_fails(string call, int flushes)
     {
         using EtcdSample sample = new("snapshot-3.5.30");
         string snapshot = Path.Combine(sample.Root, "snapshot.db");
@@ -34,7 +34,7 @@ public sealed class FileSafetyTests
     }
 
     [Fact]
-    public async Task All_that_is_made_in_an_open_directory_can_be_read_by_its_owner_alone()
+    public async Task All_created_files_and_directories_are_accessible_only_to_their_owner()
     {
         if (OperatingSystem.IsWindows())
         {

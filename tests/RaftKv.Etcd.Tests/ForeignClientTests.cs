@@ -13,7 +13,7 @@ public sealed class ForeignClientTests
     }
 
     [Fact]
-    public async Task The_node_client_sends_each_call_to_any_member()
+    public async Task The_Node_client_works_against_a_cluster_of_three_members()
     {
         TestServer[] servers = await TestServer.StartThreeAsync();
         try

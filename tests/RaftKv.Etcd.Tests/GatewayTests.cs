@@ -13,7 +13,7 @@ public sealed class GatewayTests
     private static readonly HttpClient Http = new();
 
     [Fact]
-    public async Task Scripts_get_the_answers_that_they_look_for()
+    public async Task JSON_calls_return_the_status_and_fields_that_scripts_expect()
     {
         await using TestServer server = await TestServer.StartAsync();
         (string Path, string Body, HttpStatusCode Status, string Part)[] calls =
@@ -51,7 +51,7 @@ public sealed class GatewayTests
     }
 
     [Fact]
-    public async Task A_watch_replays_follows_and_says_how_far_it_is()
+    public async Task A_JSON_watch_replays_history_and_then_streams_new_events()
     {
         await using TestServer server = await TestServer.StartAsync();
         await PostAsync(server, "kv/put", """{"key":"Zm9v","value":"MQ=="}""");
@@ -72,7 +72,7 @@ public sealed class GatewayTests
     }
 
     [Fact]
-    public async Task Machines_are_told_how_the_member_is()
+    public async Task The_health_probe_and_metrics_endpoints_report_the_state_of_the_member()
     {
         await using TestServer server = await TestServer.StartAsync();
         Assert.Equal("""{"health":"true","reason":""}""", await Http.GetStringAsync($"{server.Url}/health"));
@@ -85,7 +85,7 @@ public sealed class GatewayTests
     }
 
     [Fact]
-    public async Task A_port_for_metrics_serves_nothing_else()
+    public async Task A_metrics_port_does_not_serve_the_API()
     {
         int port = TestServer.FreePort();
         await using TestServer server = await TestServer.StartAsync($"--listen-metrics-urls=http://127.0.0.1:{port}");
@@ -96,7 +96,7 @@ public sealed class GatewayTests
     }
 
     [Fact]
-    public async Task A_transaction_of_serializable_reads_needs_no_majority()
+    public async Task A_transaction_of_serializable_reads_needs_no_quorum()
     {
         TestServer[] members = await TestServer.StartThreeAsync(processes: 0);
         await using TestServer left = members[0];
@@ -116,7 +116,7 @@ public sealed class GatewayTests
     }
 
     [Fact]
-    public async Task One_message_of_a_stream_is_one_chunk()
+    public async Task Each_stream_message_is_sent_as_one_HTTP_chunk()
     {
         await using TestServer server = await TestServer.StartAsync();
         foreach (int size in (int[])[5000, 300_000])
@@ -145,7 +145,7 @@ public sealed class GatewayTests
     [InlineData("HEAD", "kv/put", HttpStatusCode.NotImplemented)]
     [InlineData("GET", "kv/range", HttpStatusCode.BadRequest)]
     [InlineData("OPTIONS", "kv/put", HttpStatusCode.OK)]
-    public async Task Other_methods_than_POST_are_for_the_documented_paths_only(string method, string path, HttpStatusCode status)
+    public async Task Methods_other_than_POST_are_accepted_only_on_the_documented_paths(string method, string path, HttpStatusCode status)
     {
         await using TestServer server = await TestServer.StartAsync();
         using HttpRequestMessage request = new(new HttpMethod(method), $"{server.Url}/v3/{path}");
@@ -154,7 +154,7 @@ public sealed class GatewayTests
     }
 
     [Fact]
-    public void A_transaction_of_countless_empty_operations_is_refused_before_it_is_parsed()
+    public void A_transaction_with_too_many_empty_operations_is_rejected_before_it_is_parsed()
     {
         byte[] json = Encoding.ASCII.GetBytes($$"""{"success":[{{string.Join(',', Enumerable.Repeat("{}", 600_000))}}]}""");
         long before = GC.GetAllocatedBytesForCurrentThread();
@@ -166,7 +166,7 @@ public sealed class GatewayTests
     [Theory]
     [InlineData("raftkv")]
     [InlineData("etcd")]
-    public async Task A_WebSocket_carries_requests_and_answers_one_a_message(string program)
+    public async Task A_WebSocket_carries_one_request_or_response_per_message(string program)
     {
         await using TestServer server = await (program == "etcd" ? TestServer.StartEtcdAsync(Programs.Require("etcd"), []) : TestServer.StartAsync());
         using ClientWebSocket watch = await ConnectAsync(server, "watch");
@@ -178,7 +178,7 @@ public sealed class GatewayTests
     }
 
     [Fact]
-    public async Task A_WebSocket_is_for_allowed_origins_takes_a_token_and_ends_with_either_side()
+    public async Task A_WebSocket_checks_the_origin_accepts_a_token_and_closes_from_either_side()
     {
         await using TestServer server = await TestServer.StartAsync("--cors=https://shop.example", "--bcrypt-cost=4");
         await Assert.ThrowsAsync<WebSocketException>(

@@ -17,7 +17,7 @@ public sealed class HistoryTests : IDisposable
     public void Dispose() => _folder.Dispose();
 
     [Fact]
-    public async Task A_burst_of_writes_is_not_compacted_the_moment_it_arrives()
+    public async Task Automatic_compaction_does_not_remove_a_burst_of_writes_immediately()
     {
         (Seat a, Seat clock) = (new(_folder.Path, "a"), new(_folder.Path, "clock"));
         await using ServerRun run =
@@ -32,7 +32,7 @@ public sealed class HistoryTests : IDisposable
     }
 
     [Fact]
-    public async Task A_watch_from_the_compacted_revision_has_no_previous_value_though_another_watch_had_it()
+    public async Task A_watch_from_the_compacted_revision_gets_no_previous_value_even_if_another_watch_did()
     {
         Seat a = new(_folder.Path, "a");
         await using ServerRun run = await ServerRun.Here(a.Flags()).ServesAsync();

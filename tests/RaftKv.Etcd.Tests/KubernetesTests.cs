@@ -28,7 +28,7 @@ public sealed class KubernetesTests
         """;
 
     [Fact]
-    public async Task A_control_plane_works_on_the_server_and_goes_on_after_its_death()
+    public async Task A_Kubernetes_control_plane_runs_on_the_server_and_continues_after_the_server_is_killed()
     {
         await using ControlPlane cluster = await ControlPlane.StartAsync();
         await cluster.KubectlAsync("create namespace shop");

@@ -26,7 +26,7 @@ public sealed class LaterVersionTests : IDisposable
     [Theory]
     [InlineData("3.5.30", null, "7")]
     [InlineData("3.7.1", "3.7.0", null)]
-    public async Task The_stated_version_is_told_everywhere_with_the_fields_of_later_ones(string version, string? storage, string? lease)
+    public async Task The_stated_etcd_version_is_reported_everywhere_and_enables_its_fields(string version, string? storage, string? lease)
     {
         Seat a = new(_folder.Path, "a");
         await using ServerRun run = await ServerRun.Here([.. a.Flags(), $"--stated-version={version}"]).ServesAsync();
@@ -86,7 +86,7 @@ public sealed class LaterVersionTests : IDisposable
 
     [Long]
     [Fact]
-    public async Task A_streamed_range_is_read_as_it_is_taken_and_shows_one_revision()
+    public async Task A_streamed_range_is_read_at_the_pace_of_the_client_and_shows_one_revision()
     {
         Seat a = new(_folder.Path, "a");
         await using ServerRun run = await ServerRun.Here(a.Flags()).ServesAsync();
@@ -109,7 +109,7 @@ public sealed class LaterVersionTests : IDisposable
 
     [Long]
     [Fact]
-    public async Task Calls_that_a_client_traces_reach_the_collector_within_its_trace()
+    public async Task A_traced_call_is_exported_to_the_collector_as_part_of_the_client_trace()
     {
         ConcurrentQueue<string> exported = [];
         int port = TestServer.FreePort();

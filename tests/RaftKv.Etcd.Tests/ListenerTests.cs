@@ -11,7 +11,7 @@ namespace RaftKv.Etcd.Tests;
 public sealed class ListenerTests
 {
     [Fact]
-    public async Task HTTP_has_a_port_of_its_own_for_the_hosts_and_origins_that_are_allowed()
+    public async Task A_separate_HTTP_port_enforces_the_allowed_hosts_and_origins()
     {
         int port = TestServer.FreePort();
         await using TestServer server = await TestServer.StartAsync(
@@ -34,7 +34,7 @@ public sealed class ListenerTests
     }
 
     [Fact]
-    public async Task A_unix_socket_serves_in_the_place_of_one_that_was_left_behind()
+    public async Task A_Unix_socket_listener_replaces_a_stale_socket_file()
     {
         Assert.SkipUnless(OperatingSystem.IsLinux(), "An empty file stands for the old socket, which only Linux treats alike.");
         using TemporaryFolder folder = new();
@@ -46,7 +46,7 @@ public sealed class ListenerTests
     }
 
     [Fact]
-    public async Task Ports_with_TLS_keep_to_what_they_are_for()
+    public async Task A_TLS_metrics_port_does_not_serve_the_API()
     {
         using CertificateFolder files = new();
         int port = TestServer.FreePort();
@@ -63,7 +63,7 @@ public sealed class ListenerTests
     [Theory]
     [InlineData("0.0.0.0")]
     [InlineData("[::]")]
-    public async Task An_address_for_all_takes_both_families(string all)
+    public async Task A_wildcard_address_listens_on_IPv4_and_IPv6(string all)
     {
         Assert.SkipUnless(Socket.OSSupportsIPv6, "There is no IPv6.");
         string unshare = Programs.Require("unshare");
@@ -110,7 +110,7 @@ public sealed class ListenerTests
     }
 
     [Fact]
-    public async Task Clients_are_told_how_many_calls_a_connection_takes()
+    public async Task The_stream_limit_is_advertised_in_the_HTTP2_settings()
     {
         await using TestServer server = await TestServer.StartAsync("--max-concurrent-streams=7");
         using TcpClient client = new();
@@ -124,7 +124,7 @@ public sealed class ListenerTests
     }
 
     [Fact]
-    public async Task A_port_is_shared_with_another_server_if_both_are_told_to()
+    public async Task Two_servers_share_a_port_only_if_both_enable_port_reuse()
     {
         Assert.SkipUnless(OperatingSystem.IsLinux(), "Systems differ in what sharing a port means.");
         await using TestServer first = await TestServer.StartAsync("--socket-reuse-port");
@@ -136,7 +136,7 @@ public sealed class ListenerTests
 
     [Long]
     [Fact]
-    public async Task Idle_connections_leave_descriptors_for_the_log_and_room_for_clients_that_speak()
+    public async Task Idle_connections_cannot_exhaust_the_file_descriptors_needed_by_the_log_and_active_clients()
     {
         Assert.SkipUnless(OperatingSystem.IsLinux(), "The limit is read as Linux tells it.");
         using TemporaryFolder folder = new();

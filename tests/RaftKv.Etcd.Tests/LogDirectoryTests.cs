@@ -16,7 +16,7 @@ public sealed class LogDirectoryTests : IDisposable
     public void Dispose() => _folder.Delete(recursive: true);
 
     [Fact]
-    public async Task The_log_is_there_and_the_tools_find_it()
+    public async Task The_log_is_stored_in_the_WAL_directory_and_the_tools_find_it_there()
     {
         await PutAsync("a", Wal("wal"));
 
@@ -35,7 +35,7 @@ public sealed class LogDirectoryTests : IDisposable
     }
 
     [Fact]
-    public async Task A_missing_or_foreign_directory_is_named_and_nothing_is_lost()
+    public async Task A_missing_or_foreign_WAL_directory_fails_startup_without_data_loss()
     {
         await PutAsync("a", Wal("wal"));
 
@@ -51,7 +51,7 @@ public sealed class LogDirectoryTests : IDisposable
     }
 
     [Fact]
-    public async Task A_log_in_the_data_directory_moves_once_its_folder_is_made()
+    public async Task A_log_moves_out_of_the_data_directory_once_its_WAL_folder_exists()
     {
         await PutAsync("a");
         await using (ServerRun run = await ServerRun.Here([.. _seat.Flags(), Wal("wal")]).ServesAsync())
@@ -66,7 +66,7 @@ public sealed class LogDirectoryTests : IDisposable
     [Theory]
     [InlineData("data")]
     [InlineData("data/member/wal")]
-    public async Task A_place_among_the_members_own_files_is_not_used(string place)
+    public async Task A_WAL_directory_among_the_data_files_of_the_member_is_ignored(string place)
     {
         await PutAsync("a", Wal(place));
 
@@ -75,7 +75,7 @@ public sealed class LogDirectoryTests : IDisposable
     }
 
     [Fact]
-    public async Task A_snapshot_is_restored_into_both_directories()
+    public async Task A_snapshot_is_restored_into_the_data_and_WAL_directories()
     {
         await using (await ServerRun.Here([.. _seat.Flags(), Wal("wal")]).ServesAsync())
         {
@@ -96,7 +96,7 @@ public sealed class LogDirectoryTests : IDisposable
     }
 
     [Fact]
-    public async Task An_etcd_that_went_on_after_a_take_over_is_taken_over_again_and_the_first_log_is_set_aside()
+    public async Task A_second_takeover_after_etcd_ran_again_sets_the_first_log_aside()
     {
         string etcd = Programs.Require("etcd");
         for (int round = 1; round <= 2; round++)
@@ -137,7 +137,7 @@ public sealed class LogDirectoryTests : IDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task An_etcd_that_ran_there_after_a_restore_is_taken_over_with_its_writes(bool isLogCopied)
+    public async Task An_etcd_that_ran_after_a_restore_is_taken_over_with_its_writes(bool isLogCopied)
     {
         Programs.Require("etcd");
         await RestoreOneKeyAsync();
@@ -151,7 +151,7 @@ public sealed class LogDirectoryTests : IDisposable
     }
 
     [Fact]
-    public async Task A_backup_that_was_restored_without_the_flag_is_served_with_it()
+    public async Task A_backup_restored_without_a_WAL_directory_can_be_served_with_one()
     {
         await RestoreOneKeyAsync();
         Directory.CreateDirectory(At("wal"));
@@ -162,7 +162,7 @@ public sealed class LogDirectoryTests : IDisposable
     }
 
     [Fact]
-    public async Task After_both_have_written_the_advice_names_both_logs_and_discarding_removes_that_of_etcd()
+    public async Task After_etcd_and_raftkv_both_wrote_the_error_names_both_logs_and_discard_removes_the_etcd_log()
     {
         await PutByEtcdAsync("a");
         await PutAsync("b", Wal("wal"));
@@ -177,7 +177,7 @@ public sealed class LogDirectoryTests : IDisposable
     }
 
     [Fact]
-    public async Task Discarding_leaves_the_log_of_another_member()
+    public async Task Discarding_etcd_files_keeps_the_log_of_another_member()
     {
         await RestoreOneKeyAsync();
         await PutAsync("b");

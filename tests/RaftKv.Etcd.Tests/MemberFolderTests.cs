@@ -49,7 +49,7 @@ public sealed class MemberFolderTests : IDisposable
     [Theory]
     [InlineData(Past.Founded)]
     [InlineData(Past.TakenOver)]
-    public async Task A_member_folder_restored_beside_a_store_of_the_first_layout_sets_that_aside(Past past)
+    public async Task A_member_folder_restored_beside_an_old_layout_store_sets_that_store_aside(Past past)
     {
         await BeginAsync(past);
         await BackUpAndGoOnAsync();
@@ -61,7 +61,7 @@ public sealed class MemberFolderTests : IDisposable
     }
 
     [Fact]
-    public async Task A_store_of_the_first_layout_that_may_be_of_the_backup_beside_it_asks_which_is_meant()
+    public async Task Startup_fails_if_an_old_layout_store_may_derive_from_the_backup_beside_it()
     {
         await BeginAsync(Past.Founded);
         await BackUpAndGoOnAsync();
@@ -76,7 +76,7 @@ public sealed class MemberFolderTests : IDisposable
     }
 
     [Fact]
-    public async Task Restored_files_that_are_put_into_the_member_folder_set_the_store_aside()
+    public async Task Restored_files_copied_into_the_member_folder_set_the_existing_store_aside()
     {
         await BeginAsync(Past.TakenOver);
         await BackUpAndGoOnAsync();
@@ -89,7 +89,7 @@ public sealed class MemberFolderTests : IDisposable
 
     [Theory]
     [MemberData(nameof(Pasts))]
-    public async Task A_copy_of_the_member_folder_is_the_whole_member(Past past)
+    public async Task A_copy_of_the_member_folder_contains_the_entire_state_of_the_member(Past past)
     {
         await BeginAsync(past);
         await ServeAsync("copied");
@@ -105,7 +105,7 @@ public sealed class MemberFolderTests : IDisposable
     }
 
     [Fact]
-    public async Task A_removed_member_joins_again_once_its_member_folder_is_gone()
+    public async Task A_removed_member_can_rejoin_after_its_member_folder_is_deleted()
     {
         await using LivingMember first = new("a", _folder.Path);
         await using LivingMember second = new("b", _folder.Path) { Others = [$"a={first.PeerUrl}"] };
@@ -127,7 +127,7 @@ public sealed class MemberFolderTests : IDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task What_etcd_wrote_after_a_try_of_raftkv_is_served(bool isFirstLayout)
+    public async Task Writes_that_etcd_made_after_a_trial_run_of_raftkv_are_served(bool isFirstLayout)
     {
         await RunEtcdAsync("first");
         Assert.Equal("first", await ServeAsync());
@@ -143,7 +143,7 @@ public sealed class MemberFolderTests : IDisposable
     }
 
     [Fact]
-    public async Task What_etcd_wrote_is_served_also_when_it_has_compacted_and_changed_users_since()
+    public async Task Later_etcd_writes_are_served_even_if_etcd_also_compacted_and_changed_roles()
     {
         await RunEtcdAsync("first");
         await ServeAsync();
@@ -162,7 +162,7 @@ public sealed class MemberFolderTests : IDisposable
     [InlineData(false, "raftkv")]
     [InlineData(true, "etcd")]
     [InlineData(true, "raftkv")]
-    public async Task When_both_have_written_the_operator_chooses(bool isFirstLayout, string chosen)
+    public async Task Startup_fails_after_etcd_and_raftkv_both_wrote_until_the_operator_picks_one(bool isFirstLayout, string chosen)
     {
         await RunEtcdAsync("first");
         await ServeAsync("raftkv");
@@ -184,7 +184,7 @@ public sealed class MemberFolderTests : IDisposable
     }
 
     [Fact]
-    public async Task A_change_of_users_that_only_the_log_of_a_killed_raftkv_has_counts_as_written()
+    public async Task A_role_change_that_is_only_in_the_log_of_a_killed_raftkv_counts_as_a_write()
     {
         await RunEtcdAsync("first");
         await using (TestServer killed = await TestServer.StartProcessAsync(Flags))
@@ -198,7 +198,7 @@ public sealed class MemberFolderTests : IDisposable
 
     [Theory]
     [MemberData(nameof(Pasts))]
-    public async Task An_etcd_that_was_started_by_mistake_and_changed_nothing_costs_nothing(Past past)
+    public async Task Starting_etcd_by_mistake_without_writing_loses_no_data(Past past)
     {
         await BeginAsync(past);
         await ServeAsync("raftkv");
@@ -211,7 +211,7 @@ public sealed class MemberFolderTests : IDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Defragmenting_the_files_that_were_taken_over_costs_nothing(bool isRestored)
+    public async Task Defragmenting_the_etcd_files_after_a_takeover_loses_no_data(bool isRestored)
     {
         Programs.Require("etcdutl");
         await BeginAsync(Past.TakenOver);
@@ -229,7 +229,7 @@ public sealed class MemberFolderTests : IDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task A_start_that_is_killed_after_any_step_is_finished_by_the_next(bool isRestored)
+    public async Task A_startup_that_is_killed_after_any_step_is_completed_by_the_next_startup(bool isRestored)
     {
         string strace = await Strace.RequireAsync();
         await BeginAsync(Past.Founded);
@@ -260,7 +260,7 @@ public sealed class MemberFolderTests : IDisposable
     [Theory]
     [InlineData("default=http://127.0.0.1:1")]
     [InlineData("a=http://127.0.0.1:1,b=http://127.0.0.1:2")]
-    public async Task An_application_refuses_what_was_restored_for_servers(string cluster)
+    public async Task An_application_rejects_a_directory_that_was_restored_for_servers(string cluster)
     {
         await BeginAsync(Past.Founded);
         await BackUpAndGoOnAsync();
@@ -278,7 +278,7 @@ public sealed class MemberFolderTests : IDisposable
     }
 
     [Fact]
-    public async Task A_server_founds_nothing_beside_the_data_that_is_meant()
+    public async Task A_server_does_not_bootstrap_in_a_directory_that_holds_application_or_nested_server_data()
     {
         await (await KeyValueStore.OpenAsync(new KeyValueStoreOptions { DataDirectory = Data })).DisposeAsync();
         Assert.Contains("is an application's data directory", await RefuseAsync(), StringComparison.Ordinal);
@@ -289,7 +289,7 @@ public sealed class MemberFolderTests : IDisposable
     }
 
     [Fact]
-    public async Task A_store_of_the_first_layout_that_cannot_be_moved_is_served_where_it_is()
+    public async Task An_old_layout_store_that_cannot_be_moved_is_served_in_place()
     {
         Requires.SymbolicLinks();
         await BeginAsync(Past.FoundedInFirstLayout);

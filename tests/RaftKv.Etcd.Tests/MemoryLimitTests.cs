@@ -39,7 +39,7 @@ public sealed class MemoryLimitTests : IAsyncLifetime
     [Theory]
     [InlineData(1)]
     [InlineData(200)]
-    public async Task Two_hundred_large_puts_at_once_are_applied_or_told_to_try_again(int connections)
+    public async Task Two_hundred_concurrent_large_puts_are_applied_or_rejected_as_retryable(int connections)
     {
         KV.KVClient[] clients = [.. Enumerable.Range(0, connections).Select(_ => new KV.KVClient(Connect()))];
 
@@ -51,7 +51,7 @@ public sealed class MemoryLimitTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Thousands_of_small_puts_at_once_are_applied_or_refused()
+    public async Task Thousands_of_concurrent_small_puts_are_applied_or_rejected()
     {
         KV.KVClient keys = new(Connect());
         ByteString value = UnsafeByteOperations.UnsafeWrap(Large.Memory[..15_000]);
@@ -62,7 +62,7 @@ public sealed class MemoryLimitTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Large_puts_in_JSON_wait_too()
+    public async Task Concurrent_large_JSON_puts_stay_within_the_memory_limit()
     {
         await Task.WhenAll(Enumerable.Range(0, 40).Select(i => Until.True(
             async () => (await _seat.PutAsync($"k{i}", Megabyte))["code"] is not { } code || (int)code switch
@@ -76,7 +76,7 @@ public sealed class MemoryLimitTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Watchers_that_do_not_read_keep_neither_writes_nor_other_watchers_from_going_on()
+    public async Task Stalled_watchers_block_neither_writes_nor_other_watchers()
     {
         const int Puts = 12;
         KV.KVClient keys = new(Connect());
@@ -106,7 +106,7 @@ public sealed class MemoryLimitTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Sixteen_large_lists_at_once_are_all_answered_and_one_that_cannot_be_is_told_so()
+    public async Task Concurrent_large_range_reads_succeed_and_one_that_cannot_fit_in_memory_is_rejected()
     {
         KV.KVClient keys = new(Connect());
         ByteString value = UnsafeByteOperations.UnsafeWrap(Large.Memory[..20_000]);

@@ -15,7 +15,7 @@ public sealed class MemoryPoolTests
     public MemoryPoolTests() => _pool = new MemoryPool(100, waitingMax: 2, _time);
 
     [Fact]
-    public async Task Nobody_overtakes_and_whoever_wants_more_than_there_is_gets_all_of_it()
+    public async Task Reservations_are_granted_in_order_and_an_oversized_one_gets_the_whole_pool()
     {
         Reservation first = _pool.TryReserve(60)!;
         Task<Reservation> large = Reserve(500);
@@ -33,7 +33,7 @@ public sealed class MemoryPoolTests
     }
 
     [Fact]
-    public async Task One_that_gives_up_lets_the_next_one_in()
+    public async Task A_cancelled_reservation_unblocks_the_next_waiter()
     {
         using Reservation first = _pool.TryReserve(60)!;
         using CancellationTokenSource gone = new();
@@ -47,7 +47,7 @@ public sealed class MemoryPoolTests
     }
 
     [Fact]
-    public async Task A_client_that_has_stalled_loses_its_call_only_once_others_wait_and_a_call_at_work_never()
+    public async Task A_stalled_call_is_aborted_only_when_others_wait_and_an_active_call_is_never_aborted()
     {
         (Reservation stalled, Reservation working) = (_pool.TryReserve(50)!, _pool.TryReserve(50)!);
         stalled.AwaitClient(stalled.Dispose);

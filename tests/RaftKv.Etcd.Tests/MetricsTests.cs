@@ -28,7 +28,7 @@ public sealed partial class MetricsTests : IDisposable
     public void Dispose() => _folder.Dispose();
 
     [Fact]
-    public async Task Every_metric_of_etcd_is_there_with_its_type_and_labels_unless_its_part_is_not()
+    public async Task Every_applicable_etcd_metric_is_exported_with_the_same_type_and_labels()
     {
         string etcd = Programs.Require("etcd");
         (Seat own, Seat other) = (new(_folder.Path, "own"), new(_folder.Path, "other"));
@@ -72,7 +72,7 @@ public sealed partial class MetricsTests : IDisposable
     }
 
     [Fact]
-    public async Task Watches_are_counted_and_are_slow_while_their_client_does_not_read()
+    public async Task Watches_are_counted_and_reported_as_slow_while_their_client_does_not_read()
     {
         Seat a = new(_folder.Path, "a");
         await using ServerRun run = await ServerRun.Here(a.Flags()).ServesAsync();
@@ -96,7 +96,7 @@ public sealed partial class MetricsTests : IDisposable
     }
 
     [Fact]
-    public async Task Another_member_is_active_until_it_is_lost()
+    public async Task The_peer_metrics_show_a_member_as_active_until_it_disconnects()
     {
         Seat[] both = [new(_folder.Path, "a"), new(_folder.Path, "b")];
         await using ServerRun first = ServerRun.Here(both[0].Flags(both));

@@ -13,7 +13,7 @@ public sealed class MigrationPageTests
     private const string Preamble = "set -e\ntrap 'for job in $(jobs -p); do kill -9 $job; done; wait' EXIT\n";
 
     [Fact]
-    public Task Every_command_of_the_page_prints_what_the_page_says() => FollowAsync("migrating-from-etcd.md", 12, "etcd", "etcdctl", "bash");
+    public Task The_migration_page_commands_print_the_documented_output() => FollowAsync("migrating-from-etcd.md", 12, "etcd", "etcdctl", "bash");
 
     /// <summary>Runs the commands of a page, for one server on free ports.</summary>
     internal static async Task FollowAsync(string name, int stepsMin, params string[] programs)

@@ -37,7 +37,7 @@ public sealed class OfflineToolTests : IDisposable
     }
 
     [Fact]
-    public async Task A_backup_is_examined_whole()
+    public async Task Snapshot_status_and_restore_reject_a_truncated_or_corrupt_backup()
     {
         await (await WriteAsync()).DisposeAsync();
         JsonNode status = await JsonAsync("snapshot", "status", Named("backup"));
@@ -59,7 +59,7 @@ public sealed class OfflineToolTests : IDisposable
     [Theory]
     [InlineData("backup")]
     [InlineData("snapshot")]
-    public async Task Three_applications_begin_with_a_backup_of_either_form(string file)
+    public async Task Three_applications_start_from_a_backup_in_either_format(string file)
     {
         await (await WriteAsync()).DisposeAsync();
         Dictionary<NodeId, EndPoint> members = Enumerable.Range(1, 3)
@@ -92,7 +92,7 @@ public sealed class OfflineToolTests : IDisposable
     }
 
     [Fact]
-    public async Task A_server_begins_with_an_applications_backup()
+    public async Task A_server_starts_from_the_backup_of_an_application()
     {
         await (await WriteAsync()).DisposeAsync();
         await Tool.SucceedAsync("snapshot", "restore", Named("backup"), $"--data-dir={Named("server")}");
@@ -105,7 +105,7 @@ public sealed class OfflineToolTests : IDisposable
     }
 
     [Fact]
-    public async Task The_librarys_restore_names_a_snapshot_of_etcd()
+    public async Task StoreRecovery_rejects_an_etcd_snapshot_and_names_the_command_that_restores_it()
     {
         using EtcdSample sample = new("snapshot-3.5.30");
         string file = Path.Combine(sample.Root, "snapshot.db");
@@ -120,7 +120,7 @@ public sealed class OfflineToolTests : IDisposable
     }
 
     [Fact]
-    public async Task An_applications_survivor_goes_on_alone_once_that_is_confirmed()
+    public async Task Forcing_a_new_cluster_on_an_application_directory_needs_a_cluster_ID_and_confirmation()
     {
         await (await WriteAsync()).DisposeAsync();
         await Tool.SucceedAsync("snapshot", "restore", Named("backup"), "--embedded", $"--data-dir={Named("one")}", "--node-id=1",
@@ -140,7 +140,7 @@ public sealed class OfflineToolTests : IDisposable
     }
 
     [Fact]
-    public async Task A_servers_survivor_goes_on_alone_and_one_that_runs_is_left_as_it_is()
+    public async Task Forcing_a_new_cluster_works_on_a_stopped_server_and_is_rejected_on_a_running_one()
     {
         await using LivingMember first = new("a", _folder.Path);
         string[] command = ["force-new-cluster", $"--data-dir={first.DataDirectory}", "--yes"];
@@ -173,7 +173,7 @@ public sealed class OfflineToolTests : IDisposable
     [InlineData("snapshot restore @backup --data-dir=@new --embedded --node-id=-1", "--node-id must be")]
     [InlineData("snapshot restore @backup --data-dir=@new --embedded --bump-revision=9223372036854775807", "--bump-revision must be")]
     [InlineData("snapshot restore @snapshot --data-dir=@app --embedded", "already")]
-    public async Task What_does_not_fit_is_named(string command, string answer)
+    public async Task Invalid_arguments_are_reported_and_create_no_directory(string command, string answer)
     {
         await (await WriteAsync()).DisposeAsync();
         string Placed(string text) => text.Replace("@", _folder.Path + Path.DirectorySeparatorChar, StringComparison.Ordinal);

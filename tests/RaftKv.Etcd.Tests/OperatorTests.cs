@@ -15,7 +15,7 @@ public sealed class OperatorTests
     }
 
     [Fact]
-    public async Task Everyday_commands_succeed()
+    public async Task Common_etcdctl_commands_succeed()
     {
         await using TestServer server = await TestServer.StartAsync(
             "--auto-compaction-mode=periodic", "--auto-compaction-retention=5m", "--quota-backend-bytes=8589934592", "--snapshot-count=10000");

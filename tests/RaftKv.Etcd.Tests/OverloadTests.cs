@@ -26,7 +26,7 @@ public sealed class OverloadTests
     }
 
     [Fact]
-    public void The_next_line_says_how_many_were_left_out()
+    public void The_log_throttle_reports_the_number_of_suppressed_lines_with_the_next_line()
     {
         ManualTime time = new();
         LogThrottle throttle = new(time);

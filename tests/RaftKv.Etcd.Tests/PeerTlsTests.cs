@@ -11,7 +11,7 @@ namespace RaftKv.Etcd.Tests;
 public sealed class PeerTlsTests
 {
     [Fact]
-    public async Task Tls_is_turned_on_member_by_member_while_the_cluster_serves()
+    public async Task Peer_TLS_can_be_enabled_one_member_at_a_time_without_downtime()
     {
         using TemporaryFolder folder = new();
         using CertificateFolder files = new();
@@ -42,7 +42,7 @@ public sealed class PeerTlsTests
     }
 
     [Fact]
-    public async Task A_member_that_has_tls_dials_a_plain_url_plainly_and_a_secure_one_securely()
+    public async Task A_member_with_TLS_dials_http_URLs_without_TLS_and_https_URLs_with_TLS()
     {
         Requires.Tls();
         const byte TlsHandshake = 22;

@@ -8,7 +8,7 @@ namespace RaftKv.Etcd.Tests;
 public sealed class ProbeTests
 {
     [Fact]
-    public async Task A_member_that_waits_for_the_others_is_alive_and_holds_calls_until_they_come()
+    public async Task A_member_that_waits_for_a_quorum_is_live_and_holds_calls_until_it_has_one()
     {
         using TemporaryFolder folder = new();
         Seat[] three = [new(folder.Path, "a"), new(folder.Path, "b"), new(folder.Path, "c")];
@@ -35,7 +35,7 @@ public sealed class ProbeTests
     }
 
     [Fact]
-    public async Task A_member_that_waits_is_probed_over_TLS_and_stops_when_it_is_told_to()
+    public async Task A_member_that_waits_for_a_quorum_answers_TLS_probes_and_stops_cleanly()
     {
         Requires.Tls();
         using TemporaryFolder folder = new();

@@ -10,7 +10,7 @@ public sealed class ProxyTests
     [Theory]
     [InlineData("grpc-proxy")]
     [InlineData("gateway")]
-    public async Task A_proxy_of_etcd_serves_in_front_of_the_server(string kind)
+    public async Task An_etcd_proxy_works_in_front_of_the_server(string kind)
     {
         string etcd = Programs.Require("etcd");
         System.Diagnostics.ProcessStartInfo watch = new(Programs.Require("etcdctl"));
@@ -35,7 +35,7 @@ public sealed class ProxyTests
     [Theory]
     [InlineData("grpc-proxy")]
     [InlineData("gateway")]
-    public async Task Whoever_asks_this_program_for_a_proxy_is_told_what_to_do(string kind)
+    public async Task A_proxy_subcommand_fails_and_advises_running_the_etcd_proxy(string kind)
     {
         (int exitCode, string output) = await Tool.RunAsync(kind, "start");
         Assert.Equal(2, exitCode);

@@ -6,7 +6,7 @@ namespace RaftKv.Etcd.Tests;
 public sealed class RecoveryTests
 {
     [Fact]
-    public async Task Members_are_founded_replaced_and_recovered()
+    public async Task The_documented_steps_bootstrap_replace_and_recover_members()
     {
         using CertificateFolder files = new();
         Dictionary<string, string> variables = [];

@@ -28,7 +28,7 @@ public sealed class RightsTests
     ];
 
     [Fact]
-    public async Task A_store_that_is_not_open_yet_is_not_taken_for_one_without_users()
+    public async Task An_unopened_store_fails_authentication_instead_of_appearing_to_have_no_users()
     {
         using RaftKv.Tests.Support.TemporaryFolder folder = new();
         KeyValueStoreOptions options = new() { DataDirectory = folder.Path, RequestTimeout = TimeSpan.FromMilliseconds(100) };
@@ -37,7 +37,7 @@ public sealed class RightsTests
     }
 
     [Fact]
-    public async Task A_lease_is_only_for_those_who_have_the_right_to_its_keys()
+    public async Task Using_a_lease_requires_permission_for_all_of_its_keys()
     {
         await using TestServer server = await TestServer.StartAsync("--bcrypt-cost=4");
         string token = await SignInAsync(server);
@@ -59,7 +59,7 @@ public sealed class RightsTests
     }
 
     [Fact]
-    public async Task Resigning_compares_the_key_and_so_takes_the_right_to_read_it()
+    public async Task Resigning_requires_read_permission_for_the_leader_key()
     {
         await using TestServer server = await TestServer.StartAsync("--bcrypt-cost=4");
         string token = await SignInAsync(server);
@@ -69,7 +69,7 @@ public sealed class RightsTests
     }
 
     [Fact]
-    public async Task A_change_of_rights_counts_on_every_member_once_it_is_acknowledged()
+    public async Task A_permission_change_takes_effect_on_every_member_once_it_is_acknowledged()
     {
         TestServer[] members = await TestServer.StartThreeAsync(processes: 0);
         await using TestServer first = members[0], second = members[1], third = members[2];

@@ -14,7 +14,7 @@ public sealed class ServerLogTests : IDisposable
     public void Dispose() => _folder.Dispose();
 
     [Fact]
-    public async Task The_log_has_the_lines_that_tools_wait_for_and_a_removed_member_ends_with_zero()
+    public async Task The_log_has_the_lines_that_tools_wait_for_and_a_removed_member_exits_with_zero()
     {
         (Seat a, Seat b) = (WithTopBit("a"), new(_folder.Path, "b"));
         await using ServerRun first = await ServerRun.Here(a.Flags()).ServesAsync();
@@ -41,7 +41,7 @@ public sealed class ServerLogTests : IDisposable
 
     [Long]
     [Fact]
-    public async Task A_terminal_is_sent_no_escape_codes()
+    public async Task The_log_writes_no_escape_codes_to_a_terminal()
     {
         Assert.SkipUnless(OperatingSystem.IsLinux(), "The options of script are those of Linux.");
         Seat a = new(_folder.Path, "a");
@@ -52,7 +52,7 @@ public sealed class ServerLogTests : IDisposable
     }
 
     [Fact]
-    public async Task The_format_for_consoles_has_tabs_between_time_level_caller_message_and_fields()
+    public async Task The_console_log_format_separates_its_fields_with_tabs()
     {
         await using ServerRun run = await ServerRun.Here([.. new Seat(_folder.Path, "a").Flags(), "--log-format=console"]).ServesAsync();
         string[] parts = run.Log.Split('\n')[0].Split('\t');
@@ -61,7 +61,7 @@ public sealed class ServerLogTests : IDisposable
     }
 
     [Fact]
-    public async Task A_full_log_is_set_aside_and_packed_and_the_oldest_ones_go()
+    public async Task A_full_log_is_rotated_and_compressed_and_the_oldest_files_are_deleted()
     {
         string Named(string name) => Path.Combine(_folder.Path, name);
         string full = new string('x', (1 << 20) - 1) + "\n";

@@ -14,7 +14,7 @@ public sealed partial class ServerToolTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Keys_are_handled_as_in_an_application(bool isEtcd)
+    public async Task The_key_commands_work_against_a_server_as_they_do_against_an_application(bool isEtcd)
     {
         if (isEtcd)
             Programs.Require("etcd");
@@ -34,7 +34,7 @@ public sealed partial class ServerToolTests
 
     [Long]
     [Fact]
-    public async Task One_endpoint_is_enough_to_see_all_members_move_the_leader_and_change_who_belongs()
+    public async Task The_tool_lists_members_moves_the_leader_and_changes_membership_through_one_endpoint()
     {
         List<TestServer> servers = [.. await TestServer.StartThreeAsync(processes: 0)];
         Task<string> SucceedAsync(params string[] command) => Tool.SucceedAsync([.. command, $"--endpoints={servers[0].Url}"]);
@@ -66,7 +66,7 @@ public sealed partial class ServerToolTests
 
     [Long]
     [Fact]
-    public async Task Users_and_their_rights_count_and_the_port_for_members_takes_no_operator()
+    public async Task The_tool_is_subject_to_user_permissions_and_the_peer_port_rejects_operators()
     {
         using CertificateFolder files = new();
         string peer = $"127.0.0.1:{TestServer.FreePort()}";

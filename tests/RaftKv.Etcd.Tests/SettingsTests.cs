@@ -16,7 +16,7 @@ public sealed class SettingsTests : IDisposable
     [InlineData("ETCD_DISCOVERY_ENDPOINTS")]
     [InlineData("ETCD_DISCOVERY")]
     [InlineData("ETCD_DISCOVERY_SRV")]
-    public async Task A_variable_for_discovery_founds_no_cluster_of_one(string variable)
+    public async Task A_discovery_variable_fails_startup_instead_of_bootstrapping_a_single_member_cluster(string variable)
     {
         Seat a = new(_folder.Path, "a");
         await using ServerRun run = ServerRun.Here(a.Places, new() { [variable] = "127.0.0.1:1" });
@@ -36,7 +36,7 @@ public sealed class SettingsTests : IDisposable
     [InlineData("initial-cluster:\n  b: http://127.0.0.1:1", "initial-cluster takes a value")]
     [InlineData("---\ninitial-cluster: b=http://127.0.0.1:1", "first document is used")]
     [InlineData("initial-cluster: a=http://127.0.0.1:1,b=http://127.0.0.1:1", "duplicate url")]
-    public async Task What_a_file_says_of_the_members_is_never_passed_over(string lines, string said)
+    public async Task A_cluster_setting_in_a_configuration_file_is_never_silently_ignored(string lines, string said)
     {
         await using ServerRun run = ServerRun.Here([$"--config-file={await FileAsync(new Seat(_folder.Path, "a"), lines)}"]);
         Assert.Equal(1, await run.SettleAsync());
@@ -59,7 +59,7 @@ public sealed class SettingsTests : IDisposable
     [InlineData("--initial-cluster=nonsense")]
     [InlineData("--name=other")]
     [InlineData("--discovery=http://127.0.0.1:1/spent")]
-    public async Task What_founds_a_cluster_counts_at_the_first_start_only(string stale)
+    public async Task Bootstrap_flags_apply_only_at_the_first_start(string stale)
     {
         Seat a = new(_folder.Path, "a");
         JsonNode before;
@@ -71,7 +71,7 @@ public sealed class SettingsTests : IDisposable
     }
 
     [Fact]
-    public async Task Founders_keep_their_numbers_when_their_flags_go_stale_before_they_have_met()
+    public async Task Initial_members_keep_their_IDs_if_their_flags_change_before_they_first_connect()
     {
         Seat[] both = [new(_folder.Path, "a"), new(_folder.Path, "b")];
         foreach (Seat seat in both)
@@ -86,7 +86,7 @@ public sealed class SettingsTests : IDisposable
     }
 
     [Fact]
-    public async Task A_file_is_read_as_templates_write_it()
+    public async Task A_configuration_file_may_have_duplicate_keys_nulls_and_floating_point_numbers()
     {
         Seat a = new(_folder.Path, "a");
         const string Lines = "quota-backend-bytes: 1\nquota-backend-bytes: 8.589934592e+09\nstrict-reconfig-check: yes\nenable-console: off\n"
@@ -98,7 +98,7 @@ public sealed class SettingsTests : IDisposable
 
     [Long]
     [Fact]
-    public async Task A_data_directory_that_is_null_or_empty_is_the_default_one_unless_data_lies_under_that_name()
+    public async Task A_null_or_empty_data_directory_means_the_default_unless_a_directory_named_null_has_data()
     {
         Seat a = new(_folder.Path, "a");
         string[] byFile = [.. ServerRun.Own, $"--config-file={await FileAsync(a, "data-dir: null")}"];
@@ -114,7 +114,7 @@ public sealed class SettingsTests : IDisposable
     }
 
     [Fact]
-    public async Task As_many_learners_are_added_as_the_flag_allows()
+    public async Task The_number_of_learners_is_limited_by_the_flag()
     {
         Seat a = new(_folder.Path, "a");
         await using ServerRun run = await ServerRun.Here([.. a.Flags(), "--max-learners=2"]).ServesAsync();
@@ -125,7 +125,7 @@ public sealed class SettingsTests : IDisposable
     }
 
     [Fact]
-    public async Task The_start_says_once_what_has_no_effect_and_why()
+    public async Task Startup_logs_the_settings_without_effect_once_with_their_reasons()
     {
         Seat a = new(_folder.Path, "a");
         string[] flags = [.. a.Flags(), "--snapshot-count=10", "--max-wals=1", "--feature-gates=PriorityRequest=true", "--discovery-password=hush"];

@@ -9,7 +9,7 @@ public sealed class SignInTests
     [Theory]
     [InlineData(true, "OK")]
     [InlineData(false, "user name is empty")]
-    public async Task A_certificate_names_the_user_only_with_client_cert_auth(bool isOn, string answer)
+    public async Task A_certificate_identifies_the_user_only_with_client_cert_auth(bool isOn, string answer)
     {
         using CertificateFolder files = new();
         files.Issue("root");
@@ -26,7 +26,7 @@ public sealed class SignInTests
     [InlineData("PS384")]
     [InlineData("ES256")]
     [InlineData("HS512")]
-    public async Task A_password_gives_a_JSON_web_token(string method)
+    public async Task Password_authentication_issues_a_JSON_web_token(string method)
     {
         using CertificateFolder files = new();
         using AsymmetricAlgorithm key = method[0] == 'E' ? ECDsa.Create(ECCurve.NamedCurves.nistP256) : RSA.Create(2048);
@@ -39,7 +39,7 @@ public sealed class SignInTests
     }
 
     [Fact]
-    public async Task A_certificate_serves_as_public_key_and_a_file_without_a_key_is_named()
+    public async Task A_certificate_is_accepted_as_a_JWT_public_key_and_a_file_without_a_usable_key_is_reported()
     {
         using CertificateFolder files = new();
         string keys = $"priv-key={files["server.key"]},pub-key={files["server.crt"]}";

@@ -6,7 +6,7 @@ namespace RaftKv.Etcd.Tests;
 public sealed class SnapshotTests
 {
     [Fact]
-    public async Task A_snapshot_is_examined_and_restored_by_etcds_tools()
+    public async Task The_etcd_tools_can_inspect_and_restore_a_snapshot()
     {
         await using TestServer server = await TestServer.StartAsync();
         // More than a page holds, a large value, a deletion, a transaction, a lease, and history that was compacted.

@@ -17,7 +17,7 @@ public sealed class TakeoverClusterTests
     [Theory]
     [InlineData("restored-three-3.5.30")]
     [InlineData("killed-three-3.5.30")]
-    public async Task All_members_of_a_cluster_come_up_with_all_that_was_acknowledged(string name)
+    public async Task All_members_of_a_taken_over_cluster_start_with_every_acknowledged_write(string name)
     {
         // The directories say where the members reach each other.
         IPEndPoint[] used = IPGlobalProperties.GetIPGlobalProperties().GetActiveTcpListeners();
@@ -49,7 +49,7 @@ public sealed class TakeoverClusterTests
     }
 
     [Fact]
-    public async Task A_learner_stays_one_until_it_is_promoted()
+    public async Task A_learner_remains_a_learner_after_takeover_until_it_is_promoted()
     {
         using TemporaryFolder data = new();
         (int voter, int learner) = (TestServer.FreePort(), TestServer.FreePort());
@@ -82,7 +82,7 @@ public sealed class TakeoverClusterTests
     }
 
     [Fact]
-    public async Task A_survivor_goes_on_alone_when_it_is_forced_to()
+    public async Task A_surviving_member_starts_alone_with_force_new_cluster()
     {
         using EtcdSample sample = new("killed-three-3.5.30");
         await using TestServer server = await TestServer.StartAsync($"--data-dir={Path.Combine(sample.Root, "r2")}", "--force-new-cluster");

@@ -17,7 +17,7 @@ public sealed class TakeoverKillTests
     private const int Keys = 30_000;
 
     [Fact]
-    public async Task A_killed_take_over_begins_again_and_ends_the_same()
+    public async Task A_killed_takeover_restarts_and_produces_the_same_data()
     {
         Programs.Require("etcdctl");
         int kills = int.Parse(Environment.GetEnvironmentVariable("RAFTKV_KILLS") ?? "3", CultureInfo.InvariantCulture);

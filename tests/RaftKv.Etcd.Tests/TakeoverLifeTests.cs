@@ -17,7 +17,7 @@ public sealed class TakeoverLifeTests
 
     [Theory]
     [MemberData(nameof(Seeds))]
-    public Task A_cluster_is_taken_over_after_any_life(int seed) => LiveAsync(seed, async life =>
+    public Task A_cluster_is_taken_over_after_any_random_history(int seed) => LiveAsync(seed, async life =>
     {
         for (int step = 0; step < Steps; step++)
             TestContext.Current.TestOutputHelper!.WriteLine(await life.StepAsync());
@@ -39,7 +39,7 @@ public sealed class TakeoverLifeTests
     });
 
     [Fact]
-    public async Task A_learner_whose_address_changed_stays_one_though_etcd_forgets_it()
+    public async Task A_learner_whose_address_changed_remains_a_learner_although_etcd_drops_the_flag()
     {
         await using EtcdLife life = new(seed: 1);
         await life.BeginAsync();
@@ -57,7 +57,7 @@ public sealed class TakeoverLifeTests
     }
 
     [Fact]
-    public Task A_learner_that_etcd_refused_is_no_member() => LiveAsync(0, async life =>
+    public Task A_learner_that_etcd_rejected_is_not_taken_over_as_a_member() => LiveAsync(0, async life =>
     {
         await life.RestartAllAsync();
         await life.JoinAsync(isRefusedFirst: true, promotes: true);

@@ -13,7 +13,7 @@ public sealed class TakeoverRefusalTests
     private const string Sample = "single-3.5.30";
 
     [Fact]
-    public async Task A_directory_on_which_etcd_runs_is_left_alone()
+    public async Task A_takeover_is_refused_while_etcd_runs_on_the_directory()
     {
         using EtcdSample sample = new(Sample);
         if (await TestServer.StartEtcdAsync($"--data-dir={sample.Root}") is not { } etcd)
@@ -23,7 +23,7 @@ public sealed class TakeoverRefusalTests
     }
 
     [Fact]
-    public async Task A_directory_of_which_a_part_is_missing_is_left_alone()
+    public async Task A_takeover_of_a_directory_without_a_log_is_refused_and_changes_nothing()
     {
         using EtcdSample sample = new(Sample);
         Directory.Delete(Path.Combine(sample.Root, "member/wal"), recursive: true);
@@ -32,7 +32,7 @@ public sealed class TakeoverRefusalTests
     }
 
     [Fact]
-    public async Task A_member_beside_running_etcds_says_what_works()
+    public async Task A_member_whose_peers_still_run_etcd_fails_and_explains_how_to_migrate()
     {
         using EtcdSample sample = new("snapshot-3.5.30");
         using TcpListener peer = new(IPAddress.Loopback, 0);
@@ -47,7 +47,7 @@ public sealed class TakeoverRefusalTests
     }
 
     [Fact]
-    public async Task A_full_disk_leaves_the_files_of_etcd_as_they_were()
+    public async Task A_takeover_on_a_full_disk_leaves_the_etcd_files_unchanged()
     {
         using EtcdSample sample = new("restored-three-3.5.30");
         using SmallFileSystem disk = new(megabytes: 3);
@@ -60,7 +60,7 @@ public sealed class TakeoverRefusalTests
     }
 
     [Fact]
-    public async Task A_directory_that_cannot_be_written_to_is_named()
+    public async Task A_takeover_of_a_read_only_directory_fails_and_names_the_directory()
     {
         using EtcdSample sample = new("restored-three-3.5.30");
         using SmallFileSystem disk = new(megabytes: 8);
@@ -74,7 +74,7 @@ public sealed class TakeoverRefusalTests
     }
 
     [Fact]
-    public async Task Keys_of_the_old_store_are_refused_until_they_are_deleted()
+    public async Task A_takeover_is_refused_until_the_v2_keys_are_deleted()
     {
         using TemporaryFolder data = new();
         string[] flags = [$"--data-dir={data.Path}", "--enable-v2"];
@@ -101,7 +101,7 @@ public sealed class TakeoverRefusalTests
     }
 
     [Fact]
-    public async Task Files_are_removed_only_once_they_were_taken_over()
+    public async Task The_etcd_files_can_be_discarded_only_after_a_takeover()
     {
         using EtcdSample sample = new(Sample);
         Assert.Contains("holds the only copy", (await Tool.RunAsync("discard-etcd", $"--data-dir={sample.Root}")).Output, StringComparison.Ordinal);

@@ -10,7 +10,7 @@ public sealed class TakeoverTests
     [InlineData("single-3.4.23")]
     [InlineData("single-3.5.30")]
     [InlineData("replay-3.5.30")]
-    public async Task A_member_of_etcd_comes_up_with_all_that_it_had(string name)
+    public async Task A_taken_over_member_serves_all_its_data_and_leaves_the_etcd_files_unchanged(string name)
     {
         using EtcdSample sample = new(name);
         Dictionary<string, byte[]> before = Files(sample.Root);
@@ -26,7 +26,7 @@ public sealed class TakeoverTests
     [Theory]
     [InlineData("3.6.0")]
     [InlineData("3.7.0")]
-    public async Task A_directory_of_a_later_etcd_comes_up_with_the_members_of_its_database(string version)
+    public async Task A_directory_of_a_later_etcd_version_starts_with_the_members_from_its_database(string version)
     {
         using EtcdSample sample = new("single-3.5.30");
         LaterEtcd.ConvertDirectory(sample.Root, version);
@@ -37,7 +37,7 @@ public sealed class TakeoverTests
     [Theory]
     [InlineData("3.7.0", "can be taken over: true")]
     [InlineData("3.8.0", "is from etcd 3.8.0, but this release supports files up to 3.7")]
-    public async Task A_snapshot_is_taken_up_to_3_7(string version, string answer)
+    public async Task Snapshots_of_etcd_versions_up_to_3_7_are_supported(string version, string answer)
     {
         using EtcdSample sample = new("snapshot-3.5.30");
         (string snapshot, string restored) = (Path.Combine(sample.Root, "snapshot.db"), $"--data-dir={Path.Combine(sample.Root, "restored")}");

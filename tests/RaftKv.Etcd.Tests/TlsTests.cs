@@ -11,7 +11,7 @@ namespace RaftKv.Etcd.Tests;
 public sealed class TlsTests
 {
     [Fact]
-    public async Task Clients_with_a_certificate_of_the_root_are_served_and_others_are_not()
+    public async Task Only_clients_with_a_certificate_from_the_trusted_CA_are_served()
     {
         using CertificateFolder files = new();
         await using TestServer server = await TestServer.StartSecureAsync(files);
@@ -26,7 +26,7 @@ public sealed class TlsTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_client_is_refused_with_the_reason_in_the_log(bool listIsPem)
+    public async Task An_invalid_client_certificate_is_rejected_and_the_reason_is_logged(bool listIsPem)
     {
         using CertificateFolder files = new();
         files.Issue("expired", isExpired: true);
@@ -50,7 +50,7 @@ public sealed class TlsTests
     }
 
     [Fact]
-    public async Task A_certificate_is_renewed_behind_links_and_kept_while_only_half_of_it_is()
+    public async Task A_certificate_behind_symlinks_is_reloaded_only_when_certificate_and_key_match()
     {
         Requires.SymbolicLinks();
         using CertificateFolder files = new();
@@ -72,7 +72,7 @@ public sealed class TlsTests
     [InlineData("--tls-min-version=TLS1.3", null, true)]
     [InlineData("--tls-max-version=TLS1.2", "TLS_ECDHE_RSA_", false)]
     [InlineData("--cipher-suites=TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305", "AES_128_GCM", true)]
-    public async Task Versions_and_cipher_suites_are_those_of_the_flags(string flag, string? suiteOfOlder, bool speaksNewer)
+    public async Task TLS_versions_and_cipher_suites_follow_the_flags(string flag, string? suiteOfOlder, bool speaksNewer)
     {
         Assert.SkipUnless(OperatingSystem.IsLinux(), "Other systems choose for themselves.");
         using CertificateFolder files = new();
@@ -88,7 +88,7 @@ public sealed class TlsTests
     [InlineData("localhost", "--peer-cert-allowed-cn=peer,caller", "ready to serve")]
     [InlineData("localhost", "--peer-cert-allowed-cn=peer", "common name 'caller', not peer")]
     [InlineData("127.0.0.1", "--peer-cert-allowed-hostname=localhost", "is not for localhost")]
-    public async Task A_member_that_calls_is_known_by_root_address_and_name(string host, string flag, string said)
+    public async Task A_connecting_peer_is_verified_by_its_CA_address_and_name(string host, string flag, string said)
     {
         using CertificateFolder files = new();
         files.Issue("caller", host);
@@ -100,7 +100,7 @@ public sealed class TlsTests
     }
 
     [Fact]
-    public async Task A_member_that_is_dialed_must_show_the_certificate_of_that_address()
+    public async Task A_dialed_peer_must_present_a_certificate_for_the_dialed_address()
     {
         using CertificateFolder files = new();
         files.Issue("other", "127.0.0.9");
@@ -112,7 +112,7 @@ public sealed class TlsTests
     }
 
     [Fact]
-    public async Task Members_make_certificates_for_themselves()
+    public async Task Auto_TLS_generates_self_signed_certificates()
     {
         string[] flags = ["--auto-tls", "--peer-auto-tls"];
         TestServer[] two = TestServer.BeginTwo(flags, flags);

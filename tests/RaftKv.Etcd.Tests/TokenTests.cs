@@ -45,7 +45,7 @@ public sealed class TokenTests
     [Theory]
     [InlineData("raftkv")]
     [InlineData("etcd")]
-    public async Task A_JSON_web_token_counts_within_its_time_and_with_user_and_revision(string program)
+    public async Task A_JSON_web_token_is_valid_only_within_its_lifetime_and_with_a_user_and_a_revision(string program)
     {
         using TemporaryFolder files = new();
         string key = Path.Combine(files.Path, "secret");
@@ -74,7 +74,7 @@ public sealed class TokenTests
     }
 
     [Fact]
-    public async Task A_transaction_that_only_reads_asks_the_leader_once_for_its_user_and_its_keys()
+    public async Task An_authenticated_read_only_transaction_needs_a_single_read_barrier()
     {
         const int Transactions = 50;
         await using TestServer server = await TestServer.StartAsync();

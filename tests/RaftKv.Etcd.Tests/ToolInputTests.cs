@@ -29,7 +29,7 @@ public sealed class ToolInputTests
     [InlineData("\r\n", "\r\n")]
     [InlineData("\n", "")]
     [InlineData("", "\n")]
-    public async Task A_line_break_at_the_end_of_the_secret_locks_nobody_out(string ofMembers, string ofFile)
+    public async Task A_trailing_line_break_in_the_secret_is_ignored(string ofMembers, string ofFile)
     {
         await using EmbeddedMembers cluster = await new EmbeddedMembers { SharedSecret = EmbeddedMembers.Secret + ofMembers }.StartAsync(1);
         string file = Path.Combine(cluster.Folder, "secret");
@@ -40,7 +40,7 @@ public sealed class ToolInputTests
     }
 
     [Fact]
-    public async Task A_members_name_cannot_control_the_terminal()
+    public async Task Control_characters_in_a_member_name_are_escaped_in_the_output()
     {
         using TemporaryFolder folder = new();
         Seat seat = new(folder.Path, "a");
@@ -58,7 +58,7 @@ public sealed class ToolInputTests
     [Theory]
     [InlineData("7001:7001")]
     [InlineData("0.0.0.0:7001")]
-    public async Task A_member_is_not_added_at_an_address_that_leads_nowhere(string address)
+    public async Task Adding_a_member_with_an_invalid_address_fails(string address)
     {
         await using EmbeddedMembers cluster = await new EmbeddedMembers().StartAsync(1);
 

@@ -20,7 +20,7 @@ public sealed class ToolTests
     [InlineData("force-new-cluster")]
     [InlineData("bench")]
     [InlineData("top")]
-    public async Task Each_command_says_how_it_is_used(string command)
+    public async Task Each_command_prints_its_usage_and_rejects_unknown_flags(string command)
     {
         Assert.Contains(command, (await Tool.RunAsync("--help")).Output, StringComparison.Ordinal);
         Assert.Contains("Usage:", await Tool.SucceedAsync(command, "--help"), StringComparison.Ordinal);
@@ -28,7 +28,7 @@ public sealed class ToolTests
     }
 
     [Fact]
-    public async Task A_stopped_member_is_looked_at_and_a_running_one_is_left_alone()
+    public async Task Offline_commands_work_on_a_stopped_member_and_refuse_a_running_one()
     {
         using EtcdSample sample = new("single-3.5.30");
         string directory = $"--data-dir={sample.Root}";
@@ -48,7 +48,7 @@ public sealed class ToolTests
     }
 
     [Fact]
-    public async Task A_running_cluster_is_watched_measured_and_saved()
+    public async Task Bench_top_snapshot_and_export_work_on_a_running_cluster()
     {
         using EtcdSample sample = new(Sample);
         await using TestServer server = await TestServer.StartAsync();
@@ -65,7 +65,7 @@ public sealed class ToolTests
     }
 
     [Fact]
-    public async Task A_snapshot_is_restored_for_all_members_with_revisions_that_nobody_has_seen()
+    public async Task A_snapshot_is_restored_for_all_members_with_a_bumped_revision()
     {
         using EtcdSample sample = new(Sample);
         string snapshot = Path.Combine(sample.Root, "snapshot.db");

@@ -11,7 +11,7 @@ public sealed class WatchTests
 {
     [Long]
     [Fact]
-    public async Task Thousands_of_watches_share_a_stream_and_progress_comes_after_what_there_was_to_tell()
+    public async Task Thousands_of_watches_share_a_stream_and_progress_is_reported_after_their_events()
     {
         const int Watches = 3000;
         await using TestServer server = await TestServer.StartAsync();
@@ -37,7 +37,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public async Task A_watch_that_takes_fragments_gets_a_large_revision_in_parts()
+    public async Task A_watch_that_allows_fragments_gets_a_large_revision_in_parts()
     {
         const int Keys = 20;
         await using TestServer server = await TestServer.StartAsync("--max-request-bytes=4000000");
@@ -66,7 +66,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public async Task A_watch_of_lost_history_is_cancelled_with_the_revision_and_the_stream_goes_on()
+    public async Task A_watch_of_compacted_history_is_cancelled_and_the_stream_stays_usable()
     {
         await using TestServer server = await TestServer.StartAsync();
         using GrpcChannel channel = GrpcChannel.ForAddress(server.Url);

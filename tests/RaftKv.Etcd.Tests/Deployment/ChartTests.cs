@@ -11,7 +11,7 @@ public sealed class ChartTests
     private static readonly string Server = Path.Combine(AppContext.BaseDirectory, "RaftKv.Cli.dll");
 
     [Fact]
-    public async Task An_API_server_admits_the_manifests_where_pods_are_restricted()
+    public async Task Kubernetes_accepts_the_manifests_under_the_restricted_pod_security_level()
     {
         string[] manifests =
         [
@@ -51,7 +51,7 @@ public sealed class ChartTests
     }
 
     [Fact]
-    public async Task The_service_monitor_selects_the_service_with_the_metrics_under_a_job_that_the_alerts_match()
+    public async Task The_service_monitor_selects_the_metrics_service_with_the_job_label_that_the_alerts_use()
     {
         YamlNode monitor = Assert.Single(await Chart.ManifestsAsync("serviceMonitor.enabled=true", "ServiceMonitor"))["spec"];
         YamlMappingNode wanted = (YamlMappingNode)monitor["selector"]["matchLabels"];
@@ -67,7 +67,7 @@ public sealed class ChartTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Members_with_the_rendered_arguments_form_a_cluster_and_take_a_fourth(bool hasTls)
+    public async Task Members_with_the_rendered_arguments_form_a_cluster_and_add_a_fourth_member(bool hasTls)
     {
         string tls = hasTls ? $",{Chart.Tls}" : "";
         string scheme = hasTls ? "https" : "http";

@@ -9,7 +9,7 @@ namespace RaftKv.Etcd.Tests.Deployment;
 public sealed partial class MonitoringTests
 {
     [Fact]
-    public async Task Each_trouble_raises_its_alert_and_health_none()
+    public async Task Each_failure_raises_its_alert_and_a_healthy_cluster_raises_none()
     {
         (int exitCode, string output) = await Programs.RunAsync("promtool", "", "test", "rules", Chart.PathOf("alerts.test.yaml"));
 
@@ -17,7 +17,7 @@ public sealed partial class MonitoringTests
     }
 
     [Fact]
-    public async Task Prometheus_reads_every_query_of_the_dashboard()
+    public async Task Every_dashboard_query_is_valid_for_Prometheus()
     {
         using TemporaryFolder folder = new();
         JsonArray panels = JsonNode.Parse(await File.ReadAllTextAsync(Chart.PathOf("monitoring/dashboard.json")))!["panels"]!.AsArray();
@@ -36,7 +36,7 @@ public sealed partial class MonitoringTests
     [Theory]
     [InlineData("monitoring/alerts.yaml")]
     [InlineData("monitoring/dashboard.json")]
-    public async Task The_server_has_every_metric_that_is_named(string file)
+    public async Task The_server_exports_every_metric_that_the_monitoring_files_use(string file)
     {
         using TemporaryFolder backups = new();
         await using TestServer server = await TestServer.StartAsync($"--backup-folder={backups.Path}");

@@ -7,7 +7,7 @@ namespace RaftKv.Etcd.Tests.Deployment;
 public sealed class SystemdUnitTests
 {
     [Fact]
-    public async Task Systemd_finds_nothing_wrong_with_the_unit()
+    public async Task The_unit_passes_systemd_verification()
     {
         using TemporaryFolder folder = new();
         string unit = Path.Combine(folder.Path, "raftkv.service");
@@ -26,7 +26,7 @@ public sealed class SystemdUnitTests
     [InlineData("/var/backups/raftkv")]
     [InlineData("/srv/wal/raftkv")]
     [InlineData("/var/log/raftkv/raftkv.log")]
-    public void The_usual_places_for_backups_and_logs_are_writable(string path)
+    public void The_unit_can_write_to_the_usual_backup_and_log_directories(string path)
     {
         string[][] settings = [.. File.ReadLines(Chart.PathOf("raftkv.service")).Select(line => line.Split('=', 2))];
         IEnumerable<string> writable = settings.SelectMany(setting => setting switch

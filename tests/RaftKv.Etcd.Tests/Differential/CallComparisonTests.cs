@@ -22,7 +22,7 @@ public sealed class CallComparisonTests : IAsyncDisposable
 
     [Theory]
     [MemberData(nameof(Rounds))]
-    public async Task Both_programs_answer_the_same_calls_alike(int seed)
+    public async Task RaftKv_and_etcd_respond_identically_to_random_calls(int seed)
     {
         string etcd = Programs.Require("etcd");
         await _theirs.DisposeAsync();

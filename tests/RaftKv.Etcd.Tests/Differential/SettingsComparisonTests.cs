@@ -12,7 +12,7 @@ public sealed class SettingsComparisonTests
 
     [Theory]
     [MemberData(nameof(Rounds))]
-    public async Task Both_programs_make_the_same_of_the_same_settings(int seed)
+    public async Task RaftKv_and_etcd_interpret_random_settings_identically(int seed)
     {
         string[] etcd = [Programs.Require("etcd")];
         Random random = new(seed);

@@ -38,7 +38,7 @@ public abstract partial class DoctorTests
     }
 
     [Fact]
-    public async Task A_member_that_is_down_is_named_and_then_the_lost_majority_with_its_survivor()
+    public async Task The_doctor_reports_a_stopped_member_and_then_the_lost_quorum_with_its_survivor()
     {
         await using IExaminedCluster cluster = Create(3);
         await cluster.StartAsync(Plain, 0, 1, 2);
@@ -56,7 +56,7 @@ public abstract partial class DoctorTests
     }
 
     [Fact]
-    public async Task A_member_whose_disk_hangs_lags()
+    public async Task The_doctor_reports_lag_for_a_member_whose_disk_hangs()
     {
         const int Quick = 30;
         await using IExaminedCluster cluster = Create(3);
@@ -69,7 +69,7 @@ public abstract partial class DoctorTests
     }
 
     [Fact]
-    public async Task A_slow_disk_is_named()
+    public async Task The_doctor_reports_a_slow_disk()
     {
         await using IExaminedCluster cluster = Create(1);
         await cluster.StartAsync(new MemberSetup { FlushDelay = TimeSpan.FromMilliseconds(120), QuickFlushes = 3 }, 0);
@@ -81,7 +81,7 @@ public abstract partial class DoctorTests
     }
 
     [Fact]
-    public async Task A_disk_with_little_space_is_named_and_is_critical_once_it_is_full()
+    public async Task Low_disk_space_is_a_warning_and_a_full_disk_is_critical()
     {
         using SmallFileSystem disk = new(megabytes: 200);
         await using IExaminedCluster cluster = Create(1);
@@ -102,7 +102,7 @@ public abstract partial class DoctorTests
     }
 
     [Fact]
-    public async Task A_store_near_its_quota_is_named_then_the_alarm_and_the_next_steps_cure_it()
+    public async Task The_doctor_reports_a_nearly_full_quota_and_then_the_alarm_which_its_advice_clears()
     {
         await using IExaminedCluster cluster = Create(1);
         await cluster.StartAsync(new MemberSetup { QuotaBytes = 8192 * Kibibyte }, 0);
@@ -121,7 +121,7 @@ public abstract partial class DoctorTests
     }
 
     [Fact]
-    public async Task A_history_that_dwarfs_the_data_is_named()
+    public async Task The_doctor_reports_a_history_that_is_much_larger_than_the_data()
     {
         await using IExaminedCluster cluster = Create(1);
         await cluster.StartAsync(Plain, 0);
@@ -133,7 +133,7 @@ public abstract partial class DoctorTests
     }
 
     [Fact]
-    public async Task Members_that_hold_different_values_are_found_by_their_hashes()
+    public async Task The_doctor_detects_diverged_members_by_their_hashes()
     {
         await using IExaminedCluster cluster = Create(2);
         await cluster.StartAsync(Plain, 0, 1);
@@ -151,7 +151,7 @@ public abstract partial class DoctorTests
     }
 
     [Fact]
-    public async Task A_certificate_that_is_about_to_expire_is_named_until_its_file_is_replaced()
+    public async Task The_doctor_reports_an_expiring_certificate_until_its_file_is_replaced()
     {
         using CertificateFolder files = new();
         string name = this is OfServers ? "server" : "peer";
@@ -167,7 +167,7 @@ public abstract partial class DoctorTests
     }
 
     [Fact]
-    public async Task Backups_that_fail_are_named_until_their_folder_is_back()
+    public async Task The_doctor_reports_failing_backups_until_their_folder_is_usable()
     {
         using TemporaryFolder folder = new();
         string target = Path.Combine(folder.Path, "backups");
@@ -185,7 +185,7 @@ public abstract partial class DoctorTests
     }
 
     [Fact]
-    public async Task A_cluster_that_cannot_be_asked_is_not_called_healthy()
+    public async Task The_doctor_fails_if_the_cluster_is_unreachable()
     {
         await using IExaminedCluster cluster = Create(1);
 
