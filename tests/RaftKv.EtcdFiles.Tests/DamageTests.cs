@@ -11,7 +11,7 @@ public sealed class DamageTests
     [Theory]
     [InlineData("member/snap/db", "db is missing")]
     [InlineData("member/wal/0000000000000000-0000000000000000.wal", "wal holds no log")]
-    public void A_part_that_is_missing_is_named(string file, string sentence)
+    public void A_missing_file_is_named_in_the_error(string file, string sentence)
     {
         using EtcdSample sample = new(Sample);
         File.Delete(Path.Combine(sample.Root, file));
@@ -28,7 +28,7 @@ public sealed class DamageTests
     }
 
     [Fact]
-    public void A_record_that_a_crash_tore_off_is_dropped_and_a_damaged_one_refused()
+    public void A_torn_last_record_is_dropped_and_a_corrupt_record_is_rejected()
     {
         using EtcdSample sample = new(Sample);
         string log = Path.Combine(sample.Root, "member", "wal", "0000000000000000-0000000000000000.wal");
@@ -45,7 +45,7 @@ public sealed class DamageTests
     }
 
     [Fact]
-    public void Whatever_bytes_a_file_has_it_is_read_or_refused_with_one_sentence()
+    public void A_randomly_corrupted_file_is_read_or_rejected_with_a_one_line_error()
     {
         using EtcdSample sample = new("killed-three-3.5.30");
         string member = sample.Member("killed-three-3.5.30/r1");

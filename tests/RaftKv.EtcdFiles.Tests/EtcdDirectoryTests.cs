@@ -14,7 +14,7 @@ public sealed class EtcdDirectoryTests
 
     [Theory]
     [MemberData(nameof(Directories))]
-    public void A_directory_tells_whose_it_is_and_how_far_its_parts_go(string directory)
+    public void A_directory_reports_its_IDs_hard_state_and_log_indexes(string directory)
     {
         using EtcdSample sample = new(directory.Split('/')[0]);
         JsonElement about = sample.About.GetProperty("log").GetProperty(directory);
@@ -37,7 +37,7 @@ public sealed class EtcdDirectoryTests
 
     [Theory]
     [MemberData(nameof(Directories))]
-    public void The_members_are_those_that_etcd_told(string directory)
+    public void The_members_read_from_a_directory_match_those_that_etcd_reported(string directory)
     {
         using EtcdSample sample = new(directory.Split('/')[0]);
         using EtcdDirectory opened = EtcdDirectory.Open(sample.Member(directory));
@@ -52,7 +52,7 @@ public sealed class EtcdDirectoryTests
     }
 
     [Fact]
-    public void Changes_of_members_are_taken_as_etcd_takes_them()
+    public void Membership_changes_are_applied_with_the_rules_of_etcd()
     {
         EtcdMembership members = new();
         static EtcdLogEntry Change(int kind, ulong id, string context) => new(1, 1, true, new Messages.ProtoWriter()
@@ -74,7 +74,7 @@ public sealed class EtcdDirectoryTests
     [Theory]
     [InlineData(1ul, 3ul)]
     [InlineData(2ul, 2ul)]
-    public void What_the_sole_voter_has_is_committed_and_what_only_its_learner_has_is_not(ulong self, ulong known)
+    public void An_entry_is_committed_if_the_sole_voter_has_it_but_not_if_only_a_learner_has_it(ulong self, ulong known)
     {
         using EtcdSample sample = new("snapshot-3.5.30");
         string directory = Path.Combine(sample.Root, "restored");
@@ -98,7 +98,7 @@ public sealed class EtcdDirectoryTests
     }
 
     [Fact]
-    public void Keys_of_the_old_store_are_known_until_they_are_deleted_or_end()
+    public void V2_keys_are_tracked_until_they_are_deleted_or_expire()
     {
         EtcdMembership members = new();
         void Request(string method, string path, ulong ends = 0, bool isConditional = false, bool isRecursive = false, ulong time = 0) =>
@@ -129,7 +129,7 @@ public sealed class EtcdDirectoryTests
     [InlineData("3.8.0", true)]
     [InlineData("4.0", true)]
     [InlineData("new", true)]
-    public void Later_versions_are_told_apart(string version, bool isLater) => Assert.Equal(isLater, EtcdVersions.IsLater(version));
+    public void Later_etcd_versions_are_recognized(string version, bool isLater) => Assert.Equal(isLater, EtcdVersions.IsLater(version));
 
     private static string Describe(string id, string name, JsonElement urls) => string.Create(
         CultureInfo.InvariantCulture, $"{id} {name} {string.Join(',', urls.EnumerateArray().Select(url => url.GetString()))}");

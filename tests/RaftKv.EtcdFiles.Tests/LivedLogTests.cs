@@ -33,7 +33,7 @@ public sealed class LivedLogTests : IDisposable
     [InlineData("1/1 1/2 c2 s2/9", "1 1/2 [1,2]")]
     [InlineData("1/1 1/2 c2 s2/4 2/3 2/4 2/5 c5", "1 2/5 [1,2,3,4,5]")]
     [InlineData("1/1 1/2 1/3 c3 s1/2", "1 1/3 [1,2,3]")]
-    public void The_log_is_what_follows_a_snapshot_that_was_sent_and_counts(string records, string read)
+    public void The_log_starts_after_a_received_snapshot_only_if_that_snapshot_was_committed(string records, string read)
     {
         EtcdLog log = Read(records);
         Assert.Equal(read, $"{log.FirstIndex} {log.LastTerm}/{log.LastIndex} [{string.Join(',', log.Entries.Select(entry => entry.Index))}]");
@@ -43,11 +43,11 @@ public sealed class LivedLogTests : IDisposable
     [Theory]
     [InlineData("1/1 1/2 2/10")]
     [InlineData("1/1 1/2 s2/8 c8 2/10")]
-    public void A_gap_that_no_snapshot_fills_is_damage(string records) =>
+    public void A_log_gap_that_no_snapshot_covers_is_reported_as_corruption(string records) =>
         Assert.Contains("is damaged", Assert.Throws<EtcdFileException>(() => Read(records)).Message, StringComparison.Ordinal);
 
     [Fact]
-    public void A_second_learner_beyond_the_database_was_refused_up_to_3_5_and_is_undecided_from_3_6_on()
+    public void An_unapplied_second_learner_is_dropped_up_to_etcd_3_5_and_is_an_error_from_3_6()
     {
         static EtcdLogEntry Add(ulong id, ulong kind) => new(1, id, true, new ProtoWriter().Number(2, kind).Number(3, id)
             .Bytes(4, Encoding.UTF8.GetBytes($$"""{"id":{{id}},"peerURLs":["http://{{id}}:1"]}""")).ToArray());
@@ -61,7 +61,7 @@ public sealed class LivedLogTests : IDisposable
     }
 
     [Fact]
-    public void Without_a_list_of_members_3_7_goes_on_from_the_database_that_the_newest_snapshot_names()
+    public void An_etcd_3_7_directory_is_rejected_if_the_database_of_its_newest_snapshot_is_missing()
     {
         LaterEtcd.ConvertDirectory(_directory, "3.7.0");
         Read("1/1 s2/9 c9");

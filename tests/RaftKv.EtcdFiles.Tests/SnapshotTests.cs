@@ -12,7 +12,7 @@ public sealed class SnapshotTests
     private const string Sample = "snapshot-3.5.30";
 
     [Fact]
-    public void A_snapshot_of_etcd_has_the_figures_that_etcds_tool_tells()
+    public void The_status_of_a_snapshot_matches_the_output_of_the_etcd_tool()
     {
         using EtcdSample sample = new(Sample);
         using EtcdSnapshotFile file = EtcdSnapshotFile.Open(Path.Combine(sample.Root, "snapshot.db"), requiresDigest: true);
@@ -25,7 +25,7 @@ public sealed class SnapshotTests
     }
 
     [Fact]
-    public void A_directory_made_of_a_snapshot_has_its_entries_and_the_members_named()
+    public void A_directory_written_from_a_snapshot_has_its_data_and_the_given_members()
     {
         using EtcdSample sample = new(Sample);
         string directory = Path.Combine(sample.Root, "restored");
@@ -85,7 +85,7 @@ public sealed class SnapshotTests
     [Theory]
     [InlineData(94240 - 1, "has no digest")]
     [InlineData(94240 - 512, "does not match its digest")]
-    public void A_snapshot_that_is_not_whole_is_refused(int length, string sentence)
+    public void A_truncated_snapshot_is_rejected(int length, string sentence)
     {
         using EtcdSample sample = new(Sample);
         string path = Path.Combine(sample.Root, "snapshot.db");

@@ -18,7 +18,7 @@ public sealed class VersionSorterTests : IDisposable
     [InlineData(20_000, 1 << 30, "many parts in memory, and values that are longer than one")]
     [InlineData(20_000, 0, "many parts in a file")]
     [InlineData(20_000, 200_000, "many parts in both")]
-    public void Versions_come_back_in_order_each_once_and_nothing_is_left(int partBytes, int memoryBytes, string how)
+    public void Versions_are_sorted_and_deduplicated_and_no_files_or_memory_leak(int partBytes, int memoryBytes, string how)
     {
         int[] order = [.. Enumerable.Range(1, Versions)];
         new Random(1).Shuffle(order);
@@ -50,7 +50,7 @@ public sealed class VersionSorterTests : IDisposable
     [Theory]
     [InlineData(0)]
     [InlineData(1 << 30)]
-    public void Who_gives_up_midway_leaves_nothing(int memoryBytes)
+    public void A_sorter_disposed_midway_releases_its_files_and_memory(int memoryBytes)
     {
         SortingMemory memory = new(memoryBytes);
         using (VersionSorter sorter = new(_folder.FullName, partBytes: 20_000, memory))
@@ -64,7 +64,7 @@ public sealed class VersionSorterTests : IDisposable
     }
 
     [Fact]
-    public void Merging_many_parts_takes_no_memory_for_the_values_of_each()
+    public void Merging_many_parts_does_not_allocate_a_value_buffer_per_part()
     {
         const int PartBytes = 200_000;
         byte[] value = new byte[60_000];
@@ -89,7 +89,7 @@ public sealed class VersionSorterTests : IDisposable
     }
 
     [Fact]
-    public void Those_who_sort_at_the_same_time_share_the_memory()
+    public void Concurrent_sorters_share_one_memory_budget()
     {
         SortingMemory memory = new(100);
         Assert.True(memory.TryTake(60));
@@ -100,7 +100,7 @@ public sealed class VersionSorterTests : IDisposable
     }
 
     [Fact]
-    public void A_folder_that_takes_no_file_is_told_at_once()
+    public void Writing_to_a_sorter_fails_if_its_folder_does_not_exist()
     {
         using VersionSorter sorter = new(Path.Combine(_folder.FullName, "nowhere"), partBytes: 1000, new SortingMemory(0));
         KeyWriter writer = new(sorter);
