@@ -21,7 +21,7 @@ public sealed class BadSettingTests
     [InlineData("ten", false)]
     [InlineData("-1", true)]
     [InlineData("-1", false)]
-    public async Task A_bad_value_is_logged_with_its_key_while_the_last_good_one_holds_until_it_is_corrected(string bad, bool isWatched)
+    public async Task A_bad_value_is_logged_and_the_last_good_value_is_used_until_it_is_corrected(string bad, bool isWatched)
     {
         using TemporaryFolder folder = new();
         await using TestHost host = await StartAsync(folder);
@@ -64,7 +64,7 @@ public sealed class BadSettingTests
     [InlineData("7 ten", 7)]
     [InlineData("7 a b c d e f g h i j", 7)]
     [InlineData("7 delete ten", 0)]
-    public async Task A_good_value_that_comes_together_with_bad_ones_holds(string writes, int expected)
+    public async Task A_good_value_that_arrives_in_a_batch_with_bad_values_is_kept(string writes, int expected)
     {
         using TemporaryFolder folder = new();
         await using TestHost host = await StartAsync(folder);
@@ -114,7 +114,7 @@ public sealed class BadSettingTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Only_the_first_readiness_waits_for_the_settings_and_not_for_a_bad_one(bool isDeletion)
+    public async Task Only_the_first_readiness_waits_for_live_settings_and_a_bad_one_does_not_block_it(bool isDeletion)
     {
         using TemporaryFolder folder = new();
         await using TestHost host = await StartAsync(folder);
@@ -152,7 +152,7 @@ public sealed class BadSettingTests
     }
 
     [Fact]
-    public async Task Values_that_are_good_only_together_are_taken_together()
+    public async Task Values_that_are_valid_only_in_combination_are_applied_together()
     {
         using TemporaryFolder folder = new();
         await using TestHost host = await StartAsync(folder);
@@ -165,7 +165,7 @@ public sealed class BadSettingTests
     }
 
     [Fact]
-    public async Task A_value_at_which_a_listener_fails_is_taken_back()
+    public async Task A_value_that_makes_a_listener_throw_is_rolled_back()
     {
         using TemporaryFolder folder = new();
         await using TestHost host = await StartAsync(folder);
@@ -186,7 +186,7 @@ public sealed class BadSettingTests
     }
 
     [Fact]
-    public async Task A_listener_that_always_fails_keeps_no_setting_out()
+    public async Task A_listener_that_always_throws_does_not_block_settings()
     {
         using TemporaryFolder folder = new();
         await using TestHost host = await StartAsync(folder);
@@ -200,7 +200,7 @@ public sealed class BadSettingTests
     }
 
     [Fact]
-    public async Task Of_keys_that_differ_only_in_case_the_one_written_last_counts()
+    public async Task The_last_write_wins_among_keys_that_differ_only_in_case()
     {
         using TemporaryFolder folder = new();
         await using TestHost host = await StartAsync(folder);

@@ -14,7 +14,7 @@ public sealed class CacheTests
     private static readonly byte[] Value = "a value"u8.ToArray();
 
     [Fact]
-    public async Task What_is_set_is_there_until_it_is_removed_or_replaced()
+    public async Task An_entry_is_returned_until_it_is_removed_or_replaced()
     {
         using TemporaryFolder folder = new();
         await using TestHost host = await TestHost.StartAsync(folder, static builder => builder.AddRaftKv().AddDistributedCache());
@@ -35,7 +35,7 @@ public sealed class CacheTests
 
     [Long]
     [Fact]
-    public async Task Entries_that_are_set_again_and_again_take_little_space_while_other_keys_keep_their_history()
+    public async Task Overwritten_entries_keep_no_history_while_other_keys_keep_theirs()
     {
         using TemporaryFolder folder = new();
         await using TestHost host = await TestHost.StartAsync(folder, static builder => builder.AddRaftKv().AddDistributedCache());
@@ -54,7 +54,7 @@ public sealed class CacheTests
     }
 
     [Fact]
-    public async Task An_entry_ends_at_its_time_and_many_share_a_lease()
+    public async Task Entries_expire_at_their_absolute_time_and_share_a_lease()
     {
         using TemporaryFolder folder = new();
         await using TestHost host = await TestHost.StartAsync(folder);
@@ -79,7 +79,7 @@ public sealed class CacheTests
     }
 
     [Fact]
-    public async Task An_entry_that_is_not_used_for_its_time_is_removed()
+    public async Task An_unused_entry_is_removed_after_its_sliding_expiration()
     {
         using TemporaryFolder folder = new();
         await using TestHost host = await TestHost.StartAsync(folder);
@@ -92,7 +92,7 @@ public sealed class CacheTests
     }
 
     [Fact]
-    public async Task An_entry_that_is_stored_again_and_again_has_one_lease_that_each_use_keeps_alive()
+    public async Task A_sliding_entry_keeps_one_lease_across_repeated_writes()
     {
         using TemporaryFolder folder = new();
         await using TestHost host = await TestHost.StartAsync(folder);
@@ -112,7 +112,7 @@ public sealed class CacheTests
     }
 
     [Fact]
-    public async Task Of_two_ends_the_earlier_one_counts_and_the_longest_times_are_no_end()
+    public async Task The_earlier_of_two_expirations_applies_and_maximum_values_never_expire()
     {
         using TemporaryFolder folder = new();
         await using TestHost host = await TestHost.StartAsync(folder);
@@ -135,7 +135,7 @@ public sealed class CacheTests
     }
 
     [Fact]
-    public async Task HybridCache_serves_its_local_copy_after_a_change_elsewhere_unless_it_keeps_none()
+    public async Task HybridCache_serves_a_stale_local_copy_unless_its_local_cache_is_disabled()
     {
         await using KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions { Storage = new MemoryDirectory() });
         await using ServiceProvider here = Instance(), there = Instance();
@@ -158,7 +158,7 @@ public sealed class CacheTests
     }
 
     [Fact]
-    public async Task A_sliding_expiration_runs_on_while_the_application_is_down()
+    public async Task A_sliding_expiration_keeps_running_while_the_application_is_down()
     {
         using TemporaryFolder folder = new();
         ShiftedTime time = new();
@@ -211,7 +211,7 @@ public sealed class CacheTests
     }
 
     [Fact]
-    public async Task An_entry_of_format_1_is_served_and_keeps_the_header_that_its_release_reads()
+    public async Task An_entry_of_format_1_is_served_and_stays_readable_by_the_older_release()
     {
         await using KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions { Storage = new MemoryDirectory() });
         // No absolute expiration, and a sliding one of 3,600,000 ms.

@@ -12,7 +12,7 @@ public sealed class CommandOptionTests
 
     [Theory]
     [MemberData(nameof(Commands))]
-    public async Task An_unknown_option_is_refused_wherever_it_stands(string name)
+    public async Task An_unknown_option_is_rejected_in_any_position(string name)
     {
         int arguments = Leaves(ToolCommands.Unconnected(), "").FirstOrDefault(leaf => leaf.Name == name).Command?.Arguments.Count ?? 0;
         foreach (string option in (string[])["--bogus", "--bogus=1", "-bogus"])
@@ -35,7 +35,7 @@ public sealed class CommandOptionTests
     [InlineData("snapshot status s3://key:secret@bucket:1", "file is 's3://bucket:1'")]
     [InlineData("snapshot restore backups --data-dir s3://bucket/data", "--data-dir is 's3://bucket/data'")]
     [InlineData("get key --file --bogus", "raftkv get has no option --bogus")]
-    public async Task A_path_or_a_value_that_was_meant_otherwise_is_refused(string line, string said)
+    public async Task A_path_or_value_that_is_probably_a_mistake_is_rejected(string line, string said)
     {
         (int exitCode, string output) = await RunAsync(line.Split(' '));
 
@@ -55,7 +55,7 @@ public sealed class CommandOptionTests
     [InlineData("RAFTKV_BACKUP_FOLDER", "write ETCD_BACKUP_FOLDER")]
     [InlineData("RaftKv__Restore__Folder", "write ETCD_RESTORE_FOLDER")]
     [InlineData("RAFTKV_CLIENT_CERT_AUTH", "write ETCD_CLIENT_CERT_AUTH")]
-    public void The_server_refuses_a_backup_or_security_variable_with_the_prefix_of_the_other_commands(string name, string said)
+    public void The_server_rejects_a_backup_or_security_variable_with_the_RAFTKV_prefix(string name, string said)
     {
         SettingsException refused = Assert.Throws<SettingsException>(() => SettingsReader.Read([], new Hashtable { [name] = "1" }));
 
@@ -63,7 +63,7 @@ public sealed class CommandOptionTests
     }
 
     [Fact]
-    public void The_server_reports_other_such_variables_and_backups_inside_its_data_directory()
+    public void The_server_reports_unused_RAFTKV_variables_and_backups_inside_its_data_directory()
     {
         Hashtable variables = new() { ["RAFTKV_DATA_DIR"] = "a", ["RAFTKV_ENDPOINTS"] = "a", ["RAFTKV_CERT"] = "a", ["RAFTKV_USER"] = "a" };
 

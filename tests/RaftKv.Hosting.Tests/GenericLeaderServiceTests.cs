@@ -11,7 +11,7 @@ public sealed class GenericLeaderServiceTests
     private readonly ConcurrentQueue<Leadership> _terms = new();
 
     [Fact]
-    public async Task Two_versions_of_an_application_take_turns()
+    public async Task Two_versions_of_a_generic_service_never_lead_at_the_same_time()
     {
         using TemporaryFolder folder = new();
         await using TestHost host = await TestHost.StartAsync(folder);
@@ -32,7 +32,7 @@ public sealed class GenericLeaderServiceTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task It_does_not_lead_beside_an_instance_of_release_4ad1ca47(bool isRolledBack)
+    public async Task A_generic_service_does_not_lead_while_an_instance_of_release_4ad1ca47_leads(bool isRolledBack)
     {
         using TemporaryFolder folder = new();
         await using TestHost host = await TestHost.StartAsync(folder);

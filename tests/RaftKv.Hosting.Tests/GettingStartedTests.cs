@@ -16,7 +16,7 @@ public sealed partial class GettingStartedTests
     private const string FileEnd = "END-OF-FILE";
 
     [Fact(Timeout = 900_000)]
-    public async Task Every_step_of_the_page_does_what_the_page_says()
+    public async Task Every_step_of_the_getting_started_page_prints_the_documented_output()
     {
         Assert.SkipWhen(OperatingSystem.IsWindows(), "The page is for a shell.");
         Programs.Require("curl");

@@ -11,7 +11,7 @@ namespace RaftKv.Hosting.Tests;
 public sealed class HealthTests
 {
     [Fact]
-    public async Task A_store_that_leads_is_live_ready_and_has_its_quorum()
+    public async Task A_leader_passes_the_liveness_readiness_and_quorum_checks()
     {
         using TemporaryFolder folder = new();
         await using TestHost host = await TestHost.StartAsync(folder, static builder => builder.Services.AddHealthChecks().AddRaftKv());
@@ -25,7 +25,7 @@ public sealed class HealthTests
     }
 
     [Fact]
-    public async Task Backups_that_fail_degrade_their_own_check_until_they_are_saved()
+    public async Task Failing_backups_degrade_the_backup_check_until_one_succeeds()
     {
         using TemporaryFolder folder = new();
         string backups = Path.Combine(folder.Path, "backups");
@@ -49,7 +49,7 @@ public sealed class HealthTests
 
     [Long]
     [Fact]
-    public async Task A_history_that_dwarfs_the_data_degrades_readiness_and_names_the_setting_until_it_is_compacted()
+    public async Task An_oversized_history_degrades_readiness_until_it_is_compacted()
     {
         using TemporaryFolder folder = new();
         await using TestHost host = await TestHost.StartAsync(folder, static builder => builder.Services.AddHealthChecks().AddRaftKv());
@@ -66,7 +66,7 @@ public sealed class HealthTests
     }
 
     [Fact]
-    public async Task A_member_without_a_majority_lives_but_is_not_ready()
+    public async Task A_member_without_quorum_is_live_but_not_ready()
     {
         using TemporaryFolder folder = new();
         IPEndPoint[] ports = [.. FreePorts.Pick(2)];
@@ -92,7 +92,7 @@ public sealed class HealthTests
 
     [Long]
     [Fact]
-    public async Task Members_that_are_emptied_one_after_the_other_are_ready_only_with_all_data_and_their_votes()
+    public async Task A_wiped_member_is_ready_only_after_it_has_all_data_and_is_a_voter_again()
     {
         string members = string.Join(',', FreePorts.Pick(3).Select((address, at) => $"{at + 1}={address}"));
         List<TemporaryFolder> folders = [];

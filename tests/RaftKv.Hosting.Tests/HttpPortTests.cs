@@ -28,7 +28,7 @@ public sealed class HttpPortTests
     [InlineData(HttpProtocols.Http1AndHttp2, true)]
     [InlineData(HttpProtocols.Http2, false)]
     [InlineData(HttpProtocols.Http2, true)]
-    public async Task A_member_joins_and_gets_the_state_past_the_applications_authorization_and_limits(HttpProtocols protocols, bool isHttps)
+    public async Task Member_traffic_bypasses_the_authorization_and_limits_of_the_application(HttpProtocols protocols, bool isHttps)
     {
         await using HttpCluster cluster = new(protocols, isHttps);
 
@@ -42,7 +42,7 @@ public sealed class HttpPortTests
     [Theory]
     [InlineData(HttpProtocols.Http1)]
     [InlineData(HttpProtocols.Http2)]
-    public async Task A_leader_that_stops_serves_its_last_requests_and_services_and_then_hands_over(HttpProtocols protocols)
+    public async Task A_stopping_leader_finishes_its_requests_and_services_and_then_transfers_leadership(HttpProtocols protocols)
     {
         TaskCompletionSource arrived = new();
         int leader = 0;
@@ -179,7 +179,7 @@ public sealed class HttpPortTests
     }
 
     [Fact]
-    public async Task A_replica_whose_requests_use_up_the_shutdown_timeout_still_passes_its_job_on()
+    public async Task A_replica_whose_requests_exhaust_the_shutdown_timeout_still_hands_over_its_job()
     {
         TaskCompletionSource arrived = new();
         TaskCompletionSource[] leads = [new(), new(), new()];
@@ -215,7 +215,7 @@ public sealed class HttpPortTests
     }
 
     [Fact]
-    public async Task A_server_that_is_set_later_does_not_wait_for_the_members_either()
+    public async Task A_web_server_registered_later_does_not_wait_for_member_connections_at_shutdown()
     {
         await using HttpCluster cluster = new()
         {
@@ -236,7 +236,7 @@ public sealed class HttpPortTests
     }
 
     [Fact]
-    public async Task Replicas_find_each_other_by_Peers_and_one_that_stops_hands_its_vote_over()
+    public async Task Replicas_discover_each_other_through_Peers_and_a_stopping_voter_hands_over_its_vote()
     {
         await using HttpCluster cluster = new();
         string peers = string.Join(',', cluster.Addresses.Take(3));
@@ -290,7 +290,7 @@ public sealed class HttpPortTests
     }
 
     [Fact]
-    public async Task An_application_without_the_line_is_named()
+    public async Task A_peer_that_does_not_call_UseHttpPort_is_reported_in_the_log()
     {
         await using HttpCluster cluster = new()
         {

@@ -12,7 +12,7 @@ public sealed class HttpPortToolTests
     [Theory]
     [InlineData(HttpProtocols.Http1AndHttp2, "http")]
     [InlineData(HttpProtocols.Http2, "https")]
-    public async Task A_url_leads_to_all_members_and_the_secret_is_needed_there_too(HttpProtocols protocols, string scheme)
+    public async Task The_tool_reaches_all_members_through_one_URL_and_needs_the_secret(HttpProtocols protocols, string scheme)
     {
         await using HttpCluster cluster = new(protocols, scheme == "https");
         await cluster.StartFoundersAsync(2);

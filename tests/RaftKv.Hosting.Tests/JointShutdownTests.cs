@@ -21,7 +21,7 @@ public sealed class JointShutdownTests : IAsyncDisposable
     [InlineData(false, true)]
     [InlineData(true, false)]
     [InlineData(true, true)]
-    public async Task The_slowest_replica_still_writes_and_the_last_backup_has_its_write(bool usesPeers, bool isLeaderSlow)
+    public async Task In_a_joint_shutdown_the_slowest_replica_can_still_write_and_the_last_backup_has_its_write(bool usesPeers, bool isLeaderSlow)
     {
         await StartAsync(usesPeers);
         TestHost slow = _hosts.First(host => (host.Store.Status.Leader == host.Store.Status.NodeId) == isLeaderSlow);
@@ -36,7 +36,7 @@ public sealed class JointShutdownTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_replica_stops_waiting_when_its_host_gives_up()
+    public async Task A_replica_stops_waiting_for_the_others_at_the_shutdown_timeout()
     {
         await StartAsync(usesPeers: false);
         SignalAll();

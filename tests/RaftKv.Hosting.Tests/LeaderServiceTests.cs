@@ -15,7 +15,7 @@ namespace RaftKv.Hosting.Tests;
 public sealed class LeaderServiceTests
 {
     [Fact]
-    public async Task One_instance_works_at_a_time_and_each_has_a_greater_fencing_token()
+    public async Task One_instance_runs_at_a_time_and_each_successor_has_a_higher_fencing_token()
     {
         using TemporaryFolder folder = new();
         ConcurrentQueue<long> tokens = new();
@@ -36,7 +36,7 @@ public sealed class LeaderServiceTests
     }
 
     [Fact]
-    public async Task It_is_added_as_any_hosted_service()
+    public async Task A_leader_service_can_be_registered_with_AddHostedService()
     {
         using TemporaryFolder folder = new();
         ConcurrentQueue<long> tokens = new();
@@ -47,7 +47,7 @@ public sealed class LeaderServiceTests
     }
 
     [Fact]
-    public async Task It_waits_for_a_store_that_takes_longer_to_open_than_a_request_may()
+    public async Task A_leader_service_waits_for_a_store_that_opens_slower_than_the_request_timeout()
     {
         using TemporaryFolder folder = new();
         ConcurrentQueue<long> tokens = new();
@@ -70,7 +70,7 @@ public sealed class LeaderServiceTests
     }
 
     [Fact]
-    public async Task It_waits_until_the_cluster_can_have_leases()
+    public async Task A_leader_service_waits_until_the_cluster_format_supports_leases()
     {
         using TemporaryFolder folder = new();
         ConcurrentQueue<long> tokens = new();
@@ -91,7 +91,7 @@ public sealed class LeaderServiceTests
 
     [Long]
     [Fact]
-    public async Task When_the_majority_goes_during_a_write_the_turn_ends_and_the_application_does_not()
+    public async Task Losing_the_quorum_during_a_write_ends_leadership_but_not_the_application()
     {
         using TemporaryFolder folder = new();
         IPEndPoint[] ports = [.. FreePorts.Pick(2)];
@@ -130,7 +130,7 @@ public sealed class LeaderServiceTests
     }
 
     [Fact]
-    public async Task A_mistake_of_the_work_itself_ends_the_service()
+    public async Task A_permanent_error_in_the_work_faults_the_service()
     {
         using TemporaryFolder folder = new();
         await using TestHost host = await TestHost.StartAsync(folder);

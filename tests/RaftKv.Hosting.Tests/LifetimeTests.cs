@@ -12,7 +12,7 @@ public sealed class LifetimeTests
     private static Dictionary<string, string?> Settings => new() { ["RaftKv:RequestTimeout"] = "00:00:30", ["RaftKv:LogSegmentBytes"] = "65536" };
 
     [Fact]
-    public async Task A_put_between_build_and_run_opens_the_store_and_nothing_else_does()
+    public async Task A_put_before_the_host_starts_opens_the_store_but_reading_its_status_does_not()
     {
         using TemporaryFolder folder = new();
         await using TestHost host = TestHost.Build(folder, Settings, static builder => builder.AddRaftKv());
@@ -28,7 +28,7 @@ public sealed class LifetimeTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Services_that_were_added_before_and_after_write_at_each_step_of_start_and_stop(bool areConcurrent)
+    public async Task Hosted_services_can_write_at_every_lifecycle_step_regardless_of_registration_order(bool areConcurrent)
     {
         using TemporaryFolder folder = new();
         await using (TestHost host = TestHost.Build(folder, Settings, builder =>
@@ -51,7 +51,7 @@ public sealed class LifetimeTests
     [Theory]
     [InlineData(1)]
     [InlineData(3)]
-    public async Task Data_protection_logs_no_failure_at_the_start_with_or_without_a_majority(int members)
+    public async Task Data_protection_logs_no_startup_failure_with_or_without_a_quorum(int members)
     {
         using TemporaryFolder folder = new();
         Dictionary<string, string?> settings = Settings;

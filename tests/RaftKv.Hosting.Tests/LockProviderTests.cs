@@ -14,7 +14,7 @@ public sealed class LockProviderTests
     [InlineData("job")]
     [InlineData("with/slashes and spaces, ünd Umlaute")]
     [InlineData("")]
-    public async Task A_lock_has_one_holder_whatever_its_name(string name)
+    public async Task A_lock_with_any_name_has_only_one_holder(string name)
     {
         using TemporaryFolder folder = new();
         await using TestHost host = await StartAsync(folder);
@@ -36,7 +36,7 @@ public sealed class LockProviderTests
     }
 
     [Fact]
-    public async Task A_wait_for_a_lock_ends_when_it_is_given_back_or_cancelled()
+    public async Task A_lock_wait_ends_when_the_lock_is_released_or_the_wait_is_cancelled()
     {
         using TemporaryFolder folder = new();
         await using TestHost host = await StartAsync(folder);
@@ -57,7 +57,7 @@ public sealed class LockProviderTests
     }
 
     [Fact]
-    public async Task A_handle_tells_that_its_lock_was_lost()
+    public async Task A_lost_lock_cancels_HandleLostToken()
     {
         using TemporaryFolder folder = new();
         await using TestHost host = await StartAsync(folder);
@@ -71,7 +71,7 @@ public sealed class LockProviderTests
     }
 
     [Fact]
-    public async Task Readers_share_and_a_writer_does_not()
+    public async Task Read_locks_are_shared_and_a_write_lock_is_exclusive()
     {
         using TemporaryFolder folder = new();
         await using TestHost host = await StartAsync(folder);
@@ -90,7 +90,7 @@ public sealed class LockProviderTests
     }
 
     [Fact]
-    public async Task A_semaphore_has_as_many_holders_as_it_says()
+    public async Task A_semaphore_admits_at_most_MaxCount_holders()
     {
         using TemporaryFolder folder = new();
         await using TestHost host = await StartAsync(folder);
@@ -107,7 +107,7 @@ public sealed class LockProviderTests
     }
 
     [Fact]
-    public async Task A_handle_that_is_garbage_collected_releases_what_it_holds_and_one_that_is_kept_does_not()
+    public async Task A_garbage_collected_handle_releases_its_lock_and_a_referenced_handle_keeps_it()
     {
         using TemporaryFolder folder = new();
         await using TestHost host = await StartAsync(folder);
@@ -131,7 +131,7 @@ public sealed class LockProviderTests
     }
 
     [Fact]
-    public async Task Without_a_server_nobody_is_told_that_a_lock_is_held()
+    public async Task TryAcquire_throws_instead_of_returning_null_when_no_server_is_reachable()
     {
         ServiceCollection services = new();
         services.AddRaftKvClient(static options =>

@@ -26,7 +26,7 @@ public sealed class ObjectOperationTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task A_job_whose_object_has_stopped_leaves_its_host_running_and_returns_when_the_object_resumes()
+    public async Task A_job_whose_object_is_stopped_keeps_the_host_running_and_resumes_with_the_object()
     {
         using TemporaryFolder folder = new();
         await using TestHost host = TestHost.Build(folder, new() { ["RaftKv:RequestTimeout"] = TestHost.RequestTime }, static builder =>
@@ -46,7 +46,7 @@ public sealed class ObjectOperationTests
     }
 
     [Fact]
-    public async Task The_tool_and_the_console_list_replicas_and_show_the_state_and_the_tool_skips_a_command()
+    public async Task The_tool_and_the_console_show_an_object_and_the_tool_can_skip_a_command()
     {
         using TemporaryFolder folder = new();
         IPEndPoint peers = FreePorts.Pick(1)[0];

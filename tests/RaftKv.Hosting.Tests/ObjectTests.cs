@@ -21,7 +21,7 @@ public sealed class ObjectTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task An_object_is_injected_by_its_type_or_its_name_also_over_a_store_in_memory()
+    public async Task An_object_can_be_injected_by_type_or_by_name()
     {
         using TemporaryFolder folder = new();
         await using TestHost host = TestHost.Build(
@@ -38,7 +38,7 @@ public sealed class ObjectTests
     }
 
     [Fact]
-    public async Task A_name_that_is_there_twice_or_is_none_fails_the_start()
+    public async Task A_duplicate_or_invalid_object_name_fails_startup()
     {
         using TemporaryFolder folder = new();
         await using TestHost host = TestHost.Build(folder, [], static builder => builder.AddRaftKv().AddObject<Bank, BankJson>("a/b"));
@@ -48,7 +48,7 @@ public sealed class ObjectTests
     }
 
     [Fact]
-    public async Task A_stored_command_of_a_newer_build_makes_the_replica_unready_and_leaves_it_alive()
+    public async Task A_stored_command_from_a_newer_build_fails_readiness_but_not_liveness()
     {
         using TemporaryFolder folder = new();
         await using TestHost host = TestHost.Build(folder, new() { ["RaftKv:RequestTimeout"] = TestHost.RequestTime }, Add<OlderBankJson>);
@@ -64,7 +64,7 @@ public sealed class ObjectTests
     }
 
     [Fact]
-    public async Task An_older_build_starts_after_the_only_replica_has_used_a_new_command_and_stopped()
+    public async Task An_older_build_starts_after_the_only_replica_used_a_new_command_and_stopped_cleanly()
     {
         using TemporaryFolder folder = new();
         await using (TestHost newer = await TestHost.StartAsync(folder, Add<BankJson>))
@@ -79,7 +79,7 @@ public sealed class ObjectTests
     }
 
     [Fact]
-    public async Task An_apply_that_reads_the_clock_degrades_the_check()
+    public async Task A_command_that_reads_the_clock_degrades_the_readiness_check()
     {
         using TemporaryFolder folder = new();
         await using TestHost host = await TestHost.StartAsync(folder, Add<BankJson>);
@@ -93,7 +93,7 @@ public sealed class ObjectTests
     }
 
     [Fact]
-    public async Task An_etcd_api_without_users_neither_shows_nor_changes_the_keys_of_objects()
+    public async Task An_etcd_API_without_authentication_forbids_access_to_object_keys()
     {
         using TemporaryFolder folder = new();
         IPEndPoint address = FreePorts.Pick(1)[0];

@@ -11,7 +11,7 @@ public sealed partial class OperationsTests
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
     [Fact(Timeout = 900_000)]
-    public async Task Every_command_of_the_operations_page_does_what_the_page_says()
+    public async Task Every_command_on_the_operations_page_prints_the_documented_output()
     {
         Assert.SkipWhen(OperatingSystem.IsWindows(), "The page is for a shell.");
         IReadOnlyList<Runbook.Step> steps = Runbook.Read(await ReadAsync("docs/operating/operations.md"));

@@ -14,14 +14,14 @@ public sealed class OptionsTests
     private const string Trio = "1=orders-0.orders:7001,2=orders-1.orders:7001,3=orders-2.orders:7001";
 
     [Fact]
-    public void Every_option_of_a_store_is_one_of_an_application()
+    public void Every_store_option_is_also_a_hosting_option()
     {
         // The logger factory comes from the application's services.
         Assert.Equal([nameof(KeyValueStoreOptions.LoggerFactory)], Names(typeof(KeyValueStoreOptions)).Except(Names(typeof(RaftKvOptions))));
     }
 
     [Fact]
-    public void More_addresses_to_listen_on_are_a_string_or_an_array()
+    public void AlsoListen_is_read_from_a_string_or_an_array()
     {
         IPEndPoint[] both = [new(IPAddress.Loopback, 7002), new(IPAddress.IPv6Loopback, 7003)];
 
@@ -30,7 +30,7 @@ public sealed class OptionsTests
     }
 
     [Fact]
-    public void Data_that_an_earlier_release_stored_under_a_literal_name_is_still_found_but_backups_do_not_go_there()
+    public void A_literal_tilde_path_is_accepted_only_for_a_data_directory_that_already_exists()
     {
         using TemporaryFolder root = new();
         Directory.CreateDirectory(Path.Combine(root.Path, "~", "data"));
@@ -44,7 +44,7 @@ public sealed class OptionsTests
     [Theory]
     [InlineData(typeof(KeyValueStoreOptions), typeof(RaftNodeOptions))]
     [InlineData(typeof(RaftKvOptions), typeof(KeyValueStoreOptions))]
-    public void An_option_has_the_default_of_the_layer_below(Type upper, Type lower)
+    public void An_option_has_the_same_default_as_in_the_layer_below(Type upper, Type lower)
     {
         (object above, object below) = (Activator.CreateInstance(upper)!, Activator.CreateInstance(lower)!);
 
@@ -53,7 +53,7 @@ public sealed class OptionsTests
     }
 
     [Fact]
-    public void Every_option_of_a_configuration_reaches_the_store_and_the_node()
+    public void Every_configured_option_reaches_the_store_and_the_node()
     {
         PropertyInfo[] options =
             [.. Shared(typeof(RaftKvOptions), typeof(KeyValueStoreOptions)).Where(one => OptionsReader.Names.Contains(one.Name))];
@@ -77,7 +77,7 @@ public sealed class OptionsTests
     }
 
     [Fact]
-    public void Backups_are_sections_whose_folders_begin_at_the_content_root_and_empty_values_are_none()
+    public void Backup_and_restore_folders_are_relative_to_the_content_root_and_an_empty_one_is_unset()
     {
         KeyValueStoreOptions store = Setup(new()
         {
@@ -91,7 +91,7 @@ public sealed class OptionsTests
     }
 
     [Fact]
-    public void Without_a_configuration_a_store_is_alone()
+    public void An_unconfigured_store_is_a_single_member()
     {
         KeyValueStoreOptions store = Setup([]).Make(null);
 
@@ -100,7 +100,7 @@ public sealed class OptionsTests
     }
 
     [Fact]
-    public void Replicas_with_one_configuration_find_their_numbers_by_the_names_of_their_machines()
+    public void Replicas_with_one_configuration_derive_their_IDs_from_their_host_names()
     {
         KeyValueStoreOptions store = Setup(new() { ["Members"] = Trio }, hostName: "orders-1").Make(null);
 
@@ -130,7 +130,7 @@ public sealed class OptionsTests
         + "db1.example:7001.")]
     [InlineData("CertificateFile=a.pem", "RaftKv:CertificateKeyFile and RaftKv:TrustedRootsFile is missing: TLS needs the certificate, its key and "
         + "the trusted roots.")]
-    public void Each_mistake_is_a_sentence_that_names_the_key_and_what_to_write(string settings, string said)
+    public void Each_configuration_error_names_the_key_and_the_fix(string settings, string said)
     {
         Dictionary<string, string?> pairs = settings.Split(' ').Select(pair => pair.Split('=', 2))
             .ToDictionary(pair => pair[0], pair => (string?)pair[1]);

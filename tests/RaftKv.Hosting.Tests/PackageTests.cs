@@ -8,7 +8,7 @@ namespace RaftKv.Hosting.Tests;
 public sealed partial class PackageTests
 {
     [Fact(Timeout = 900_000)]
-    public async Task A_package_has_an_icon_documentation_symbols_and_a_readme_whose_links_lead_somewhere()
+    public async Task A_package_has_an_icon_documentation_symbols_and_a_readme_with_absolute_links()
     {
         string file = await PackageFeed.FileAsync("RaftKv.Hosting");
 

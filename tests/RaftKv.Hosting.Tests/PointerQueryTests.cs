@@ -32,7 +32,7 @@ public sealed class PointerQueryTests
     }
 
     [Fact]
-    public async Task A_response_that_is_cut_short_loops_or_answers_another_query_has_no_names()
+    public async Task A_truncated_looping_or_mismatched_response_yields_no_names()
     {
         for (int missing = 1; missing < 80; missing++)
             Assert.Empty(await AskAsync("10.1.2.3", query => Response(query, Answers(query.Length))[..^missing]));

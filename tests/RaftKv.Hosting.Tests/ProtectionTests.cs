@@ -10,7 +10,7 @@ namespace RaftKv.Hosting.Tests;
 public sealed class ProtectionTests
 {
     [Fact]
-    public async Task What_one_instance_protects_another_one_reads()
+    public async Task Data_protected_by_one_instance_can_be_unprotected_by_another()
     {
         using TemporaryFolder folder = new();
         string secret;

@@ -42,10 +42,10 @@ public sealed class ReadmeBankTests : IDisposable
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public void The_bank_has_at_most_thirty_lines() => Assert.InRange(BankProgram.Text.Count(letter => letter == '\n'), 1, 30);
+    public void The_readme_bank_example_has_at_most_thirty_lines() => Assert.InRange(BankProgram.Text.Count(letter => letter == '\n'), 1, 30);
 
     [Fact(Timeout = 900_000)]
-    public async Task The_bank_keeps_its_money_when_leaders_are_killed_a_member_is_emptied_and_an_upgrade_adds_a_command()
+    public async Task The_bank_conserves_money_through_leader_kills_a_wiped_member_and_an_upgrade()
     {
         string first = BankProgram.Build(BankProgram.Text, Path.Combine(_folder.Path, "first"));
         string upgraded = BankProgram.Text.Replace("app.Run();", Close, StringComparison.Ordinal)

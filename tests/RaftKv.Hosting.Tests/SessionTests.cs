@@ -13,7 +13,7 @@ public sealed class SessionTests
     private static readonly TimeSpan Idle = TimeSpan.FromMinutes(20);
 
     [Fact]
-    public async Task A_session_that_one_request_leaves_is_there_for_the_next_one_after_a_restart_too()
+    public async Task A_session_survives_an_application_restart()
     {
         using TemporaryFolder folder = new();
         await using (TestHost first = await StartAsync(folder))

@@ -12,7 +12,7 @@ namespace RaftKv.Hosting.Tests;
 public sealed class SettingsTests
 {
     [Fact]
-    public async Task Settings_are_there_after_the_start_and_change_while_the_application_runs()
+    public async Task Live_settings_load_after_startup_and_update_while_the_application_runs()
     {
         using TemporaryFolder folder = new();
         await using (TestHost before = await TestHost.StartAsync(folder))
@@ -34,7 +34,7 @@ public sealed class SettingsTests
     }
 
     [Fact]
-    public async Task What_is_added_to_a_store_serves_any_other_that_stands_for_one()
+    public async Task Configuration_cache_and_locks_work_with_any_registered_IKeyValueStore()
     {
         using TemporaryFolder folder = new();
         await using TestHost member = await TestHost.StartAsync(folder);

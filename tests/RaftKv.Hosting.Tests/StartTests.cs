@@ -14,7 +14,7 @@ namespace RaftKv.Hosting.Tests;
 public sealed class StartTests
 {
     [Fact]
-    public async Task One_line_adds_a_store_that_survives_the_application()
+    public async Task AddRaftKv_adds_a_store_whose_data_survives_a_restart()
     {
         using TemporaryFolder folder = new();
         await using (TestHost first = await TestHost.StartAsync(folder))
@@ -27,7 +27,7 @@ public sealed class StartTests
     }
 
     [Fact]
-    public async Task What_is_asked_before_the_store_is_open_waits_for_it()
+    public async Task Requests_made_before_the_store_is_open_wait_for_it()
     {
         using TemporaryFolder folder = new();
         await using TestHost host = TestHost.Build(
@@ -47,7 +47,7 @@ public sealed class StartTests
     }
 
     [Fact]
-    public async Task An_application_of_a_cluster_starts_without_the_others_and_its_requests_fail_with_the_reason()
+    public async Task A_cluster_member_starts_without_its_peers_and_its_writes_fail_as_not_applied()
     {
         using TemporaryFolder folder = new();
         IPEndPoint[] ports = [.. FreePorts.Pick(3)];
@@ -64,7 +64,7 @@ public sealed class StartTests
     }
 
     [Fact]
-    public async Task Three_applications_with_one_configuration_are_one_cluster_and_the_one_that_stops_hands_over()
+    public async Task Three_applications_form_one_cluster_and_a_stopping_leader_hands_over_leadership()
     {
         using TemporaryFolder folder = new();
         IPEndPoint[] ports = [.. FreePorts.Pick(3)];
@@ -94,7 +94,7 @@ public sealed class StartTests
     }
 
     [Fact]
-    public async Task A_store_that_cannot_be_opened_ends_the_application_with_a_line_that_says_why()
+    public async Task A_store_that_cannot_be_opened_stops_the_application_and_logs_the_reason()
     {
         using TemporaryFolder folder = new();
         using Socket taken = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
@@ -112,7 +112,7 @@ public sealed class StartTests
     }
 
     [Fact]
-    public async Task A_store_that_cannot_be_opened_lets_a_slow_start_finish_and_the_host_adds_no_failure()
+    public async Task A_store_that_cannot_be_opened_lets_a_slow_startup_finish_before_it_stops_the_host()
     {
         using TemporaryFolder folder = new();
         await using TestHost first = await TestHost.StartAsync(folder);
@@ -137,7 +137,7 @@ public sealed class StartTests
     }
 
     [Fact]
-    public async Task An_application_that_keeps_trying_opens_its_store_once_the_directory_is_free()
+    public async Task With_KeepsTrying_the_store_opens_once_its_directory_is_free()
     {
         using TemporaryFolder folder = new();
         TestHost first = await TestHost.StartAsync(folder);
@@ -156,7 +156,7 @@ public sealed class StartTests
     }
 
     [Fact]
-    public async Task Several_clusters_are_told_apart_by_their_keys()
+    public async Task Several_clusters_are_registered_as_separate_keyed_services()
     {
         using TemporaryFolder folder = new();
         Dictionary<string, string?> settings = new() { ["RaftKv:Clusters:billing:RequestTimeout"] = TestHost.RequestTime };
@@ -174,7 +174,7 @@ public sealed class StartTests
     }
 
     [Fact]
-    public async Task Mistakes_stop_the_start()
+    public async Task Invalid_options_fail_startup()
     {
         using TemporaryFolder folder = new();
         await using TestHost host = TestHost.Build(folder, new() { ["RaftKv:NodeId"] = "one" }, builder => builder.AddRaftKv());

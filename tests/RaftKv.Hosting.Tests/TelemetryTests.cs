@@ -15,7 +15,7 @@ public sealed class TelemetryTests
     private static readonly HashSet<string> OfAMember = ["RaftKv", "RaftKv.Node"];
 
     [Fact]
-    public async Task The_names_stand_for_all_meters_and_the_source_of_activities()
+    public async Task The_telemetry_names_match_all_meters_and_the_activity_source()
     {
         ConcurrentDictionary<string, bool> meters = [];
         using MeterListener metrics = new();
@@ -43,7 +43,7 @@ public sealed class TelemetryTests
     }
 
     [Fact]
-    public async Task OpenTelemetry_takes_up_all_of_it_by_one_line_each()
+    public async Task The_OpenTelemetry_extensions_export_all_meters_and_traces()
     {
         List<Metric> measured = [];
         List<Activity> traced = [];

@@ -17,7 +17,7 @@ public sealed class TestKitTests
     [Theory]
     [InlineData("Members", "1=orders-0.orders:7001,2=orders-1.orders:7001,3=orders-2.orders:7001")]
     [InlineData("Peers", "orders.shop.svc:7001")]
-    public async Task One_setting_lets_applications_run_beside_each_other_without_files_whatever_else_is_set(string name, string value)
+    public async Task InMemory_isolates_applications_and_writes_no_files_regardless_of_other_settings(string name, string value)
     {
         using TemporaryFolder folder = new();
         Dictionary<string, string?> settings = new()
@@ -36,7 +36,7 @@ public sealed class TestKitTests
     }
 
     [Fact]
-    public async Task A_store_in_memory_opens_again_with_what_it_had_and_only_once_at_a_time()
+    public async Task A_memory_directory_keeps_its_data_across_reopening_and_allows_one_store_at_a_time()
     {
         KeyValueStoreOptions options = new() { Storage = new MemoryDirectory(), LogSegmentBytes = 65536, CheckpointBytes = 65536 };
         string value = new('x', 10_000);
@@ -55,7 +55,7 @@ public sealed class TestKitTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Advancing_the_clock_of_the_services_or_of_the_options_ends_leases_locks_and_entries(bool isService)
+    public async Task Advancing_a_fake_clock_expires_leases_locks_and_cache_entries(bool isService)
     {
         using TemporaryFolder folder = new();
         FakeTimeProvider time = new();
@@ -93,7 +93,7 @@ public sealed class TestKitTests
     }
 
     [Fact]
-    public async Task While_the_clock_stands_still_waits_end_and_a_deleted_key_is_noticed_and_a_year_passes_at_once()
+    public async Task A_frozen_clock_blocks_neither_lock_timeouts_nor_loss_detection_and_can_jump_a_year()
     {
         FakeTimeProvider time = new();
         await using KeyValueStore store = await KeyValueStore.OpenAsync(new() { Storage = new MemoryDirectory(), LeaseTimeProvider = time });
@@ -109,7 +109,7 @@ public sealed class TestKitTests
     }
 
     [Fact]
-    public async Task The_history_of_a_store_that_is_alone_ages_by_the_clock_of_its_options()
+    public async Task History_retention_of_a_single_member_follows_its_TimeProvider()
     {
         FakeTimeProvider time = new();
         await using KeyValueStore store =
@@ -173,7 +173,7 @@ public sealed class TestKitTests
     }
 
     [Fact]
-    public async Task A_cluster_in_memory_goes_on_through_a_partition_and_restarts()
+    public async Task A_memory_cluster_stays_available_through_a_partition_and_restarts()
     {
         FakeTimeProvider time = new();
         await using MemoryCluster cluster = await MemoryCluster.StartAsync(leaseTime: time);

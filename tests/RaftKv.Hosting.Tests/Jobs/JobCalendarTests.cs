@@ -32,7 +32,7 @@ public sealed class JobCalendarTests
     }
 
     [Fact]
-    public async Task An_interval_keeps_counting_when_restarts_come_sooner_than_it_ends()
+    public async Task An_interval_job_stays_on_schedule_when_restarts_are_more_frequent_than_its_interval()
     {
         await using JobFleet fleet = await CreateAsync(members: 1);
         fleet.Register = static store => store.AddJob<Report>("report", TimeSpan.FromHours(1));
@@ -106,7 +106,7 @@ public sealed class JobCalendarTests
     }
 
     [Fact]
-    public async Task A_time_that_the_old_schedule_missed_during_the_deployment_still_runs()
+    public async Task A_run_that_the_old_schedule_missed_during_a_deployment_is_still_executed()
     {
         await using JobFleet fleet = await CreateAsync(members: 1);
         await fleet.StartAsync();
@@ -148,7 +148,7 @@ public sealed class JobCalendarTests
     }
 
     [Fact]
-    public async Task A_replica_with_a_fast_clock_that_is_the_first_to_restart_waits_for_the_others()
+    public async Task A_replica_with_a_fast_clock_that_restarts_first_does_not_run_the_job_early()
     {
         await using JobFleet fleet = await CreateAsync(members: 3);
         await fleet.StartAsync();
@@ -176,7 +176,7 @@ public sealed class JobCalendarTests
     }
 
     [Fact]
-    public async Task One_of_two_clocks_that_is_far_behind_does_not_stop_the_job()
+    public async Task A_job_runs_although_one_of_two_clocks_is_far_behind()
     {
         await using JobFleet fleet = await CreateAsync(members: 2);
         fleet.ClockErrors[1] = TimeSpan.FromDays(-400);
@@ -211,7 +211,7 @@ public sealed class JobCalendarTests
 
     [Long]
     [Fact]
-    public async Task A_single_replica_whose_clock_was_set_back_for_a_while_repeats_nothing_and_invents_no_missed_times()
+    public async Task A_clock_that_is_temporarily_set_back_causes_no_repeated_or_spurious_runs()
     {
         await using JobFleet fleet = await CreateAsync(members: 1);
         fleet.Register = static store => store.AddJob<Report>("report", "0 2 * * *", "UTC", MissedRuns.RunAll);

@@ -66,7 +66,7 @@ public sealed class JobRunTests
     [Theory]
     [InlineData(1)]
     [InlineData(3)]
-    public async Task A_run_that_a_deployment_interrupts_starts_again_with_its_due_time_and_a_greater_token(int members)
+    public async Task A_run_interrupted_by_a_deployment_restarts_with_the_same_due_time_and_a_higher_token(int members)
     {
         await using JobFleet fleet = await CreateAsync(members, "2031-01-02 01:59:59");
         fleet.Work = static (_, cancel) => Task.Delay(Timeout.InfiniteTimeSpan, cancel);
@@ -167,7 +167,7 @@ public sealed class JobRunTests
     }
 
     [Fact]
-    public async Task A_damaged_state_is_reported_and_the_job_starts_again_when_the_key_is_deleted()
+    public async Task A_corrupt_job_state_is_reported_and_the_job_resumes_when_its_key_is_deleted()
     {
         await using JobFleet fleet = await CreateAsync(members: 1);
         await fleet.StartAsync();
@@ -182,7 +182,7 @@ public sealed class JobRunTests
     }
 
     [Fact]
-    public async Task A_job_runs_over_a_client()
+    public async Task A_job_runs_over_a_remote_client()
     {
         await using JobFleet fleet = await CreateAsync(members: 1);
         IPEndPoint address = FreePorts.Pick(1)[0];

@@ -35,7 +35,7 @@ public sealed class JobScheduleTests
     [InlineData("a/b", "0 2 * * *", "UTC", "is invalid")]
     [InlineData("", "0 2 * * *", "UTC", "is invalid")]
     [InlineData("taken", "0 2 * * *", "UTC", "already has a job")]
-    public void An_invalid_job_stops_the_start_with_its_name_and_the_reason(string name, string cron, string zone, string reason)
+    public void An_invalid_job_is_rejected_with_its_name_and_the_reason(string name, string cron, string zone, string reason)
     {
         RaftKvBuilder store = new RaftKvBuilder(new ServiceCollection()).AddJob<Report>("taken", "@daily", "UTC");
 
@@ -49,7 +49,7 @@ public sealed class JobScheduleTests
     [InlineData(0)]
     [InlineData(-10_000)]
     [InlineData(long.MaxValue)]
-    public void An_interval_out_of_range_stops_the_start(long ticks) => Assert.Contains(
+    public void An_interval_out_of_range_is_rejected(long ticks) => Assert.Contains(
         "between 100 ms and ten years",
         Assert.Throws<ArgumentException>(() => new RaftKvBuilder(new ServiceCollection()).AddJob<Report>("report", new TimeSpan(ticks))).Message,
         StringComparison.Ordinal);
@@ -60,7 +60,7 @@ public sealed class JobScheduleTests
     [InlineData("*/20 * * * *", "Europe/Berlin", "2031-10-25")]
     [InlineData("15 10,40 1,2 * * *", "Australia/Lord_Howe", "2031-04-04")]
     [InlineData("0 0 * * *", "America/Santiago", "2031-09-06")]
-    public void The_latest_missed_time_is_the_last_of_all_missed_times_around_a_change_of_daylight_saving(string cron, string zone, string start)
+    public void The_latest_missed_time_is_correct_around_a_daylight_saving_change(string cron, string zone, string start)
     {
         JobSchedule schedule = Create(new ScheduleDefinition { Cron = cron, TimeZone = zone });
         List<DateTimeOffset> all = [schedule.Next(Time(start))!.Value];
@@ -77,7 +77,7 @@ public sealed class JobScheduleTests
     }
 
     [Fact]
-    public void However_the_clock_jumps_no_due_time_is_completed_twice_and_the_state_stays_small()
+    public void Random_clock_jumps_never_complete_a_due_time_twice_and_the_state_stays_small()
     {
         JobSchedule schedule = Create(new ScheduleDefinition { Interval = TimeSpan.FromHours(1) });
         for (ulong seed = 1; seed <= 20; seed++)

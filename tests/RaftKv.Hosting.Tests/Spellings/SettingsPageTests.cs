@@ -9,7 +9,7 @@ public sealed class SettingsPageTests
     private static readonly string Page = File.ReadAllText(Path.Combine(PackageFeed.Root, "docs/settings.md")).ReplaceLineEndings("\n");
 
     [Fact]
-    public void The_page_has_every_setting_of_an_application()
+    public void The_settings_page_lists_every_application_setting()
     {
         Check("Application settings", AllSettings.Host, new RaftKvOptions { Backup = new(), Restore = new() });
         Assert.All(
@@ -18,10 +18,10 @@ public sealed class SettingsPageTests
     }
 
     [Fact]
-    public void The_page_has_every_setting_of_a_client() => Check("Client settings", AllSettings.Client, new RaftKvClientOptions());
+    public void The_settings_page_lists_every_client_setting() => Check("Client settings", AllSettings.Client, new RaftKvClientOptions());
 
     [Fact]
-    public void The_page_has_every_flag_of_the_server_as_its_help_describes_it() => Assert.Equal(
+    public void The_settings_page_lists_every_server_flag_with_its_help_text() => Assert.Equal(
         FlagTable.Effective.Select(flag => $"| `--{flag.Name}` | {(flag.Default.Length > 0 ? $"`{flag.Default}`" : "none")} | {flag.Help} |"),
         Rows("Server flags"));
 

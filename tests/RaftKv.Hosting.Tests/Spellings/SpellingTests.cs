@@ -62,7 +62,7 @@ public sealed class SpellingTests
 
     [Long]
     [Fact]
-    public void Every_spelling_of_every_setting_from_every_source_gives_its_value_or_a_message()
+    public void Every_spelling_of_every_setting_from_every_source_is_parsed_or_rejected_with_a_message()
     {
         using TemporaryFolder folder = new();
         Setting[] settings = [.. AllSettings.Find(folder.Path)];
@@ -107,7 +107,7 @@ public sealed class SpellingTests
     }
 
     [Fact]
-    public void A_list_that_one_source_has_in_both_forms_is_refused()
+    public void A_list_set_as_both_a_string_and_entries_in_one_source_is_rejected()
     {
         RaftKvOptions options = new();
         IConfiguration both = new ConfigurationBuilder().AddCommandLine(["--RaftKv:Peers=a:1", "--RaftKv:Peers:0=b:2"]).Build();
@@ -134,7 +134,7 @@ public sealed class SpellingTests
     [Theory]
     [InlineData("1=0.0.0.0:7001,2=b:7001", true)]
     [InlineData("1=0.0.0.0:7001,2=127.0.0.1:7002", false)]
-    public void A_wildcard_among_the_members_is_refused_if_they_are_on_several_machines(string members, bool isRefused) => Assert.Equal(
+    public void A_wildcard_member_address_is_rejected_if_the_members_are_on_several_machines(string members, bool isRefused) => Assert.Equal(
         isRefused, new StoreSetup(new RaftKvOptions { NodeId = 1, Members = members }, Path.GetFullPath("/absent"), "host").FindMistakes().Any());
 
     // Messages about a value's range, a missing file or other settings are not this test's subject.
