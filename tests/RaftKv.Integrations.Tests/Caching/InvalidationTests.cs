@@ -92,7 +92,7 @@ public sealed class InvalidationTests : IDisposable
     [InlineData(1)]
     [InlineData(9)]
     [InlineData(-1)]
-    public async Task A_client_clears_its_cache_when_its_servers_return_with_another_history(int notifications)
+    public async Task A_client_clears_its_cache_when_its_servers_return_with_a_different_history(int notifications)
     {
         await using TestStore test = await TestStore.StartAsync(isRemote: true);
         HybridCache receiver = await ReplicaAsync(test.Store);
@@ -120,7 +120,7 @@ public sealed class InvalidationTests : IDisposable
 
     [Fact]
     [Long]
-    public async Task Entries_from_before_the_cluster_was_up_are_cleared_once_it_is()
+    public async Task Entries_cached_before_the_cluster_was_available_are_cleared_once_it_is()
     {
         await using TestStore test = await TestStore.StartAsync();
         Interposed store = new(test.Store) { Before = Interposed.NoLeader };
@@ -180,7 +180,7 @@ public sealed class InvalidationTests : IDisposable
     }
 
     [Fact]
-    public async Task With_a_second_level_the_other_replicas_receive_the_new_value()
+    public async Task With_a_distributed_cache_the_other_replicas_receive_the_new_value()
     {
         await using TestStore test = await TestStore.StartAsync();
         HybridCache[] caches = [.. Enumerable.Range(0, 2).Select(_ => Build(test.Store, services =>
@@ -211,7 +211,7 @@ public sealed class InvalidationTests : IDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Notifications_bound_the_history_of_a_store_with_default_options(bool gotPeersLater)
+    public async Task The_backplane_bounds_the_history_of_a_store_with_default_options(bool gotPeersLater)
     {
         MemoryDirectory disk = new();
         await (await TestStore.OpenAsync(disk)).DisposeAsync();

@@ -12,7 +12,7 @@ public abstract class GrainStorageTests(bool isRemote) : ProviderTests(isRemote)
     private IGrainStorage Storage => field ??= Silo().GetRequiredKeyedService<IGrainStorage>("s");
 
     [Fact]
-    public async Task A_state_is_new_until_it_is_written_and_again_after_it_is_cleared()
+    public async Task A_grain_state_does_not_exist_before_it_is_written_or_after_it_is_cleared()
     {
         GrainState<List<string>> state = await ReadAsync(Storage);
         Assert.Equal((false, null, 0), (state.RecordExists, state.ETag, state.State!.Count));
@@ -30,7 +30,7 @@ public abstract class GrainStorageTests(bool isRemote) : ProviderTests(isRemote)
     }
 
     [Fact]
-    public async Task A_write_or_clear_with_a_stale_or_missing_etag_is_inconsistent_even_if_the_state_was_created_again()
+    public async Task A_stale_or_missing_ETag_fails_a_write_or_clear_even_if_the_state_was_recreated()
     {
         GrainState<List<string>> winner = new(["tea"]);
         await Storage.WriteStateAsync("items", Cart, winner);
@@ -50,7 +50,7 @@ public abstract class GrainStorageTests(bool isRemote) : ProviderTests(isRemote)
     }
 
     [Fact]
-    public async Task Services_grains_and_state_names_are_kept_apart_and_clusters_share_state()
+    public async Task State_is_separated_by_service_grain_and_name_but_shared_between_clusters()
     {
         await Storage.WriteStateAsync("items", Cart, new GrainState<List<string>>(["tea"]));
 
@@ -64,7 +64,7 @@ public abstract class GrainStorageTests(bool isRemote) : ProviderTests(isRemote)
     }
 
     [Fact]
-    public async Task A_write_of_unknown_outcome_is_reported_as_unknown_and_is_not_overwritten_before_a_read()
+    public async Task A_write_with_an_unknown_outcome_is_reported_and_must_be_reread_before_the_next_write()
     {
         Interposed store = new(Test.Store) { After = _ => Task.FromException(new RaftKvException("Timed out.", WriteOutcome.Unknown)) };
         IGrainStorage storage = Silo(store: store).GetRequiredKeyedService<IGrainStorage>("s");
@@ -78,7 +78,7 @@ public abstract class GrainStorageTests(bool isRemote) : ProviderTests(isRemote)
     }
 
     [Fact]
-    public async Task A_state_beyond_the_request_limit_gets_one_error_with_its_key_and_the_old_state_stays()
+    public async Task An_oversized_state_is_rejected_with_its_key_and_the_old_state_is_kept()
     {
         GrainState<List<string>> state = new(["tea"]);
         await Storage.WriteStateAsync("items", Cart, state);

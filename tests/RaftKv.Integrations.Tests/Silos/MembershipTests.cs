@@ -12,7 +12,7 @@ public abstract class MembershipTests(bool isRemote) : ProviderTests(isRemote)
     private IMembershipTable Table => field ??= Silo().GetRequiredService<IMembershipTable>();
 
     [Fact]
-    public async Task An_inserted_row_is_read_back_whole_with_the_new_table_version()
+    public async Task An_inserted_row_is_read_back_unchanged_with_the_new_table_version()
     {
         await Table.InitializeMembershipTableAsync(true);
         MembershipTableData empty = await Table.ReadAllAsync();
@@ -53,7 +53,7 @@ public abstract class MembershipTests(bool isRemote) : ProviderTests(isRemote)
     }
 
     [Fact]
-    public async Task Of_concurrent_writes_with_one_table_version_exactly_one_succeeds()
+    public async Task Exactly_one_of_the_concurrent_writes_with_the_same_table_version_succeeds()
     {
         TableVersion next = (await Table.ReadAllAsync()).Version.Next();
 
@@ -64,7 +64,7 @@ public abstract class MembershipTests(bool isRemote) : ProviderTests(isRemote)
     }
 
     [Fact]
-    public async Task A_heartbeat_changes_only_its_time_and_survives_an_update_that_was_read_before_it()
+    public async Task A_heartbeat_changes_only_IAmAliveTime_and_is_not_undone_by_a_stale_update()
     {
         await InsertAsync(Entry(1));
         MembershipTableData before = await Table.ReadAllAsync();

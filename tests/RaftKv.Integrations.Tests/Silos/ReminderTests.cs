@@ -40,7 +40,7 @@ public abstract class ReminderTests(bool isRemote) : ProviderTests(isRemote)
     }
 
     [Fact]
-    public async Task Grain_ids_and_names_with_any_characters_are_kept_apart_and_read_back()
+    public async Task Grain_IDs_and_names_with_any_characters_round_trip_without_collisions()
     {
         string[] names = ["a", "a/b", "a%2Fb", "a b", "a+b", "\0\n", "ü😀", "A"];
         GrainId[] grains =

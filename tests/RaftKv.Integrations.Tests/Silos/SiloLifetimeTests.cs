@@ -18,7 +18,7 @@ public sealed class SiloLifetimeTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task The_store_outlives_the_silo_in_either_order_of_registration_and_bounds_its_history(bool addsStoreFirst)
+    public async Task The_store_outlives_the_silo_in_any_registration_order_and_bounds_its_history(bool addsStoreFirst)
     {
         MemoryDirectory disk = new();
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
@@ -59,7 +59,7 @@ public sealed class SiloLifetimeTests
     }
 
     [Fact]
-    public async Task A_silo_waits_for_the_cluster_and_a_client_finds_it_and_receives_its_storage_errors()
+    public async Task A_silo_waits_for_the_cluster_and_then_serves_an_Orleans_client_including_storage_errors()
     {
         await using TestStore test = await TestStore.StartAsync();
         Interposed store = new(test.Store);
@@ -107,7 +107,7 @@ public sealed class SiloLifetimeTests
     }
 
     [Fact]
-    public async Task A_silo_without_a_cluster_gives_up_after_its_join_time_with_the_reason()
+    public async Task A_silo_without_a_cluster_fails_with_the_reason_after_its_join_timeout()
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
         IReadOnlyList<IPEndPoint> peers = FreePorts.Pick(3);
@@ -137,7 +137,7 @@ public sealed class SiloLifetimeTests
     }
 
     [Fact]
-    public async Task A_silo_without_a_store_is_told_to_add_one()
+    public async Task A_silo_without_a_store_fails_with_advice_to_add_one()
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
         AddSilo(builder);
