@@ -32,7 +32,7 @@ public sealed class ShrinkerTests
     }
 
     [Fact]
-    public void A_failing_schedule_leaves_a_trace_and_names_it()
+    public void A_failing_schedule_writes_a_trace_file_and_reports_its_path()
     {
         const string mutant = "VoteBeforeDurable";
         Exception failed = Assert.Throws<InvalidOperationException>(() => ActiveMutant.With(mutant, () => ShrunkTrace.Run(1)));
