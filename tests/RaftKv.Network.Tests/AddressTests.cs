@@ -11,7 +11,7 @@ public sealed class AddressTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task A_host_whose_name_resolves_to_loopback_or_to_a_local_bridge_is_recorded_at_its_real_address(bool hasBridge)
+    public async Task A_host_whose_name_resolves_to_loopback_or_a_local_bridge_is_recorded_at_its_real_address(bool hasBridge)
     {
         using TestNetwork network = TestNetwork.Create();
         TestHost[] hosts = Machines(network);
@@ -31,7 +31,7 @@ public sealed class AddressTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Containers_behind_published_ports_are_recorded_at_their_machines(bool haveDifferentAddresses)
+    public async Task Containers_behind_published_ports_are_recorded_at_their_host_addresses(bool haveDifferentAddresses)
     {
         using TestNetwork network = TestNetwork.Create();
         TestHost[] hosts = Machines(network);
@@ -52,7 +52,7 @@ public sealed class AddressTests
     }
 
     [Fact]
-    public async Task Pods_behind_a_load_balanced_address_are_recorded_at_their_own()
+    public async Task Pods_behind_a_load_balancer_are_recorded_at_their_own_addresses()
     {
         using TestNetwork network = TestNetwork.Create();
         TestHost[] hosts = Machines(network);
@@ -83,7 +83,7 @@ public sealed class AddressTests
     }
 
     [Fact]
-    public async Task A_replica_that_is_not_reached_at_its_configured_address_is_named_with_that_setting()
+    public async Task A_replica_that_is_unreachable_at_its_configured_address_logs_the_setting_to_fix()
     {
         using TestNetwork network = TestNetwork.Create();
         Deployment deployment = new(network, "orders");
@@ -96,7 +96,7 @@ public sealed class AddressTests
     }
 
     [Fact]
-    public async Task Instances_in_one_working_directory_use_their_bound_addresses_and_a_default_directory_each()
+    public async Task Instances_in_one_working_directory_use_their_bound_addresses_and_separate_data_directories()
     {
         using TestNetwork network = TestNetwork.Create();
         TestHost host = network.AddHost("laptop");

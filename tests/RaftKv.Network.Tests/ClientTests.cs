@@ -10,7 +10,7 @@ public sealed class ClientTests
     private const string FolderVariable = "RAFTKV_CLIENT_FOLDER";
 
     [Fact]
-    public async Task An_idle_client_notices_that_its_server_has_moved_and_leaves_no_write_in_doubt()
+    public async Task An_idle_client_notices_that_its_server_moved_and_its_next_write_succeeds()
     {
         if (Environment.GetEnvironmentVariable(FolderVariable) is { } folder)
         {

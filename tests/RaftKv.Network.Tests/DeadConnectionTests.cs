@@ -30,7 +30,7 @@ public sealed class DeadConnectionTests
     }
 
     [Fact]
-    public async Task Both_sides_of_a_silent_partition_notice_it_and_meet_again_after_it()
+    public async Task Both_sides_detect_a_silent_partition_and_reconnect_after_it_heals()
     {
         using TestNetwork network = TestNetwork.Create();
         HostedServer[] servers = await HostedServer.LeaderFirstAsync(await HostedServer.StartThreeAsync(network));
@@ -40,7 +40,7 @@ public sealed class DeadConnectionTests
     }
 
     [Fact]
-    public async Task A_frozen_member_is_noticed_although_its_kernel_answers()
+    public async Task A_frozen_member_is_detected_although_its_kernel_still_responds()
     {
         using TestNetwork network = TestNetwork.Create();
         HostedServer[] servers = await HostedServer.LeaderFirstAsync(await HostedServer.StartThreeAsync(network));
@@ -50,7 +50,7 @@ public sealed class DeadConnectionTests
     }
 
     [Fact]
-    public async Task An_entry_that_takes_longer_than_any_deadline_passes_a_slow_link()
+    public async Task An_entry_crosses_a_slow_link_even_if_it_takes_longer_than_any_timeout()
     {
         using TestNetwork network = TestNetwork.Create();
         HostedServer[] servers = await HostedServer.LeaderFirstAsync(await HostedServer.StartThreeAsync(network));
@@ -60,7 +60,7 @@ public sealed class DeadConnectionTests
     }
 
     [Fact]
-    public async Task Members_of_an_earlier_release_are_noticed_too_and_made_to_connect_anew()
+    public async Task Dead_connections_to_members_of_an_earlier_release_are_detected_and_reestablished()
     {
         string? earlier = Environment.GetEnvironmentVariable("RAFTKV_RELEASE_7CECF6B");
         Assert.SkipWhen(earlier is null, "RAFTKV_RELEASE_7CECF6B does not name the RaftKv.Cli.dll of that release.");

@@ -11,7 +11,7 @@ namespace RaftKv.Tests.Network;
 public sealed class OrdersManifestTests
 {
     [Fact]
-    public async Task They_pass_its_probes_serve_the_shop_and_keep_the_console_from_other_machines()
+    public async Task The_manifest_pods_pass_their_probes_serve_the_shop_and_hide_the_console_from_other_machines()
     {
         using TestNetwork network = TestNetwork.Create();
         YamlNode set = Read("orders.yaml", "StatefulSet");
@@ -52,7 +52,7 @@ public sealed class OrdersManifestTests
     }
 
     [Fact]
-    public void The_deployment_has_the_same_pods_and_both_leave_time_for_the_handover()
+    public void The_Deployment_and_the_StatefulSet_have_the_same_pods_and_a_long_enough_grace_period()
     {
         YamlNode set = Read("orders.yaml", "StatefulSet")["spec"];
         YamlNode deployment = Read("orders-without-volumes.yaml", "Deployment")["spec"];

@@ -8,7 +8,7 @@ namespace RaftKv.Tests.Network;
 public sealed class PeerPortTests
 {
     [Fact]
-    public async Task Members_that_listen_on_any_address_of_one_family_are_reached_by_the_other()
+    public async Task A_wildcard_listener_of_one_IP_family_is_reachable_over_the_other_family()
     {
         using TestNetwork network = TestNetwork.Create();
         (TestHost a, TestHost b) = (network.AddHost("a"), network.AddHost("b"));
@@ -21,7 +21,7 @@ public sealed class PeerPortTests
     }
 
     [Fact]
-    public async Task A_member_with_several_urls_is_reached_by_whichever_answers()
+    public async Task A_member_with_several_URLs_is_reached_at_whichever_one_responds()
     {
         using TestNetwork network = TestNetwork.Create();
         (TestHost a, TestHost b, TestHost nowhere) = (network.AddHost("a"), network.AddHost("b"), network.AddHost("nowhere"));

@@ -13,7 +13,7 @@ public sealed class PeersByNameTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task They_found_a_cluster_and_keep_it_when_all_hosts_get_other_addresses_while_they_run(bool isIPv6)
+    public async Task Replicas_bootstrap_through_a_DNS_name_and_keep_their_cluster_when_all_addresses_change(bool isIPv6)
     {
         using TestNetwork network = TestNetwork.Create();
         TestHost[] hosts = [network.AddHost("a"), network.AddHost("b"), network.AddHost("c")];

@@ -25,7 +25,7 @@ public sealed class SecondDeploymentTests
     }
 
     [Fact]
-    public async Task Restored_volumes_do_not_take_the_place_of_a_pod_that_restarts()
+    public async Task A_copied_volume_in_another_deployment_does_not_replace_a_restarting_pod()
     {
         using TestNetwork network = TestNetwork.Create();
         (Deployment production, Deployment staging) = (new(network, "production"), new(network, "staging"));

@@ -32,7 +32,7 @@ public sealed class ShutdownTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public Task Voters_wait_for_paused_learners(bool usesHttpPort) => RunAsync(usesHttpPort, async (deployment, voters) =>
+    public Task Stopping_voters_wait_for_paused_learners(bool usesHttpPort) => RunAsync(usesHttpPort, async (deployment, voters) =>
     {
         Pod[] learners = await deployment.StartAsync(deployment.AddHosts(2));
         Array.ForEach(learners, static learner => learner.Process.Freeze());
@@ -46,7 +46,7 @@ public sealed class ShutdownTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public Task Seven_replicas_become_three_just_after_a_leader_change(bool usesHttpPort) => RunAsync(usesHttpPort, async (deployment, voters) =>
+    public Task Seven_replicas_shrink_to_three_just_after_a_leader_change(bool usesHttpPort) => RunAsync(usesHttpPort, async (deployment, voters) =>
     {
         Pod[] learners = await deployment.StartAsync(deployment.AddHosts(4));
         int asked = 0;
@@ -58,7 +58,7 @@ public sealed class ShutdownTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public Task All_voters_stop_at_once_beside_three_ready_learners(bool usesHttpPort) => RunAsync(usesHttpPort, async (deployment, voters) =>
+    public Task Three_ready_learners_take_over_when_all_voters_stop_at_once(bool usesHttpPort) => RunAsync(usesHttpPort, async (deployment, voters) =>
     {
         Pod[] learners = await deployment.StartAsync(deployment.AddHosts(3));
         await deployment.StopAsync(voters);
@@ -66,7 +66,7 @@ public sealed class ShutdownTests
     });
 
     [Fact]
-    public async Task A_statefulset_keeps_its_votes_at_the_lowest_ordinals_and_restarts_from_zero_with_three()
+    public async Task A_StatefulSet_keeps_its_voters_at_the_lowest_ordinals_and_restarts_with_three_pods()
     {
         using TestNetwork network = TestNetwork.Create();
         Deployment set = new(network, "orders");

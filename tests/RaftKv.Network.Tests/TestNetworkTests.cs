@@ -6,7 +6,7 @@ public sealed class TestNetworkTests
     private const int TimedOut = 124;
 
     [Fact]
-    public async Task Names_resolve_on_hosts_and_nowhere_else()
+    public async Task Names_resolve_only_on_the_hosts_of_the_test_network()
     {
         using TestNetwork network = TestNetwork.Create();
         string before = await File.ReadAllTextAsync("/etc/hosts");
@@ -20,7 +20,7 @@ public sealed class TestNetworkTests
     }
 
     [Fact]
-    public async Task What_is_dropped_gets_no_answer_until_the_network_is_healed()
+    public async Task Dropped_traffic_gets_no_response_until_the_network_is_healed()
     {
         using TestNetwork network = TestNetwork.Create();
         (TestHost a, TestHost b, TestHost c) = (network.AddHost("a"), network.AddHost("b"), network.AddHost("c"));
@@ -34,7 +34,7 @@ public sealed class TestNetworkTests
     }
 
     [Fact]
-    public async Task Processes_end_with_their_network_frozen_ones_too()
+    public async Task Disposing_the_network_ends_its_processes_including_frozen_ones()
     {
         int?[] ids;
         using (TestNetwork network = TestNetwork.Create())

@@ -40,7 +40,7 @@ public sealed class EmulatorTests(Emulators emulators) : IClassFixture<Emulators
     }
 
     [Theory, MemberData(nameof(Services))]
-    public async Task An_upload_that_is_given_up_leaves_no_file_and_no_parts(Service service)
+    public async Task A_cancelled_upload_leaves_no_file_and_no_parts(Service service)
     {
         ConcurrentQueue<HttpResponseMessage> responses = [];
         IBackupTarget target = await emulators.OpenAsync(service, "abandoned", responses);
@@ -58,7 +58,7 @@ public sealed class EmulatorTests(Emulators emulators) : IClassFixture<Emulators
     }
 
     [Theory, MemberData(nameof(Services))]
-    public async Task An_idle_cluster_lists_once_in_sixty_intervals_and_finds_a_truncated_file_by_its_last_bytes(Service service)
+    public async Task An_idle_cluster_rarely_lists_the_bucket_and_detects_a_truncated_file_by_its_last_bytes(Service service)
     {
         ConcurrentQueue<HttpResponseMessage> responses = [];
         IBackupTarget target = await emulators.OpenAsync(service, "idle", responses);
@@ -95,7 +95,7 @@ public sealed class EmulatorTests(Emulators emulators) : IClassFixture<Emulators
     }
 
     [Theory, MemberData(nameof(Services))]
-    public async Task Three_replicas_without_volumes_are_all_killed_and_come_back_with_their_data(Service service)
+    public async Task Three_replicas_without_volumes_restore_their_data_after_all_are_killed(Service service)
     {
         IBackupTarget target = await emulators.OpenAsync(service, "shop");
         string url = emulators.Url(service, "shop");

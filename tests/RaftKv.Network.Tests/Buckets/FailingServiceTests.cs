@@ -28,7 +28,7 @@ public sealed class FailingServiceTests
     }
 
     [Theory, MemberData(nameof(Services))]
-    public async Task A_throttled_write_is_sent_again_whole_and_with_its_checksum(Service service)
+    public async Task A_throttled_write_is_retried_with_its_full_body_and_checksum(Service service)
     {
         List<(string Body, string Digest)> sent = [];
         IBackupTarget target = Target(service, async (request, token) =>
@@ -45,7 +45,7 @@ public sealed class FailingServiceTests
     }
 
     [Theory, MemberData(nameof(Services))]
-    public async Task A_response_that_breaks_off_is_requested_again_and_never_taken_for_a_short_file(Service service)
+    public async Task An_interrupted_response_is_retried_and_never_treated_as_a_short_file(Service service)
     {
         int broken = 1;
         IBackupTarget target = Target(service, (_, _) =>
@@ -92,7 +92,7 @@ public sealed class FailingServiceTests
     }
 
     [Fact]
-    public async Task A_request_that_nobody_cancels_has_a_deadline()
+    public async Task A_request_without_a_cancellation_token_still_times_out()
     {
         ManualTime time = new();
         BucketTarget target = (BucketTarget)Target(Service.S3, async (_, token) =>
