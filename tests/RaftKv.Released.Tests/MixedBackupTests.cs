@@ -13,7 +13,7 @@ public sealed class MixedBackupTests : IAsyncDisposable
     private RestoreOptions Backups => new() { Folder = Path.Combine(_folder.Path, "backups") };
 
     [Fact]
-    public async Task Both_builds_continue_one_chain_and_both_restore_it()
+    public async Task Both_builds_continue_one_backup_chain_and_can_restore_it()
     {
         string? released = Environment.GetEnvironmentVariable("RAFTKV_LAST_RELEASE");
         Assert.SkipWhen(string.IsNullOrEmpty(released), "RAFTKV_LAST_RELEASE does not name the RaftKv.Cli.dll of the last release.");

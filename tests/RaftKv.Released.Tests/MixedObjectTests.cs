@@ -8,7 +8,7 @@ namespace RaftKv.Released.Tests;
 public sealed class MixedObjectTests
 {
     [Fact]
-    public async Task Version_2_with_todays_libraries_replaces_version_1_with_the_released_ones_and_is_rolled_back()
+    public async Task An_object_is_upgraded_from_the_released_libraries_to_the_current_ones_and_rolled_back()
     {
         LibraryContext libraries = LastRelease();
         using TemporaryFolder folder = new();
@@ -44,7 +44,7 @@ public sealed class MixedObjectTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Replicas_of_both_releases_adopt_one_outcome_of_a_command_that_only_one_of_them_can_apply(bool isReleaseFixed)
+    public async Task Replicas_of_both_releases_agree_on_the_outcome_of_a_command_that_only_one_can_apply(bool isReleaseFixed)
     {
         (LibraryContext released, LibraryContext today) = (LastRelease(), new LibraryContext(AppContext.BaseDirectory));
         (LibraryContext canary, LibraryContext others) = isReleaseFixed ? (released, today) : (today, released);

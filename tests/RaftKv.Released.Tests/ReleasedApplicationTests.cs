@@ -14,7 +14,7 @@ public sealed class ReleasedApplicationTests
 {
     [Theory]
     [MemberData(nameof(ReleasedFiles.ReleasesWithHosts), MemberType = typeof(ReleasedFiles))]
-    public async Task Leases_holds_cache_entries_settings_and_cookies_are_there(string release)
+    public async Task Leases_locks_cache_entries_settings_and_cookies_survive_the_upgrade(string release)
     {
         using ReleasedFiles files = new(release, "application");
         using IHost host = await Application.StartAsync(files.PathOf("application"));

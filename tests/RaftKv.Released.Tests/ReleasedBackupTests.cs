@@ -18,7 +18,7 @@ public sealed class ReleasedBackupTests
 
     [Theory]
     [MemberData(nameof(ReleasedFiles.ReleasesWithObjects), MemberType = typeof(ReleasedFiles))]
-    public async Task The_chain_continues_after_the_upgrade(string release)
+    public async Task The_backup_chain_continues_after_the_upgrade(string release)
     {
         using ReleasedFiles files = new(release, "backups", "backed-up");
         string expected;

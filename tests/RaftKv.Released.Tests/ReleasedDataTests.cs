@@ -10,15 +10,15 @@ public sealed class ReleasedDataTests
 {
     [Theory]
     [MemberData(nameof(ReleasedFiles.Releases), MemberType = typeof(ReleasedFiles))]
-    public async Task A_store_that_was_closed_opens_whole(string release) => await OpensWholeAsync(release, "closed");
+    public async Task A_cleanly_closed_store_opens_with_all_its_data(string release) => await OpensWholeAsync(release, "closed");
 
     [Theory]
     [MemberData(nameof(ReleasedFiles.Releases), MemberType = typeof(ReleasedFiles))]
-    public async Task A_store_whose_process_was_killed_opens_whole(string release) => await OpensWholeAsync(release, "killed");
+    public async Task A_killed_store_opens_with_all_its_data(string release) => await OpensWholeAsync(release, "killed");
 
     [Theory]
     [MemberData(nameof(ReleasedFiles.Releases), MemberType = typeof(ReleasedFiles))]
-    public async Task A_cluster_whose_members_had_changed_opens_whole(string release)
+    public async Task A_cluster_with_past_membership_changes_opens_with_all_its_data(string release)
     {
         using IDisposable ports = await ReleasedPorts.TakeAsync();
         using ReleasedFiles files = new(release, "cluster");
@@ -45,7 +45,7 @@ public sealed class ReleasedDataTests
 
     [Theory]
     [MemberData(nameof(ReleasedFiles.ReleasesWithObjects), MemberType = typeof(ReleasedFiles))]
-    public async Task A_cluster_of_peers_opens_whole_with_the_same_members(string release)
+    public async Task A_Peers_cluster_opens_with_all_its_data_and_the_same_members(string release)
     {
         Requires.Tls();
         using IDisposable ports = await ReleasedPorts.TakeAsync();
@@ -71,11 +71,11 @@ public sealed class ReleasedDataTests
 
     [Theory]
     [MemberData(nameof(ReleasedFiles.ReleasesWithObjects), MemberType = typeof(ReleasedFiles))]
-    public async Task A_store_with_its_log_in_SQLite_opens_whole(string release) => await OpensWholeAsync(release, "sqlite", Layout.OnSqlite);
+    public async Task A_store_with_a_SQLite_log_opens_with_all_its_data(string release) => await OpensWholeAsync(release, "sqlite", Layout.OnSqlite);
 
     [Theory]
     [MemberData(nameof(ReleasedFiles.ReleasesWithObjects), MemberType = typeof(ReleasedFiles))]
-    public async Task Objects_with_and_without_a_snapshot_open_whole_and_take_commands(string release)
+    public async Task Objects_with_and_without_a_snapshot_keep_their_state_and_accept_commands(string release)
     {
         using ReleasedFiles files = new(release, "objects");
         for (int start = 0; start < 2; start++)
@@ -95,7 +95,7 @@ public sealed class ReleasedDataTests
 
     [Theory]
     [MemberData(nameof(ReleasedFiles.Releases), MemberType = typeof(ReleasedFiles))]
-    public async Task A_host_opens_whole_with_all_its_groups(string release)
+    public async Task A_host_opens_with_all_its_groups_and_their_data(string release)
     {
         using ReleasedFiles files = new(release, "host");
         RaftNodeOptions options = new() { DataDirectory = files.PathOf("host"), ClusterId = Layout.ClusterId };
@@ -114,7 +114,7 @@ public sealed class ReleasedDataTests
 
     [Theory]
     [MemberData(nameof(ReleasedFiles.Releases), MemberType = typeof(ReleasedFiles))]
-    public async Task A_backup_is_restored_whole(string release)
+    public async Task A_backup_is_restored_with_all_its_data(string release)
     {
         using ReleasedFiles files = new(release, "backup", "closed");
         KeyValueStoreOptions options = Layout.Alone(files.PathOf("restored"), "restored");

@@ -13,7 +13,7 @@ public sealed class ReleasedGrowthTests
 {
     [Theory]
     [MemberData(nameof(ReleasedFiles.ReleasesWithHosts), MemberType = typeof(ReleasedFiles))]
-    public async Task It_grows_to_three_that_go_on_with_its_data_without_it(string release)
+    public async Task A_single_member_application_grows_to_three_members_that_keep_its_data_after_it_stops(string release)
     {
         using ReleasedFiles files = new(release, "application");
         string peers = string.Join(',', FreePorts.Pick(3));

@@ -9,7 +9,7 @@ public sealed class ReleasedLogDirectoryTests
     [Theory]
     [InlineData("server")]
     [InlineData("taken-over")]
-    public async Task Such_a_directory_opens_whole_before_and_after_its_log_is_moved(string name)
+    public async Task A_released_directory_opens_with_all_its_data_before_and_after_its_log_is_moved(string name)
     {
         using ReleasedFiles files = new("7cecf6b", name, "server");
         string wal = files.PathOf("wal");
@@ -25,7 +25,7 @@ public sealed class ReleasedLogDirectoryTests
     }
 
     [Fact]
-    public async Task What_release_7cecf6b_wrote_with_the_flag_is_served_and_it_refuses_a_log_that_was_moved()
+    public async Task Data_that_7cecf6b_wrote_with_the_WAL_flag_is_served_and_7cecf6b_rejects_a_moved_log()
     {
         string? released = Environment.GetEnvironmentVariable("RAFTKV_RELEASE_7CECF6B");
         Assert.SkipWhen(string.IsNullOrEmpty(released), "RAFTKV_RELEASE_7CECF6B does not name the RaftKv.Cli.dll of that release.");

@@ -26,7 +26,7 @@ public sealed class ReleasedProgramTests
     }
 
     [Fact]
-    public async Task The_program_compiled_anew_begins_with_what_each_release_printed()
+    public async Task The_output_of_the_recompiled_program_starts_with_the_output_of_each_release()
     {
         string today = await RunAsync(AppContext.BaseDirectory);
 

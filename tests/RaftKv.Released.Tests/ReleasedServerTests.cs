@@ -11,7 +11,7 @@ public sealed class ReleasedServerTests
 
     [Theory]
     [MemberData(nameof(Directories))]
-    public async Task A_directory_opens_whole_and_keeps_what_is_written_later(string release, string name)
+    public async Task A_server_directory_opens_with_all_its_data_and_keeps_later_writes(string release, string name)
     {
         using ReleasedFiles files = new(release, name, "server");
         await OpensWholeAsync(files.PathOf(name), files.Seen(name == "restored" ? "server" : name));
@@ -19,7 +19,7 @@ public sealed class ReleasedServerTests
 
     [Theory]
     [MemberData(nameof(ReleasedFiles.ReleasesWithHosts), MemberType = typeof(ReleasedFiles))]
-    public async Task A_snapshot_is_restored_whole(string release)
+    public async Task A_server_snapshot_is_restored_with_all_its_data(string release)
     {
         using ReleasedFiles files = new(release, "snapshot", "server");
         await ServerProcess.RunAsync("snapshot", "restore", files.PathOf("snapshot.db"), $"--data-dir={files.PathOf("new")}");

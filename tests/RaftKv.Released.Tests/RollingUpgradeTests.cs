@@ -23,7 +23,7 @@ public sealed class RollingUpgradeTests : IAsyncDisposable
     private long _watched;
 
     [Fact]
-    public async Task Nothing_acknowledged_is_lost_and_the_members_end_equal()
+    public async Task A_rolling_upgrade_loses_no_acknowledged_write_and_leaves_the_members_identical()
     {
         string? released = Environment.GetEnvironmentVariable("RAFTKV_LAST_RELEASE");
         Assert.SkipWhen(string.IsNullOrEmpty(released), "RAFTKV_LAST_RELEASE does not name the RaftKv.Cli.dll of the last release.");
