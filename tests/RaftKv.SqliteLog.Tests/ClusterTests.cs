@@ -11,7 +11,7 @@ namespace RaftKv.SqliteLog.Tests;
 public sealed class ClusterTests
 {
     [Fact]
-    public async Task A_member_joins_by_state_transfer_and_all_go_on_after_a_restart()
+    public async Task A_member_joins_by_state_transfer_and_all_members_agree_after_a_restart()
     {
         await using SqliteCluster cluster = await SqliteCluster.GrowAsync();
         long revision = (await cluster[3].PutAsync("k", "v")).Revision;
@@ -29,7 +29,7 @@ public sealed class ClusterTests
     [InlineData("DELETE FROM entries WHERE idx >= (SELECT max(idx) - 1 FROM entries)")]
     [InlineData("UPDATE hard_states SET state = x'00' WHERE grp = 0")]
     [InlineData("DELETE FROM hard_states WHERE grp = 9223372036854775805")]
-    public async Task A_member_with_a_damaged_log_gives_it_up_gets_the_state_and_counts_again(string damage)
+    public async Task A_member_with_a_damaged_log_is_rebuilt_and_rejoins_the_quorum(string damage)
     {
         await using SqliteCluster cluster = await SqliteCluster.StartAsync(founders: 3);
         await cluster.UntilAllVoteAsync();

@@ -12,7 +12,7 @@ public sealed class ConformanceTests
 
     [Theory]
     [MemberData(nameof(Names))]
-    public void The_sample_passes(string name)
+    public void The_SQLite_log_store_passes_the_conformance_cases(string name)
     {
         using LogStoreHarness harness = LogStoreHarness.OnFiles(folder => new SqliteLogStore(folder));
 
@@ -25,7 +25,7 @@ public sealed class ConformanceTests
     [Theory]
     [InlineData("OFF")]
     [InlineData("NORMAL")]
-    public void With_commits_that_do_not_wait_for_the_disk_it_does_not(string synchronous)
+    public void The_conformance_cases_fail_if_commits_do_not_wait_for_the_disk(string synchronous)
     {
         using LogStoreHarness harness = LogStoreHarness.OnFiles(folder => new SqliteLogStore(folder, $"PRAGMA synchronous = {synchronous};"));
         Assert.SkipUnless(harness.CutsPower, "This system does not tell which pages of the temporary folder are on the disk.");

@@ -27,7 +27,7 @@ public sealed class LoneMemberTests : IDisposable
     [InlineData("WriteHardState", false)]
     [InlineData("Flush", false)]
     [InlineData("Flush", true)]
-    public async Task A_store_that_throws_stops_the_member_with_one_error_and_is_never_tried_again(string method, bool isFull)
+    public async Task A_log_store_that_throws_stops_the_member_with_one_error_and_is_not_retried(string method, bool isFull)
     {
         Exception thrown = isFull ? new StorageFullException("No room.") : new TimeoutException("The database is away.");
         WatchedStore? watched = null;
@@ -51,7 +51,7 @@ public sealed class LoneMemberTests : IDisposable
     [InlineData("Read")]
     [InlineData("ReadHardState")]
     [InlineData("Open")]
-    public async Task A_store_that_cannot_be_read_fails_the_start_and_is_not_taken_for_damaged(string method)
+    public async Task An_unreadable_log_store_fails_startup_and_is_not_treated_as_damaged(string method)
     {
         await WriteAsync("data", Sqlite);
 
@@ -64,7 +64,7 @@ public sealed class LoneMemberTests : IDisposable
     }
 
     [Fact]
-    public async Task A_store_that_has_lost_its_last_flushes_is_refused_until_the_operator_accepts_the_loss()
+    public async Task A_log_store_that_lost_flushed_writes_is_rejected_until_the_operator_accepts_the_loss()
     {
         string killed = Path.Combine(_folder.Path, "killed");
         await using (KeyValueStore store = await OpenAsync("data", Sqlite))
@@ -94,7 +94,7 @@ public sealed class LoneMemberTests : IDisposable
     }
 
     [Fact]
-    public async Task A_store_that_throws_when_it_is_closed_is_logged_and_frees_the_directory()
+    public async Task An_exception_from_closing_the_log_store_is_logged_and_the_directory_is_released()
     {
         await WriteAsync("data", folder => new WatchedStore(Sqlite(folder)).Fail("Dispose"));
 
@@ -103,7 +103,7 @@ public sealed class LoneMemberTests : IDisposable
     }
 
     [Fact]
-    public async Task A_store_that_is_missing_or_not_named_never_makes_a_new_member()
+    public async Task A_missing_or_unconfigured_log_store_fails_startup_instead_of_creating_a_new_member()
     {
         await WriteAsync("data", Sqlite);
         File.Move(Database.PathIn(At("data")), At("away.db"));
@@ -120,7 +120,7 @@ public sealed class LoneMemberTests : IDisposable
     [InlineData("used")]
     [InlineData("built-in")]
     [InlineData("empty")]
-    public async Task The_store_of_another_member_is_refused(string data)
+    public async Task The_log_store_of_another_member_is_rejected(string data)
     {
         await WriteAsync("data", Sqlite);
         await WriteAsync("used", Sqlite);
@@ -135,7 +135,7 @@ public sealed class LoneMemberTests : IDisposable
     [InlineData("Append")]
     [InlineData("Flush")]
     [InlineData("Read")]
-    public async Task The_built_in_log_is_moved_into_the_store_also_after_a_move_that_broke_off(string method)
+    public async Task The_built_in_log_migrates_into_the_log_store_even_after_an_interrupted_migration(string method)
     {
         await WriteAsync("data", null);
         await Assert.ThrowsAsync<RaftKvException>(() => OpenAsync("data", folder => new WatchedStore(Sqlite(folder)).Fail(method)));
@@ -147,7 +147,7 @@ public sealed class LoneMemberTests : IDisposable
     }
 
     [Fact]
-    public async Task A_copy_that_the_built_in_log_has_outgrown_is_refused()
+    public async Task A_partial_migration_is_rejected_once_the_built_in_log_has_newer_entries()
     {
         await WriteAsync("data", null);
         await Assert.ThrowsAsync<RaftKvException>(() => OpenAsync("data", folder => new WatchedStore(Sqlite(folder)).Fail("Read")));
@@ -157,7 +157,7 @@ public sealed class LoneMemberTests : IDisposable
     }
 
     [Fact]
-    public async Task A_backup_is_restored_into_a_store_and_its_member_can_be_forced()
+    public async Task Restore_and_ForceNewCluster_work_with_a_custom_log_store()
     {
         await WriteAsync("data", Sqlite);
         using MemoryStream backup = new();
@@ -175,7 +175,7 @@ public sealed class LoneMemberTests : IDisposable
     }
 
     [Fact]
-    public async Task Damage_that_the_checkpoint_covers_costs_nothing()
+    public async Task Log_damage_covered_by_the_checkpoint_loses_no_data()
     {
         await using (KeyValueStore store = await OpenAsync("data", Sqlite))
             await store.PutAsync("other", "to be damaged");
@@ -189,7 +189,7 @@ public sealed class LoneMemberTests : IDisposable
     }
 
     [Fact]
-    public async Task A_damaged_hard_state_is_named_and_nothing_is_written_over()
+    public async Task A_damaged_hard_state_fails_startup_and_is_not_overwritten()
     {
         await WriteAsync("data", Sqlite);
         Database.Change(At("data"), "UPDATE hard_states SET grp = 5 WHERE grp = 0");
@@ -202,7 +202,7 @@ public sealed class LoneMemberTests : IDisposable
     }
 
     [Fact]
-    public async Task Groups_of_any_machine_share_one_store_and_one_is_forgotten()
+    public async Task Several_groups_share_one_log_store_and_one_of_them_can_be_removed()
     {
         RaftNodeOptions options = new() { DataDirectory = At("data"), OpenLog = Sqlite, RequestTimeout = Until.Patience };
         for (int run = 1; run <= 2; run++)
@@ -223,7 +223,7 @@ public sealed class LoneMemberTests : IDisposable
     }
 
     [Fact]
-    public async Task An_application_keeps_the_store_in_its_log_directory()
+    public async Task An_application_keeps_the_log_store_in_its_log_directory()
     {
         HostApplicationBuilder builder = new(new HostApplicationBuilderSettings { ContentRootPath = _folder.Path, DisableDefaults = true });
         builder.AddRaftKv(options => (options.OpenLog, options.LogDirectory, options.RequestTimeout) = (Sqlite, "fast", Until.Patience));
