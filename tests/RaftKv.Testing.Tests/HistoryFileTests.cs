@@ -21,7 +21,7 @@ public sealed class HistoryFileTests
 
     [Theory]
     [MemberData(nameof(Bad))]
-    public void A_bad_history_is_rejected_for_what_it_breaks(string name)
+    public void A_bad_history_is_rejected_by_the_checker_of_the_property_that_it_violates(string name)
     {
         const string Mark = "# breaks: ";
         string property = File.ReadLines(PathOf("Bad", name)).First()[Mark.Length..];
@@ -39,7 +39,7 @@ public sealed class HistoryFileTests
 
     [Theory]
     [MemberData(nameof(Good))]
-    public void A_history_comes_back_as_it_was_written(string name)
+    public void A_history_round_trips_through_its_file_format(string name)
     {
         History history = Read("Good", name);
         using StringWriter writer = new();
@@ -60,7 +60,7 @@ public sealed class HistoryFileTests
     [InlineData("raftkv-history 1\n0 c1 ok x + .", "Line 2")]
     [InlineData("raftkv-history 1\n0 w1 batch 2 2:set:x:1", "is no change")]
     [InlineData("raftkv-history 1\n0 w1 hopes 2", "nothing that a history tells")]
-    public void Text_that_is_no_history_is_refused_with_its_line(string text, string message) =>
+    public void A_malformed_history_is_rejected_with_its_line_number(string text, string message) =>
         Assert.Contains(message, Assert.Throws<FormatException>(() => HistoryFile.Read(text)).Message, StringComparison.Ordinal);
 
     private static TheoryData<string> Files(string folder) =>

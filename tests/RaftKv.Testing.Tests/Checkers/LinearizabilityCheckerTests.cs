@@ -8,7 +8,7 @@ namespace RaftKv.Testing.Tests.Checkers;
 public sealed class LinearizabilityCheckerTests
 {
     [Fact]
-    public void The_verdict_is_that_of_trying_every_order()
+    public void The_verdict_matches_a_brute_force_search()
     {
         int[] verdicts = new int[2];
         for (ulong seed = 1; seed <= 6000; seed++)
@@ -27,7 +27,7 @@ public sealed class LinearizabilityCheckerTests
     }
 
     [Fact]
-    public void The_offending_part_is_bad_by_itself_and_no_longer_when_a_read_is_missing()
+    public void The_counterexample_is_not_linearizable_and_needs_every_one_of_its_reads()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(1000); seed++)
         {
@@ -43,7 +43,7 @@ public sealed class LinearizabilityCheckerTests
     }
 
     [Fact]
-    public void Keys_that_share_no_call_are_judged_apart_so_that_long_histories_are_cheap()
+    public void Independent_keys_are_checked_separately_so_long_histories_are_cheap()
     {
         List<TimedCall<StoreCall, StoreAnswer>> history = [];
         for (int i = 0; i < 20_000; i++)
@@ -60,7 +60,7 @@ public sealed class LinearizabilityCheckerTests
     }
 
     [Fact]
-    public void What_is_read_where_nobody_wrote_anything_is_judged_too()
+    public void A_read_of_a_value_that_was_never_written_is_not_linearizable()
     {
         TimedCall<StoreCall, StoreAnswer> read = new(StoreCall.Parse("range a z"), 1, 2, StoreAnswer.Parse("1 + x=1"));
 
@@ -70,7 +70,7 @@ public sealed class LinearizabilityCheckerTests
     }
 
     [Fact]
-    public void Calls_of_unknown_fate_that_hide_each_other_are_cheap()
+    public void Writes_with_unknown_outcomes_that_overwrite_each_other_are_checked_in_quadratic_steps()
     {
         (LinearizabilityVerdict<StoreCall, StoreAnswer> verdict, int calls) = Judge(i => "put x " + i, "get x", "1 + never");
 
@@ -79,7 +79,7 @@ public sealed class LinearizabilityCheckerTests
     }
 
     [Fact]
-    public void A_search_that_is_too_long_ends_undecided()
+    public void A_search_that_exceeds_its_step_limit_is_undecided()
     {
         // Every subset of them would be seen, and none was.
         (LinearizabilityVerdict<StoreCall, StoreAnswer> verdict, int calls) = Judge(i => $"put x{i} 1", "range x y", "1 + y=1");
@@ -89,7 +89,7 @@ public sealed class LinearizabilityCheckerTests
     }
 
     [Fact]
-    public void A_key_that_is_too_hard_does_not_hide_what_another_shows_at_once()
+    public void An_undecided_key_does_not_hide_a_violation_on_another_key()
     {
         List<TimedCall<StoreCall, StoreAnswer>> history = Pending(i => $"put x{i} 1");
         history.Add(new(StoreCall.Parse("range x y"), 100, 101, StoreAnswer.Parse("1 + y=1")));
@@ -103,7 +103,7 @@ public sealed class LinearizabilityCheckerTests
     }
 
     [Fact]
-    public void Making_a_breach_smaller_takes_little_more_than_finding_it()
+    public void Minimizing_a_violation_costs_little_more_than_finding_it()
     {
         // The answers leave one order. As long as they are not known, which is so in every shorter beginning, each subset is possible.
         List<TimedCall<int, long>> history = [.. Enumerable.Range(0, 40).Select(bit => new TimedCall<int, long>(bit, bit, 200 + bit, bit))];
@@ -156,7 +156,7 @@ public sealed class LinearizabilityCheckerTests
     ];
 
     [Fact]
-    public void A_users_own_model_is_a_class_of_a_few_lines()
+    public void The_checker_works_with_a_custom_model()
     {
         TimedCall<int, int>[] good = [new(5, 0, 10, 5), new(3, 1, 9, 8), new(0, 11, 12, 8)];
         TimedCall<int, int>[] bad = [new(5, 0, 10, 5), new(3, 11, 12, 3)];

@@ -13,7 +13,7 @@ public sealed class LogStoreConformanceTests
 
     [Theory]
     [MemberData(nameof(Names))]
-    public void A_store_that_is_right_passes(string name) => Assert.True(LogStoreConformance.Run(name, Simulated(Flaw.None)));
+    public void A_correct_log_store_passes_every_case(string name) => Assert.True(LogStoreConformance.Run(name, Simulated(Flaw.None)));
 
     [Theory]
     [InlineData(Flaw.NeverSyncs, Durable, TooEarly)]
@@ -31,7 +31,7 @@ public sealed class LogStoreConformanceTests
     [InlineData(Flaw.ReadsBeyondTheRange, "Any_range_is_read_and_a_reader_may_stop_early", "more than these")]
     [InlineData(Flaw.SharesItsArrays, "Entries_of_all_sizes_are_read_as_they_were_appended", "is different")]
     [InlineData(Flaw.BelongsToOneThread, "Calls_may_come_from_one_thread_after_another", "another thread")]
-    public void A_flaw_is_found_and_named(Flaw flaw, string name, string words) =>
+    public void A_flawed_log_store_fails_with_a_description_of_the_flaw(Flaw flaw, string name, string words) =>
         Assert.Contains(words, Fault(name, Simulated(flaw)), StringComparison.Ordinal);
 
     [Theory]
@@ -39,7 +39,7 @@ public sealed class LogStoreConformanceTests
     [InlineData(Flaw.SyncsBeforeItWrites)]
     [InlineData(Flaw.SyncsOnlyItsFirstFlush)]
     [InlineData(Flaw.SyncsOnlyEntries)]
-    public void A_missing_sync_of_a_real_file_is_found_or_the_case_says_that_it_cannot_tell(Flaw flaw)
+    public void A_missing_fsync_on_real_files_is_detected_or_the_case_reports_that_it_is_inconclusive(Flaw flaw)
     {
         using LogStoreHarness harness = OnFiles(flaw);
         if (harness.CutsPower)
@@ -49,11 +49,11 @@ public sealed class LogStoreConformanceTests
     }
 
     [Fact]
-    public void Changes_that_wait_in_the_process_are_found_in_real_files_everywhere() =>
+    public void Writes_buffered_in_the_process_are_detected_with_real_files_on_every_platform() =>
         Assert.StartsWith(TooEarly, Fault(Durable, OnFiles(Flaw.WritesAtTheNextFlush)), StringComparison.Ordinal);
 
     [Fact]
-    public void A_file_system_in_memory_is_not_taken_for_a_disk()
+    public void The_durability_case_is_inconclusive_on_an_in_memory_file_system()
     {
         Assert.SkipUnless(Directory.Exists("/dev/shm"), "There is no /dev/shm.");
         Assert.False(LogStoreConformance.Run(Durable, OnFiles(Flaw.NeverSyncs, "/dev/shm")));

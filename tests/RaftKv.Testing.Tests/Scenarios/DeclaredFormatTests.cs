@@ -9,7 +9,7 @@ namespace RaftKv.Testing.Tests.Scenarios;
 public sealed class DeclaredFormatTests
 {
     [Fact]
-    public void A_machine_that_declares_nothing_sees_the_first_format_alone()
+    public void A_state_machine_that_declares_no_formats_sees_only_the_first_format()
     {
         SortedSet<int> seen = [];
         new Simulation(() => new Undeclared(seen)).Check(1, 6);
@@ -21,7 +21,7 @@ public sealed class DeclaredFormatTests
     [InlineData(1, 2)]
     [InlineData(2, 2)]
     [InlineData(3, 7)]
-    public void A_machine_sees_its_oldest_and_its_newest_format_and_none_beyond(int min, int max)
+    public void A_state_machine_sees_exactly_its_declared_range_of_formats(int min, int max)
     {
         SortedSet<int> seen = [];
         new Simulation(() => new Declared(seen, min, max)).Check(1, 12);
@@ -30,7 +30,7 @@ public sealed class DeclaredFormatTests
     }
 
     [Fact]
-    public void Formats_that_are_no_range_are_refused()
+    public void A_FormatMin_above_FormatMax_is_rejected()
     {
         InvalidOperationException refused = Assert.Throws<InvalidOperationException>(() => new Simulation(() => new Declared([], 3, 2)).Run(1));
 

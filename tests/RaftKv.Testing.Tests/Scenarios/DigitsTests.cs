@@ -9,11 +9,11 @@ namespace RaftKv.Testing.Tests.Scenarios;
 public sealed class DigitsTests
 {
     [Fact]
-    public void A_correct_machine_passes_whatever_is_done_to_its_members() =>
+    public void A_correct_state_machine_passes_under_all_faults() =>
         new Simulation(() => new Workload()).Check(1, (ulong)Seeds.QuickRounds(60));
 
     [Fact]
-    public void A_machine_that_is_wrong_by_itself_is_found()
+    public void The_simulation_detects_a_buggy_state_machine()
     {
         SimulationException found = Assert.Throws<SimulationException>(() => new Simulation(() => new Workload(largest: 10)).Check(1, 60));
 

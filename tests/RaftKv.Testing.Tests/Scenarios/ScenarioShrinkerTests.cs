@@ -9,7 +9,7 @@ public sealed class ScenarioShrinkerTests
     private static readonly Simulation Store = new(() => new KeyValueWorkload());
 
     [Fact]
-    public void Only_the_steps_that_matter_are_left()
+    public void Shrinking_keeps_only_the_steps_that_cause_the_failure()
     {
         Scenario drawn = Store.Scenario(3);
         ScenarioStep culprit = new(drawn.RunMicros / 2, "crush 2");
@@ -22,7 +22,7 @@ public sealed class ScenarioShrinkerTests
     }
 
     [Fact]
-    public void A_scenario_that_passes_comes_back_as_it_is()
+    public void Shrinking_returns_a_passing_scenario_unchanged()
     {
         Scenario drawn = Store.Scenario(3);
 

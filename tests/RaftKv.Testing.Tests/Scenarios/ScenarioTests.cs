@@ -16,7 +16,7 @@ public sealed class ScenarioTests
 
     [Theory]
     [MemberData(nameof(Found))]
-    public void What_failed_once_passes(string name)
+    public void A_recorded_regression_scenario_passes(string name)
     {
         string text = File.ReadAllText(Path.Combine(AppContext.BaseDirectory, "Scenarios", name + ".txt"));
 
@@ -24,7 +24,7 @@ public sealed class ScenarioTests
     }
 
     [Fact]
-    public void A_scenario_comes_back_as_it_was_written()
+    public void A_scenario_round_trips_through_its_text()
     {
         Scenario drawn = Store.Scenario(7);
 
@@ -32,18 +32,18 @@ public sealed class ScenarioTests
     }
 
     [Fact]
-    public void A_drawn_scenario_and_its_text_run_alike() =>
+    public void A_generated_scenario_and_its_parsed_text_produce_the_same_trace() =>
         Assert.Equal(Store.Run(9).TraceHash, Store.Run(Scenario.Parse(Store.Scenario(9).ToString())).TraceHash);
 
     [Theory]
     [InlineData("seed 1", "Line 1: a scenario begins with")]
     [InlineData("raftkv-scenario 1\nat noon crash 1", "Line 2: 'at noon crash 1' is neither")]
     [InlineData("raftkv-scenario 1\nseed 1\nrun 5", "says no members")]
-    public void Text_that_is_no_scenario_is_refused(string text, string message) =>
+    public void A_malformed_scenario_is_rejected(string text, string message) =>
         Assert.Contains(message, Assert.Throws<FormatException>(() => Scenario.Parse(text)).Message, StringComparison.Ordinal);
 
     [Fact]
-    public void A_fault_that_does_not_exist_fails_the_run_by_name()
+    public void An_unknown_fault_fails_the_run_and_is_named_in_the_error()
     {
         Scenario scenario = Scenario.Parse("raftkv-scenario 1\nseed 1\nmembers 3\nrun 1000\nat 5 crush 1\n");
 

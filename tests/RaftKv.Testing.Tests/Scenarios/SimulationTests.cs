@@ -23,10 +23,10 @@ public sealed class SimulationTests
     [InlineData(101)]
     [InlineData(201)]
     [InlineData(301)]
-    public void A_store_keeps_its_promises_whatever_fails(ulong first) => Store.Check(first, first + (ulong)Seeds.Rounds(SeedsPerTest) - 1);
+    public void Store_invariants_hold_under_faults_with_fixed_seeds(ulong first) => Store.Check(first, first + (ulong)Seeds.Rounds(SeedsPerTest) - 1);
 
     [Fact]
-    public void A_store_keeps_its_promises_in_worlds_never_seen_before()
+    public void Store_invariants_hold_under_faults_with_random_seeds()
     {
         ulong last = Fresh + (ulong)Seeds.QuickRounds(SeedsPerTest) - 1;
         TestContext.Current.TestOutputHelper?.WriteLine($"seeds {Fresh} to {last}");
